@@ -13,20 +13,22 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("protocol", &[]),
     ("daemon", &[]),
     ("manifest", &[]),
+    ("access", &["protocol"]),
     ("remoting", &["protocol"]),
     ("store", &["protocol"]),
     ("planner", &["manifest"]),
     ("client", &["protocol", "remoting"]),
     ("replication", &["protocol", "store"]),
-    ("namesrv", &["protocol", "remoting", "daemon"]),
-    ("controller", &["protocol", "remoting", "daemon"]),
-    ("broker", &["protocol", "remoting", "store", "replication", "client", "daemon"]),
-    ("proxy", &["protocol", "client", "daemon"]),
+    ("namesrv", &["protocol", "access", "remoting", "daemon"]),
+    ("controller", &["protocol", "access", "remoting", "daemon"]),
+    ("broker", &["protocol", "access", "remoting", "store", "replication", "client", "daemon"]),
+    ("proxy", &["protocol", "access", "client", "daemon"]),
     ("members", &["protocol", "planner", "client"]),
+    ("console", &["protocol", "access", "manifest", "planner", "client", "members", "daemon"]),
     ("operator", &["manifest", "planner", "client", "members", "daemon"]),
     ("local", &["manifest", "planner", "members", "namesrv", "controller", "broker", "proxy", "daemon"]),
     ("bench", &["protocol", "client", "local"]),
-    ("cli", &["manifest", "planner", "protocol", "client", "store", "local", "bench"]),
+    ("cli", &["manifest", "planner", "protocol", "client", "store", "members", "console", "local", "bench"]),
     ("tests", &["*"]),
 ];
 
@@ -40,7 +42,8 @@ const HOMES: &[(&str, &[&str])] = &[
     ("redb", &["controller"]),
     ("tonic*", &["proxy"]),
     ("prost*", &["proxy"]),
-    ("axum", &["daemon", "proxy", "operator"]),
+    ("axum", &["daemon", "console", "operator"]),
+    ("maud", &["console"]),
     ("serde-saphyr", &["manifest"]),
     ("socket2", &["remoting", "bench"]),
     ("clap", &["cli", "bench", "namesrv", "broker", "controller", "proxy", "operator", "daemon"]),
@@ -52,7 +55,7 @@ const HOMES: &[(&str, &[&str])] = &[
 ];
 
 /// Crates without I/O, clock, randomness and async, and what none of them may depend on or say.
-const PURE: &[&str] = &["protocol", "manifest", "planner"];
+const PURE: &[&str] = &["protocol", "access", "manifest", "planner"];
 const IMPURE_CRATES: &[&str] =
     &["tokio*", "futures", "rustix", "socket2", "hyper*", "rand", "parking_lot", "tracing*"];
 const IMPURE_WORDS: &[&str] = &[
@@ -92,7 +95,7 @@ fn arrows_between_crates_point_down() {
 #[test]
 fn an_arrow_from_server_to_server_or_up_is_found() {
     let members = [
-        invented("broker", &["protocol", "namesrv"]),
+        invented("broker", &["protocol", "access", "namesrv"]),
         invented("protocol", &["store", "serde"]),
         invented("namesrv", &["protocol"]),
         invented("store", &[]),

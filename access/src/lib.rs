@@ -1,0 +1,1 @@
+//! Users and rights: who may do what.

@@ -1,0 +1,1 @@
+//! The gRPC proxy for 5.x clients.
