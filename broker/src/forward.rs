@@ -149,7 +149,7 @@ impl Forwarder {
     }
 
     fn on_introduction(&mut self, frame: &FrameView<'_>, peer: &mut Peer) {
-        let Ok(ForwardedFor { client, epoch }) = ForwardedFor::decode(&frame.header.ext) else { return };
+        let Ok(ForwardedFor { client, epoch, .. }) = ForwardedFor::decode(&frame.header.ext) else { return };
         self.came_for = epoch as u64;
         // Whose address a message is stored with, those may say who may say it by a PROXY header.
         if self.broker.config.limits.proxy_protocol_from.contain(peer.addr.ip()) {

@@ -63,6 +63,7 @@ impl NameServer {
             body_crc32: 0,
             zone_name: None,
             listeners: None,
+            administrators: None,
         };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let client = runtime.block_on(async {

@@ -121,6 +121,7 @@ fn broker(name: &'static str, id: i64, addr: &'static str) -> RegisterBroker<'st
         body_crc32: 0,
         zone_name: None,
         listeners: None,
+        administrators: None,
     }
 }
 

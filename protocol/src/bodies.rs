@@ -8,6 +8,7 @@
 // where its name is not enough.
 #![allow(missing_docs)]
 
+pub mod acl;
 pub mod assignment;
 pub mod batch_ack;
 pub mod broker_member_group;

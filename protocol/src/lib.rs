@@ -5,6 +5,7 @@
 //! - [`requests`]: the custom fields of each request and answer; [`bodies`]: their bodies; [`json`]: fastjson's dialect
 //! - [`message`]: a stored message, byte for byte; [`properties`]: its properties; [`timer`]: one that waits for a time
 //! - [`names`]: reserved topics and groups; [`listeners`]: the addresses of one broker
+//! - [`signature`]: how requests are signed
 //! - [`pop`]: receipt handles and retry topics of popped messages
 //! - [`proxy_header`]: what load balancers put before a connection's first frame
 #![cfg_attr(test, allow(clippy::unwrap_used))]
@@ -23,4 +24,5 @@ pub mod pop;
 pub mod properties;
 pub mod proxy_header;
 pub mod requests;
+pub mod signature;
 pub mod timer;

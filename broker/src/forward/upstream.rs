@@ -117,7 +117,7 @@ async fn connect(address: String, epoch: u64, client: SocketAddr, on_request: On
         sleep(RETRY).await;
         return None;
     };
-    let introduction = ForwardedFor { client: client.to_string().into(), epoch: epoch as i64 };
+    let introduction = ForwardedFor { client: client.to_string().into(), source: None, epoch: epoch as i64 };
     master.oneway(RequestCode::FORWARDED_FOR, &introduction, &[]).ok().map(|()| master)
 }
 

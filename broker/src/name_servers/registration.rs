@@ -45,6 +45,7 @@ impl Registration {
             compressed: false,
             body_crc32: 0,
             zone_name: None,
+            administrators: None,
             listeners: self.listeners.as_deref().map(Cow::Borrowed),
         }
     }

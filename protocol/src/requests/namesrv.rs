@@ -46,6 +46,8 @@ headers! {
         /// Its addresses at other listeners, as [`crate::listeners::ListenerAddresses`] writes them. Of Gantry only:
         /// other name servers pass it over.
         listeners: Option<Cow<'a, str>> = "gantryListeners",
+        /// Gantry's own, from masters: the users who may administer name servers, sealed.
+        administrators: Option<Cow<'a, str>> = "gantryAdministrators",
     }
 
     /// The answer to REGISTER_BROKER.

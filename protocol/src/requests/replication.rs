@@ -42,6 +42,8 @@ headers! {
     ForwardedFor<'a> {
         /// The address of the client whose requests follow.
         client: Cow<'a, str> = "client",
+        /// The address that its rights go by.
+        source: Option<Cow<'a, str>> = "source",
         /// The epoch whose master they are meant for.
         epoch: i64 = "epoch",
     }
