@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use remoting::{CallError, Client, ClientOptions};
+use remoting::{CallError, Client, ClientOptions, Signer};
 
 /// Open connections by address; clones share them. There are as many as a cluster has servers.
 #[derive(Clone, Default)]
@@ -34,6 +34,11 @@ impl Connections {
     /// Creates an empty set whose connections go another way than straight to the address.
     pub fn by(way: Arc<dyn Way>, options: ClientOptions) -> Self {
         Self { options, way: Some(way), ..Self::default() }
+    }
+
+    /// Returns what signs the requests of all these connections.
+    pub fn signer(&self) -> &Signer {
+        &self.options.signer
     }
 
     /// Returns the connection to `host:port`, connecting if there is none that works.

@@ -4,6 +4,7 @@
 //! |---------------------------|-----------------------------------------------------------------|
 //! | [`namesrv`], [`broker`]   | one function per request we send                                |
 //! | [`replica`]               | the requests of a slave to its master                           |
+//! | [`users`]                 | the requests about users and their rights                       |
 //! | [`survey`]                | looks at a broker as a whole: what it holds and for whom        |
 //! | [`connections`]           | one connection per address, made anew when it is lost           |
 //! | [`routes`]                | where the queues of a topic are, remembered for half a minute   |
@@ -44,6 +45,7 @@ pub mod survey;
 pub mod together;
 pub mod tracks;
 pub mod transactions;
+pub mod users;
 pub mod words;
 
 #[cfg(test)]
@@ -51,4 +53,5 @@ mod scripted;
 
 pub use connections::Connections;
 pub use error::RequestError;
+pub use protocol::signature::{Credentials, Secret, Signer};
 pub use remoting::{CallError, Client, ClientOptions};

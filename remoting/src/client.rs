@@ -12,6 +12,7 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{self, CommandHead};
 use protocol::header::Serialization;
 use protocol::requests::EncodeExt;
+use protocol::signature::{self, Signer};
 use tokio::sync::{Notify, oneshot};
 
 use crate::incoming::{Answers, Incoming, OnRequest, Response, ServerRequest};
@@ -27,6 +28,8 @@ pub struct ClientOptions {
     pub connect_timeout: Duration,
     /// Encoding of the headers.
     pub serialization: Serialization,
+    /// Signs every request, while it has credentials.
+    pub signer: Signer,
     /// Most bytes waiting to be sent; more are refused.
     pub max_queued_bytes: usize,
     /// Takes the requests that servers send; without it they are refused.
@@ -38,6 +41,7 @@ impl Default for ClientOptions {
         ClientOptions {
             connect_timeout: Duration::from_secs(3),
             serialization: Serialization::Binary,
+            signer: Signer::default(),
             max_queued_bytes: 64 * 1024 * 1024,
             on_request: None,
         }
@@ -170,6 +174,17 @@ impl Client {
         body: &[u8],
         timeout: Duration,
     ) -> impl Future<Output = Result<Response, CallError>> + use<> {
+        self.signed(ext, body, |ext| self.start_verbatim(code, ext, body, timeout))
+    }
+
+    /// As [`Client::start_call`], but never signs: a forwarded request keeps its sender's signature, or its lack of one.
+    pub fn start_verbatim(
+        &self,
+        code: RequestCode,
+        ext: &dyn EncodeExt,
+        body: &[u8],
+        timeout: Duration,
+    ) -> impl Future<Output = Result<Response, CallError>> + use<> {
         let opaque = self.inner.next.fetch_add(1, Ordering::Relaxed);
         let (tx, rx) = oneshot::channel();
         let head = CommandHead::request(self.inner.options.serialization, code.0, opaque);
@@ -189,7 +204,14 @@ impl Client {
     pub fn oneway(&self, code: RequestCode, ext: &impl EncodeExt, body: &[u8]) -> Result<(), CallError> {
         let opaque = self.inner.next.fetch_add(1, Ordering::Relaxed);
         let head = CommandHead::request(self.inner.options.serialization, code.0, opaque).oneway();
-        self.queue(&head, ext, body, None)
+        self.signed(ext, body, |ext| self.queue(&head, ext, body, None))
+    }
+
+    fn signed<T>(&self, ext: &dyn EncodeExt, body: &[u8], send: impl FnOnce(&dyn EncodeExt) -> T) -> T {
+        match self.inner.options.signer.get() {
+            Some(credentials) => send(&signature::sign(ext, body, &credentials)),
+            None => send(ext),
+        }
     }
 
     fn queue(

@@ -31,6 +31,7 @@ pub use incoming::{OnRequest, Response, ServerRequest};
 pub use limits::{Limits, Stats};
 pub use mailbox::Mailbox;
 pub use networks::Networks;
+pub use protocol::signature::{Credentials, Secret, Signer};
 pub use server::{Service, serve};
 
 /// Becomes true when the server is to stop.

@@ -1,0 +1,136 @@
+//! Users and rights of one broker (3001 to 3010), Gantry's or Java's. Whoever changes them tells every master.
+
+use std::time::Duration;
+
+use protocol::bodies::acl::{AclInfo, CUSTOM, MASTER_ONLY, PolicyInfo, REPLACE, UserInfo, subject};
+use protocol::codes::RequestCode;
+use protocol::json::JsonBody;
+use protocol::requests::Fields;
+use remoting::Client;
+
+use crate::error::{Asked, RequestError};
+
+/// Creates a user; refused if the name is taken.
+pub async fn create_user(client: &Client, user: &UserInfo, timeout: Duration) -> Result<(), RequestError> {
+    let asked = Asked { client, code: RequestCode::CREATE_USER, timeout };
+    change(asked, &[("username", &user.username)], &user.encode()).await
+}
+
+/// Changes what `user` names of an existing user.
+pub async fn update_user(client: &Client, user: &UserInfo, timeout: Duration) -> Result<(), RequestError> {
+    let asked = Asked { client, code: RequestCode::UPDATE_USER, timeout };
+    change(asked, &[("username", &user.username)], &user.encode()).await
+}
+
+/// Creates or changes a user.
+pub async fn put_user(client: &Client, user: &UserInfo, timeout: Duration) -> Result<(), RequestError> {
+    match get_user(client, &user.username, timeout).await? {
+        Some(_) => update_user(client, user, timeout).await,
+        None => create_user(client, user, timeout).await,
+    }
+}
+
+/// Deletes a user with all rights; succeeds too if there is none.
+pub async fn delete_user(client: &Client, name: &str, timeout: Duration) -> Result<(), RequestError> {
+    change(Asked { client, code: RequestCode::DELETE_USER, timeout }, &[("username", name)], &[]).await
+}
+
+/// Returns a user. Gantry tells passwords to super users only.
+pub async fn get_user(
+    client: &Client,
+    name: &str,
+    timeout: Duration,
+) -> Result<Option<UserInfo>, RequestError> {
+    read(Asked { client, code: RequestCode::GET_USER, timeout }, &[("username", name)]).await
+}
+
+/// Returns all users. Those from a Gantry broker's files have no password here.
+pub async fn list_users(client: &Client, timeout: Duration) -> Result<Vec<UserInfo>, RequestError> {
+    let asked = Asked { client, code: RequestCode::LIST_USER, timeout };
+    read(asked, &[("filter", "")]).await.map(Option::unwrap_or_default)
+}
+
+/// Adds entries to a user's rights; each replaces the one for its resource.
+pub async fn put_acl(client: &Client, acl: &AclInfo, timeout: Duration) -> Result<(), RequestError> {
+    let asked = Asked { client, code: RequestCode::UPDATE_ACL, timeout };
+    change(asked, &[("subject", &acl.subject)], &acl.encode()).await
+}
+
+/// Leaves a user with exactly these entries. Gantry does it in one step.
+pub async fn set_acl(client: &Client, acl: &AclInfo, timeout: Duration) -> Result<(), RequestError> {
+    let (asked, subject) = (|code| Asked { client, code, timeout }, ("subject", acl.subject.as_str()));
+    let wanted = keys(acl);
+    if !wanted.is_empty() {
+        change(asked(RequestCode::UPDATE_ACL), &[subject, (REPLACE, "true")], &acl.encode()).await?;
+    }
+    let Some(left) = read(asked(RequestCode::GET_ACL), &[subject]).await? else { return Ok(()) };
+    if wanted.is_empty() {
+        return change(asked(RequestCode::DELETE_ACL), &[subject], &[]).await;
+    }
+    // Java only adds. Brokers answer with their own spelling of the words, so case does not count.
+    for (policy, resource) in keys(&left) {
+        if !wanted
+            .iter()
+            .any(|(p, r)| p.eq_ignore_ascii_case(policy) && r.trim().eq_ignore_ascii_case(resource))
+        {
+            let fields = [subject, ("policyType", policy), ("resource", resource)];
+            change(asked(RequestCode::DELETE_ACL), &fields, &[]).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Deletes a user's `Custom` entry for a resource, or all entries; refused if the user has none at all.
+pub async fn delete_acl(
+    client: &Client,
+    name: &str,
+    resource: Option<&str>,
+    timeout: Duration,
+) -> Result<(), RequestError> {
+    let subject = subject(name);
+    let mut fields = vec![("subject", subject.as_str())];
+    fields.extend(resource.map(|resource| ("resource", resource)));
+    change(Asked { client, code: RequestCode::DELETE_ACL, timeout }, &fields, &[]).await
+}
+
+/// Returns a user's rights, if there are any.
+pub async fn get_acl(
+    client: &Client,
+    name: &str,
+    timeout: Duration,
+) -> Result<Option<AclInfo>, RequestError> {
+    read(Asked { client, code: RequestCode::GET_ACL, timeout }, &[("subject", &subject(name))]).await
+}
+
+/// Returns the rights of all users who have any.
+pub async fn list_acls(client: &Client, timeout: Duration) -> Result<Vec<AclInfo>, RequestError> {
+    let asked = Asked { client, code: RequestCode::LIST_ACL, timeout };
+    read(asked, &[("subjectFilter", "")]).await.map(Option::unwrap_or_default)
+}
+
+/// Returns a Gantry master's users as it stores them, for its slaves.
+pub async fn sealed_users<T: JsonBody>(
+    client: &Client,
+    timeout: Duration,
+) -> Result<Option<T>, RequestError> {
+    read(Asked { client, code: RequestCode::GET_SEALED_USERS, timeout }, &[]).await
+}
+
+fn keys(acl: &AclInfo) -> Vec<(&str, &str)> {
+    let mut keys = Vec::new();
+    for PolicyInfo { entries, policy_type } in &acl.policies {
+        keys.extend(entries.iter().map(|entry| (policy_type.as_deref().unwrap_or(CUSTOM), &*entry.resource)));
+    }
+    keys
+}
+
+async fn change(asked: Asked<'_>, fields: &[(&str, &str)], body: &[u8]) -> Result<(), RequestError> {
+    asked.success(&Fields(&[fields, &[(MASTER_ONLY, "true")]].concat()), body).await.map(drop)
+}
+
+async fn read<T: JsonBody>(asked: Asked<'_>, fields: &[(&str, &str)]) -> Result<Option<T>, RequestError> {
+    let body = asked.success(&Fields(fields), &[]).await?.body;
+    // The decoder's own words could quote a password.
+    let decode = || T::decode(&body).map_err(|_| asked.unreadable("the body holds no users or rights"));
+    (!body.is_empty()).then(decode).transpose()
+}
