@@ -11,7 +11,7 @@ use std::process::Command;
 /// A crate that does not exist yet has its line already.
 const ARROWS: &[(&str, &[&str])] = &[
     ("protocol", &[]),
-    ("daemon", &[]),
+    ("daemon", &["protocol", "access"]),
     ("manifest", &[]),
     ("access", &["protocol"]),
     ("remoting", &["protocol"]),

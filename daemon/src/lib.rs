@@ -9,14 +9,16 @@
 //! | [`metrics`] | counters per request, gauges by callback, the process itself         |
 //! | [`http`]    | the port for probes and Prometheus                                   |
 //! | [`admin`]   | the port for whoever looks after the process, behind a token         |
+//! | [`mod@access`] | who is let in: the files of the gate, the audit log               |
 //! | [`signals`] | the one stop signal everybody waits for                              |
 //! | [`addresses`]  | where it listens, and under which address others see it            |
 //! | [`open_files`] | how many files and sockets it may have open                       |
 //! | [`build`]   | which version this is                                                |
 //!
-//! Nothing here knows what a broker or a topic is, and nothing here speaks the remoting protocol.
+//! Nothing here knows what a broker or a topic is, and nothing here answers a remoting request.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+pub mod access;
 pub mod addresses;
 pub mod admin;
 pub mod build;

@@ -1,0 +1,80 @@
+//! A user as the gate knows it: keys instead of passwords, a rank, rights.
+
+use std::fmt;
+
+use protocol::bodies::acl::{AclInfo, DISABLE, ENABLE, NORMAL, SUPER, UserInfo};
+use protocol::signature::{Key, Secret};
+
+use crate::refused::Invalid;
+use crate::rights::{Rights, either};
+
+/// What a user may do without any entry.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Rank {
+    /// Nothing.
+    Normal,
+    /// Everything but act as a member of the cluster.
+    Super,
+    /// Everything.
+    Inner,
+}
+
+/// A user who can be authenticated.
+#[derive(Clone)]
+pub struct Account {
+    /// The user's name.
+    pub name: String,
+    /// The user's rank.
+    pub rank: Rank,
+    pub(crate) disabled: bool,
+    pub(crate) rights: Rights,
+    /// Each with its end, ms since 1970, if it has one.
+    keys: Vec<(Key, Option<i64>)>,
+}
+
+impl Account {
+    /// Makes an account of what a broker has answered. Without a password, no signature is right.
+    ///
+    /// # Errors
+    /// A word or an entry that is not known.
+    pub fn from_wire(user: &UserInfo, acl: Option<&AclInfo>) -> Result<Account, Invalid> {
+        let rights = Rights::parse(acl.map_or(&[], |acl| &acl.policies))?;
+        Ok(Account::of(user, is_super(user)? == Some(true), is_disabled(user)? == Some(true), rights))
+    }
+
+    pub(crate) fn of(user: &UserInfo, is_super: bool, disabled: bool, rights: Rights) -> Account {
+        let rank = if is_super { Rank::Super } else { Rank::Normal };
+        let mut account = Account { disabled, rights, ..Account::new(&user.username, rank) };
+        account.accept(user.password.as_ref(), None);
+        account.accept(user.previous_password.as_ref(), Some(user.previous_until_ms.unwrap_or(0)));
+        account
+    }
+
+    pub(crate) fn new(name: &str, rank: Rank) -> Account {
+        Account { name: name.to_owned(), rank, disabled: false, rights: Rights::default(), keys: Vec::new() }
+    }
+
+    pub(crate) fn accept(&mut self, secret: Option<&Secret>, until_ms: Option<i64>) {
+        let secret = secret.filter(|secret| !secret.expose().is_empty());
+        self.keys.extend(secret.map(|secret| (Key::new(secret), until_ms)));
+    }
+
+    /// Asks the clock only for a password that has an end.
+    pub(crate) fn has_key(&self, fits: impl Fn(&Key) -> bool, now_ms: impl Fn() -> i64) -> bool {
+        self.keys.iter().any(|(key, until_ms)| until_ms.is_none_or(|until| now_ms() < until) && fits(key))
+    }
+}
+
+impl fmt::Debug for Account {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Account").field("name", &self.name).field("rank", &self.rank).finish_non_exhaustive()
+    }
+}
+
+pub(crate) fn is_super(user: &UserInfo) -> Result<Option<bool>, Invalid> {
+    either("userType", user.user_type.as_deref(), SUPER, NORMAL)
+}
+
+pub(crate) fn is_disabled(user: &UserInfo) -> Result<Option<bool>, Invalid> {
+    either("userStatus", user.user_status.as_deref(), DISABLE, ENABLE)
+}

@@ -1,0 +1,379 @@
+//! What each request needs: one table per kind of server. A code without a row is for super users, so a new request is
+//! closed until somebody decides about it.
+
+use protocol::bodies::assignment::{QueryAssignment, SetMessageRequestMode};
+use protocol::bodies::batch_ack::BatchAcks;
+use protocol::bodies::check_client::CheckClientConfig;
+use protocol::bodies::heartbeat::HeartbeatData;
+use protocol::bodies::lite::LiteSubscriptionCtl;
+use protocol::bodies::lock::LockBatch;
+use protocol::bodies::subscription_group::{SubscriptionGroupConfig, SubscriptionGroupList};
+use protocol::bodies::topic_config::CreateTopicList;
+use protocol::codes::RequestCode as Code;
+use protocol::frame::FrameView;
+use protocol::json::{JsonBody, JsonError};
+use protocol::names::{HIDDEN_TOPICS, RETRY_PREFIX};
+use protocol::pop;
+use protocol::signature::SortedFields;
+
+use crate::account::Rank;
+use crate::refused::printable;
+use crate::resource::{Actions, Kind};
+use crate::user::subject_of;
+
+/// Resources that an audit line names at most.
+const MAX_AUDITED: usize = 200;
+
+/// One thing that a request needs. Of several actions one is enough.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Need<'a> {
+    /// An action on a topic or a group.
+    On(Kind, &'a str, Actions),
+    /// An action on the server's cluster.
+    Cluster(Actions),
+    /// At least this rank; no entry gives it.
+    Rank(Rank),
+}
+
+impl<'a> Need<'a> {
+    /// An action on a topic. A retry topic belongs to its group, whose consumers also send to it.
+    pub fn topic(name: &'a str, actions: Actions) -> Need<'a> {
+        match name.strip_prefix(RETRY_PREFIX) {
+            Some(rest) => {
+                let group = rest.split_once('+').map_or(rest, |(group, _)| group);
+                Need::group(group, if actions == Actions::PUB { Actions::SUB } else { actions })
+            }
+            None if HIDDEN_TOPICS.contains(&name) => Need::Rank(Rank::Super),
+            None => Need::On(Kind::Topic, name, actions),
+        }
+    }
+
+    /// An action on a consumer group.
+    pub fn group(name: &'a str, actions: Actions) -> Need<'a> {
+        Need::On(Kind::Group, name, actions)
+    }
+
+    /// `Sub` on the topic from which a group has got a message, perhaps by way of its pop retry topic.
+    pub fn delivered(topic: &'a str, group: &str) -> Need<'a> {
+        Need::topic(pop::origin(topic, group).unwrap_or(topic), Actions::SUB)
+    }
+}
+
+/// Whose requests a gate judges.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Server {
+    /// A broker's, or a proxy's.
+    Broker {
+        /// The name by which rights know its cluster.
+        cluster: String,
+    },
+    /// A name server's.
+    NameServer,
+    /// A controller's.
+    Controller,
+}
+
+/// Says whether a request changes users or rights.
+pub fn changes_users(code: Code) -> bool {
+    matches!(code, Code(3001..=3003 | 3006..=3008))
+}
+
+impl Server {
+    /// Says whether only members of the cluster make a request.
+    pub fn is_for_members(&self, frame: &FrameView<'_>) -> bool {
+        match Code(frame.header.code) {
+            Code::EXCHANGE_BROKER_HA_INFO
+            | Code::NOTIFY_MIN_BROKER_ID_CHANGE
+            | Code::FORWARDED_FOR
+            | Code::GET_SEALED_USERS
+            | Code::REGISTER_BROKER
+            | Code::UNREGISTER_BROKER
+            | Code::QUERY_DATA_VERSION
+            | Code::BROKER_HEARTBEAT
+            | Code::CONTROLLER_REGISTER_BROKER
+            | Code::CONTROLLER_ALTER_SYNC_STATE_SET
+            | Code::CONTROLLER_RAFT => true,
+            // With a body it is a master that hands over, without one a tool.
+            Code::CONTROLLER_ELECT_MASTER => !frame.body.is_empty(),
+            _ => false,
+        }
+    }
+
+    /// Says whether a request needs no user: name servers do not know the users who ask for routes.
+    pub fn is_public(&self, code: Code) -> bool {
+        matches!(self, Server::NameServer)
+            && matches!(
+                code,
+                Code::GET_ROUTEINFO_BY_TOPIC
+                    | Code::GET_BROKER_CLUSTER_INFO
+                    | Code::GET_BROKER_MEMBER_GROUP
+                    | Code::GET_ALL_TOPIC_LIST_FROM_NAMESERVER
+                    | Code::GET_TOPICS_BY_CLUSTER
+                    | Code::GET_SYSTEM_TOPIC_LIST_FROM_NS
+                    | Code::GET_UNIT_TOPIC_LIST
+                    | Code::GET_HAS_UNIT_SUB_TOPIC_LIST
+                    | Code::GET_HAS_UNIT_SUB_UNUNIT_TOPIC_LIST
+                    | Code::GET_KV_CONFIG
+                    | Code::GET_KVLIST_BY_NAMESPACE
+            )
+    }
+
+    /// Returns what an administrative change is about, for its audit line; `None` for any other request.
+    pub fn audited(&self, frame: &FrameView<'_>) -> Option<String> {
+        let named =
+            |kind, field| format!("{kind}:{}", printable(&frame.header.ext.get(field).unwrap_or_default()));
+        Some(match Code(frame.header.code) {
+            code if changes_users(code) => {
+                format!("User:{}", printable(&subject_of(frame).unwrap_or_default()))
+            }
+            Code::UPDATE_AND_CREATE_TOPIC
+            | Code::DELETE_TOPIC_IN_BROKER
+            | Code::REGISTER_TOPIC_IN_NAMESRV
+            | Code::DELETE_TOPIC_IN_NAMESRV => named("Topic", "topic"),
+            Code::UPDATE_AND_CREATE_TOPIC_LIST
+            | Code::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP
+            | Code::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST
+            | Code::DELETE_SUBSCRIPTIONGROUP
+            | Code::UPDATE_AND_GET_GROUP_FORBIDDEN
+            | Code::SET_MESSAGE_REQUEST_MODE
+            | Code::INVOKE_BROKER_TO_RESET_OFFSET
+            | Code::CLONE_GROUP_OFFSET => topics_and_groups(frame),
+            Code::RESUME_CHECK_HALF_MESSAGE => named("Message", "msgId"),
+            Code::PUT_KV_CONFIG | Code::DELETE_KV_CONFIG => named("Key", "key"),
+            Code::CONTROLLER_ELECT_MASTER if self.is_for_members(frame) => return None,
+            Code::WIPE_WRITE_PERM_OF_BROKER
+            | Code::ADD_WRITE_PERM_OF_BROKER
+            | Code::CONTROLLER_ELECT_MASTER
+            | Code::CLEAN_BROKER_DATA => named("Broker", "brokerName"),
+            Code::UPDATE_BROKER_CONFIG
+            | Code::UPDATE_NAMESRV_CONFIG
+            | Code::UPDATE_CONTROLLER_CONFIG
+            | Code::DELETE_EXPIRED_COMMITLOG => format!("Cluster:{}", self.cluster().unwrap_or("*")),
+            _ => return None,
+        })
+    }
+
+    /// Name servers have no cluster: brokers give them only the entries about their own.
+    pub(crate) fn cluster(&self) -> Option<&str> {
+        match self {
+            Server::Broker { cluster } => Some(cluster),
+            Server::NameServer | Server::Controller => None,
+        }
+    }
+
+    /// Names the needs of a request, in the order in which Java checks them.
+    pub(crate) fn needs(
+        &self,
+        frame: &FrameView<'_>,
+        fields: &SortedFields,
+        need: &mut dyn FnMut(Need<'_>),
+    ) -> Result<(), JsonError> {
+        match self {
+            Server::Broker { .. } => return at_broker(frame, fields, need),
+            Server::NameServer => need(at_name_server(Code(frame.header.code))),
+            Server::Controller => need(Need::Rank(Rank::Super)),
+        }
+        Ok(())
+    }
+}
+
+fn at_name_server(code: Code) -> Need<'static> {
+    match code {
+        Code::PUT_KV_CONFIG
+        | Code::DELETE_KV_CONFIG
+        | Code::WIPE_WRITE_PERM_OF_BROKER
+        | Code::ADD_WRITE_PERM_OF_BROKER
+        | Code::DELETE_TOPIC_IN_NAMESRV
+        | Code::REGISTER_TOPIC_IN_NAMESRV
+        | Code::UPDATE_NAMESRV_CONFIG => Need::Cluster(Actions::UPDATE),
+        Code::GET_NAMESRV_CONFIG => Need::Cluster(Actions::GET),
+        _ => Need::Rank(Rank::Super),
+    }
+}
+
+fn at_broker(
+    frame: &FrameView<'_>,
+    fields: &SortedFields,
+    need: &mut dyn FnMut(Need<'_>),
+) -> Result<(), JsonError> {
+    let (sub, get, update) = (Actions::SUB, Actions::GET, Actions::UPDATE);
+    // A required field that is missing is the empty name, which only wildcards match; the handler refuses it then.
+    let name = |field| fields.get(field).unwrap_or("");
+    let given = |field| fields.get(field).filter(|name| !name.trim().is_empty());
+    let topic = |actions| Some(Need::topic(name("topic"), actions));
+    let topic_if_given = |actions| given("topic").map(|name| Need::topic(name, actions));
+    let group = |field, actions| Some(Need::group(name(field), actions));
+    let consumers = |actions| group("consumerGroup", actions);
+    let needs: &[Option<Need<'_>>] = match Code(frame.header.code) {
+        // With every code the handler takes the long name or its letter, so both are judged.
+        Code::SEND_MESSAGE
+        | Code::SEND_MESSAGE_V2
+        | Code::SEND_BATCH_MESSAGE
+        | Code::SEND_REPLY_MESSAGE
+        | Code::SEND_REPLY_MESSAGE_V2 => &match [fields.get("b"), fields.get("topic")] {
+            [None, None] => [topic(Actions::PUB), None],
+            names => names.map(|name| Some(Need::topic(name?, Actions::PUB))),
+        },
+        Code::RECALL_MESSAGE => &[topic(Actions::PUB)],
+
+        Code::PULL_MESSAGE | Code::LITE_PULL_MESSAGE => &[topic(sub), consumers(sub)],
+        Code::POP_MESSAGE | Code::POP_LITE_MESSAGE | Code::PEEK_MESSAGE | Code::NOTIFICATION => {
+            &[consumers(sub), topic(sub)]
+        }
+        Code::ACK_MESSAGE | Code::CHANGE_MESSAGE_INVISIBLETIME => {
+            &[consumers(sub), Some(Need::delivered(name("topic"), name("consumerGroup")))]
+        }
+        Code::UNREGISTER_CLIENT => &[given("consumerGroup").and(consumers(sub))],
+        Code::GET_CONSUMER_LIST_BY_GROUP => &[consumers(sub | get)],
+        Code::QUERY_CONSUMER_OFFSET | Code::POLLING_INFO => &[topic(sub | get), consumers(sub | get)],
+        Code::UPDATE_CONSUMER_OFFSET => &[topic(sub | update), consumers(sub | update)],
+        Code::QUERY_MESSAGE
+        | Code::SEARCH_OFFSET_BY_TIMESTAMP
+        | Code::GET_MAX_OFFSET
+        | Code::GET_MIN_OFFSET
+        | Code::GET_EARLIEST_MSG_STORETIME => &[topic(sub | get)],
+
+        // These name a place in the log. The broker judges the record there; a topic beside it is only a claim.
+        Code::VIEW_MESSAGE_BY_ID | Code::END_TRANSACTION | Code::RESUME_CHECK_HALF_MESSAGE => &[],
+        Code::CONSUMER_SEND_MSG_BACK => &[group("group", sub)],
+        Code::CONSUME_MESSAGE_DIRECTLY => &[consumers(sub)],
+        // Proxies answer it, as name servers do for everybody.
+        Code::GET_ROUTEINFO_BY_TOPIC => &[],
+
+        Code::UPDATE_AND_CREATE_TOPIC => &[topic(Actions::CREATE)],
+        Code::DELETE_TOPIC_IN_BROKER => &[topic(Actions::DELETE)],
+        Code::DELETE_SUBSCRIPTIONGROUP => &[group("groupName", Actions::DELETE)],
+        Code::INVOKE_BROKER_TO_RESET_OFFSET | Code::UPDATE_AND_GET_GROUP_FORBIDDEN => {
+            &[group("group", update), topic(update)]
+        }
+        Code::CLONE_GROUP_OFFSET => {
+            &[group("srcGroup", get | update), group("destGroup", update), topic_if_given(update)]
+        }
+        Code::TRIGGER_LITE_DISPATCH => &[group("group", update)],
+
+        Code::GET_TOPIC_STATS_INFO
+        | Code::QUERY_TOPIC_CONSUME_BY_WHO
+        | Code::GET_TOPIC_CONFIG
+        | Code::GET_PARENT_TOPIC_INFO => &[topic(get)],
+        Code::QUERY_CONSUME_QUEUE => &[topic(get), given("consumerGroup").and(consumers(get))],
+        Code::GET_LITE_TOPIC_INFO => &[Some(Need::topic(name("parentTopic"), get))],
+        Code::GET_LITE_CLIENT_INFO => &[group("group", get), Some(Need::topic(name("parentTopic"), get))],
+        Code::GET_CONSUMER_CONNECTION_LIST | Code::GET_CONSUMER_RUNNING_INFO => &[consumers(get)],
+        Code::GET_CONSUME_STATS => {
+            let listed = name("topicList").split(';').map(str::trim).filter(|name| !name.is_empty());
+            listed.for_each(|name| need(Need::topic(name, get)));
+            &[consumers(get), topic_if_given(get)]
+        }
+        Code::QUERY_TOPICS_BY_CONSUMER
+        | Code::QUERY_SUBSCRIPTION_BY_CONSUMER
+        | Code::GET_SUBSCRIPTIONGROUP_CONFIG
+        | Code::GET_LITE_GROUP_INFO => &[group("group", get)],
+        Code::QUERY_CONSUME_TIME_SPAN | Code::INVOKE_BROKER_TO_GET_CONSUMER_STATUS => {
+            &[group("group", get), topic(get)]
+        }
+        Code::QUERY_CORRECTION_OFFSET => &[group("compareGroup", get), topic(get)],
+        Code::GET_ALL_TOPIC_CONFIG | Code::GET_SYSTEM_TOPIC_LIST_FROM_BROKER => {
+            &[Some(Need::topic("*", Actions::LIST))]
+        }
+        Code::GET_ALL_SUBSCRIPTIONGROUP_CONFIG | Code::GET_ALL_MESSAGE_REQUEST_MODE => {
+            &[Some(Need::group("*", Actions::LIST))]
+        }
+
+        Code::GET_BROKER_CONFIG
+        | Code::GET_BROKER_RUNTIME_INFO
+        | Code::GET_ALL_CONSUMER_OFFSET
+        | Code::GET_ALL_DELAY_OFFSET
+        | Code::GET_TIMER_CHECK_POINT
+        | Code::GET_TIMER_METRICS
+        | Code::GET_PRODUCER_CONNECTION_LIST
+        | Code::VIEW_BROKER_STATS_DATA
+        | Code::GET_BROKER_CONSUME_STATS
+        | Code::GET_ALL_PRODUCER_INFO
+        | Code::GET_BROKER_HA_STATUS
+        | Code::GET_BROKER_EPOCH_CACHE
+        | Code::GET_BROKER_LITE_INFO
+        | Code::GET_OPEN_TRANSACTIONS
+        | Code::GET_USER
+        | Code::LIST_USER
+        | Code::GET_ACL
+        | Code::LIST_ACL => &[Some(Need::Cluster(get))],
+        Code::UPDATE_BROKER_CONFIG
+        | Code::CLEAN_EXPIRED_CONSUMEQUEUE
+        | Code::CLEAN_UNUSED_TOPIC
+        | Code::DELETE_EXPIRED_COMMITLOG => &[Some(Need::Cluster(update))],
+        code if changes_users(code) => &[Some(Need::Cluster(update))],
+        code => return of_body(code, frame.body, need),
+    };
+    needs.iter().flatten().copied().for_each(need);
+    Ok(())
+}
+
+/// Bodies are read into the types that their handlers read, so both see the same names.
+fn of_body(code: Code, body: &[u8], need: &mut dyn FnMut(Need<'_>)) -> Result<(), JsonError> {
+    let sub = Actions::SUB;
+    let mut both = |group: &str, topic: &str, actions| {
+        need(Need::group(group, actions));
+        need(Need::topic(topic, actions));
+    };
+    match code {
+        Code::HEART_BEAT => {
+            for consumer in HeartbeatData::decode(body)?.consumer_data_set {
+                need(Need::group(&consumer.group_name, sub));
+                consumer.subscription_data_set.iter().for_each(|data| need(Need::topic(&data.topic, sub)));
+            }
+        }
+        Code::LOCK_BATCH_MQ | Code::UNLOCK_BATCH_MQ => {
+            let batch = LockBatch::decode(body)?;
+            need(Need::group(&batch.consumer_group, sub));
+            batch.mq_set.iter().for_each(|queue| need(Need::topic(&queue.topic, sub)));
+        }
+        Code::BATCH_ACK_MESSAGE => {
+            for ack in BatchAcks::decode(body)?.acks {
+                need(Need::group(&ack.consumer_group, sub));
+                need(Need::delivered(&ack.topic, &ack.consumer_group));
+            }
+        }
+        Code::CHECK_CLIENT_CONFIG => {
+            CheckClientConfig::decode(body).map(|r| both(&r.group, &r.subscription_data.topic, sub))?
+        }
+        Code::QUERY_ASSIGNMENT => {
+            QueryAssignment::decode(body).map(|r| both(&r.consumer_group, &r.topic, sub))?
+        }
+        Code::SET_MESSAGE_REQUEST_MODE => {
+            SetMessageRequestMode::decode(body).map(|r| both(&r.consumer_group, &r.topic, Actions::UPDATE))?
+        }
+        Code::LITE_SUBSCRIPTION_CTL => LiteSubscriptionCtl::decode(body)?
+            .subscription_set
+            .iter()
+            .for_each(|r| both(&r.group, &r.topic, sub)),
+        Code::UPDATE_AND_CREATE_TOPIC_LIST => {
+            for topic in CreateTopicList::decode(body)?.topic_config_list {
+                need(Need::topic(&topic.topic_name, Actions::CREATE));
+            }
+        }
+        Code::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP => {
+            need(Need::group(&SubscriptionGroupConfig::decode(body)?.group_name, Actions::CREATE))
+        }
+        Code::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST => {
+            for group in SubscriptionGroupList::decode(body)?.group_config_list {
+                need(Need::group(&group.group_name, Actions::CREATE));
+            }
+        }
+        _ => need(Need::Rank(Rank::Super)),
+    }
+    Ok(())
+}
+
+fn topics_and_groups(frame: &FrameView<'_>) -> String {
+    let (mut fields, mut names, mut more) = (SortedFields::default(), Vec::new(), 0);
+    // A malformed request gets its line too, with the names that could be read.
+    let _ = fields.read(&frame.header.ext);
+    let _ = at_broker(frame, &fields, &mut |need| match need {
+        Need::On(kind, name, _) if names.len() < MAX_AUDITED => {
+            names.push(format!("{kind:?}:{}", printable(name)))
+        }
+        _ => more += 1,
+    });
+    names.extend((more > 0).then(|| format!("{more} more")));
+    names.join(",")
+}

@@ -1,0 +1,140 @@
+//! The parts of an entry: resources, actions and source addresses, read from and written as Java's words (P§11.3).
+
+use std::cmp::Reverse;
+use std::fmt;
+use std::net::IpAddr;
+use std::ops::BitOr;
+
+/// A kind of resource.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Kind {
+    /// Settings, figures, users and rights.
+    Cluster,
+    /// A topic.
+    Topic,
+    /// A consumer group.
+    Group,
+    /// Java stores entries for it; no request needs one.
+    Namespace,
+}
+
+/// The resources that an entry is about.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Pattern {
+    /// `None` is any.
+    kind: Option<Kind>,
+    name: String,
+    is_prefix: bool,
+}
+
+impl Pattern {
+    pub const ANY: Pattern = Pattern { kind: None, name: String::new(), is_prefix: true };
+
+    pub fn parse(text: &str) -> Option<Pattern> {
+        if text.trim() == "*" {
+            return Some(Pattern::ANY);
+        }
+        let (word, name) = text.trim().split_once(':').filter(|(_, name)| !name.is_empty())?;
+        let kinds = [Kind::Cluster, Kind::Topic, Kind::Group, Kind::Namespace];
+        let kind = kinds.into_iter().find(|kind| format!("{kind:?}").eq_ignore_ascii_case(word))?;
+        let prefix = name.strip_suffix('*');
+        Some(Pattern {
+            kind: Some(kind),
+            name: prefix.unwrap_or(name).to_owned(),
+            is_prefix: prefix.is_some(),
+        })
+    }
+
+    /// Without a name, any of the kind will do.
+    pub fn matches(&self, kind: Kind, name: Option<&str>) -> bool {
+        self.kind.is_none_or(|own| own == kind)
+            && name.is_none_or(
+                |name| if self.is_prefix { name.starts_with(&self.name) } else { name == self.name },
+            )
+    }
+
+    /// Sorts an exact name first, then longer prefixes, any name, any kind.
+    pub fn precedence(&self) -> impl Ord {
+        let length = if self.is_prefix { self.name.len() } else { usize::MAX };
+        (self.kind.is_none(), Reverse(length), self.kind, &self.name)
+    }
+}
+
+impl fmt::Display for Pattern {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(kind) = self.kind {
+            write!(f, "{kind:?}:{}", self.name)?;
+        }
+        f.write_str(if self.is_prefix { "*" } else { "" })
+    }
+}
+
+/// A set of actions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Actions(u8);
+
+#[allow(missing_docs)]
+impl Actions {
+    pub const PUB: Actions = Actions(1);
+    pub const SUB: Actions = Actions(2);
+    pub const CREATE: Actions = Actions(4);
+    pub const UPDATE: Actions = Actions(8);
+    pub const DELETE: Actions = Actions(16);
+    pub const GET: Actions = Actions(32);
+    pub const LIST: Actions = Actions(64);
+
+    const WORDS: [(&str, Actions); 8] = [
+        ("All", Actions(u8::MAX)),
+        ("Pub", Actions::PUB),
+        ("Sub", Actions::SUB),
+        ("Create", Actions::CREATE),
+        ("Update", Actions::UPDATE),
+        ("Delete", Actions::DELETE),
+        ("Get", Actions::GET),
+        ("List", Actions::LIST),
+    ];
+
+    /// Returns Java's spelling of a word, and what it means.
+    pub(crate) fn parse(word: &str) -> Option<(&'static str, Actions)> {
+        Self::WORDS.into_iter().find(|(known, _)| known.eq_ignore_ascii_case(word.trim()))
+    }
+
+    pub(crate) fn overlap(self, other: Actions) -> bool {
+        self.0 & other.0 != 0
+    }
+}
+
+impl BitOr for Actions {
+    type Output = Actions;
+
+    fn bitor(self, other: Actions) -> Actions {
+        Actions(self.0 | other.0)
+    }
+}
+
+/// An address, or a network in CIDR notation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Network {
+    address: IpAddr,
+    host_bits: u32,
+}
+
+impl Network {
+    pub fn parse(text: &str) -> Option<Network> {
+        let (address, bits) =
+            text.split_once('/').map_or((text, None), |(address, bits)| (address, Some(bits)));
+        let address: IpAddr = address.trim().parse().ok()?;
+        let width: u32 = if address.is_ipv4() { 32 } else { 128 };
+        let host_bits = width.checked_sub(bits.map_or(Ok(width), |bits| bits.trim().parse()).ok()?)?;
+        Some(Network { address: address.to_canonical(), host_bits })
+    }
+
+    pub fn contains(&self, address: IpAddr) -> bool {
+        let difference = match (self.address, address.to_canonical()) {
+            (IpAddr::V4(own), IpAddr::V4(other)) => u128::from(own.to_bits() ^ other.to_bits()),
+            (IpAddr::V6(own), IpAddr::V6(other)) => own.to_bits() ^ other.to_bits(),
+            _ => return false,
+        };
+        difference.checked_shr(self.host_bits).unwrap_or(0) == 0
+    }
+}

@@ -1,0 +1,167 @@
+//! The rights of one user: one entry per policy type and resource, sorted so that the first match decides.
+
+use std::net::IpAddr;
+
+use protocol::bodies::acl::{ALLOW, CUSTOM, DEFAULT, DENY, EntryInfo, PolicyInfo};
+use serde::{Deserialize, Serialize};
+
+use crate::refused::Invalid;
+use crate::resource::{Actions, Kind, Network, Pattern};
+
+/// What an entry says.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Decision {
+    /// No.
+    #[default]
+    Deny,
+    /// Yes.
+    Allow,
+}
+
+/// All entries of a user. Stored as they travel.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "Vec<PolicyInfo>", into = "Vec<PolicyInfo>")]
+pub struct Rights(Vec<Entry>);
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Entry {
+    /// Counts only where no `Custom` entry matches.
+    is_default: bool,
+    pattern: Pattern,
+    actions: Actions,
+    /// Empty for any.
+    sources: Vec<Network>,
+    decision: Decision,
+    /// As it is answered.
+    wire: EntryInfo,
+}
+
+impl Rights {
+    /// Reads policies; of two entries for one resource the later counts.
+    ///
+    /// # Errors
+    /// The first entry that cannot be used.
+    pub fn parse(policies: &[PolicyInfo]) -> Result<Rights, Invalid> {
+        let mut entries = Vec::new();
+        for policy in policies {
+            let is_default = is_default(policy.policy_type.as_deref())?;
+            for entry in &policy.entries {
+                entries.push(Entry::parse(is_default, entry)?);
+            }
+        }
+        Ok(Rights::sorted(entries))
+    }
+
+    /// Returns the entries whose resource contains `filter`, as they travel.
+    pub fn policies(&self, filter: &str) -> Vec<PolicyInfo> {
+        let policy = |(word, is_default): (&str, bool)| {
+            let own =
+                self.0.iter().filter(|e| e.is_default == is_default && e.wire.resource.contains(filter));
+            let entries: Vec<_> = own.map(|entry| entry.wire.clone()).collect();
+            (!entries.is_empty()).then(|| PolicyInfo { entries, policy_type: Some(word.to_owned()) })
+        };
+        [(CUSTOM, false), (DEFAULT, true)].into_iter().filter_map(policy).collect()
+    }
+
+    /// Returns what the first entry says that matches the resource, one of the actions and the address.
+    pub fn decide(&self, kind: Kind, name: Option<&str>, actions: Actions, from: IpAddr) -> Option<Decision> {
+        let matches = |entry: &&Entry| {
+            entry.actions.overlap(actions)
+                && entry.pattern.matches(kind, name)
+                && (entry.sources.is_empty() || entry.sources.iter().any(|network| network.contains(from)))
+        };
+        self.0.iter().find(matches).map(|entry| entry.decision)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(crate) fn with(&self, newer: &Rights) -> Rights {
+        Rights::sorted([&self.0[..], &newer.0[..]].concat())
+    }
+
+    pub(crate) fn without(&self, is_default: bool, pattern: &Pattern) -> Rights {
+        self.only(|entry| (entry.is_default, &entry.pattern) != (is_default, pattern))
+    }
+
+    /// Returns the entries about a cluster, if one of them allows to read or change it.
+    pub(crate) fn on_cluster(&self, cluster: &str) -> Option<Rights> {
+        let actions = Actions::GET | Actions::UPDATE;
+        let own =
+            self.only(|e| e.actions.overlap(actions) && e.pattern.matches(Kind::Cluster, Some(cluster)));
+        own.0.iter().any(|entry| entry.decision == Decision::Allow).then_some(own)
+    }
+
+    fn only(&self, keep: impl Fn(&&Entry) -> bool) -> Rights {
+        Rights(self.0.iter().filter(keep).cloned().collect())
+    }
+
+    /// Two different patterns of equal precedence never match the same name, so there are no ties.
+    fn sorted(mut entries: Vec<Entry>) -> Rights {
+        entries.reverse();
+        entries.sort_by(|a, b| {
+            (a.is_default, a.pattern.precedence()).cmp(&(b.is_default, b.pattern.precedence()))
+        });
+        entries.dedup_by(|a, b| a.is_default == b.is_default && a.pattern == b.pattern);
+        Rights(entries)
+    }
+}
+
+impl TryFrom<Vec<PolicyInfo>> for Rights {
+    type Error = Invalid;
+
+    fn try_from(policies: Vec<PolicyInfo>) -> Result<Rights, Invalid> {
+        Rights::parse(&policies)
+    }
+}
+
+impl From<Rights> for Vec<PolicyInfo> {
+    fn from(rights: Rights) -> Self {
+        rights.policies("")
+    }
+}
+
+impl Entry {
+    fn parse(is_default: bool, entry: &EntryInfo) -> Result<Entry, Invalid> {
+        let pattern = pattern(&entry.resource)?;
+        if entry.actions.iter().any(|word| word.eq_ignore_ascii_case("Any")) {
+            return Err(Invalid::new("The actions can not be Any."));
+        }
+        // As in Java, unknown words are skipped.
+        let known: Vec<_> = entry.actions.iter().filter_map(|word| Actions::parse(word)).collect();
+        let actions = known.iter().map(|(_, action)| *action).reduce(|a, b| a | b);
+        let actions = actions.ok_or_else(|| Invalid::new("The actions is empty."))?;
+        let sources: Option<_> = entry.source_ips.iter().map(|text| Network::parse(text)).collect();
+        let sources = sources.ok_or_else(|| Invalid::new("The source ip is invalid."))?;
+        let (word, decision) = [(ALLOW, Decision::Allow), (DENY, Decision::Deny)]
+            .into_iter()
+            .find(|(word, _)| word.eq_ignore_ascii_case(&entry.decision))
+            .ok_or_else(|| Invalid::new("The decision is null or illegal."))?;
+        let wire = EntryInfo {
+            actions: known.iter().map(|(word, _)| (*word).to_owned()).collect(),
+            decision: word.to_owned(),
+            resource: pattern.to_string(),
+            source_ips: entry.source_ips.clone(),
+        };
+        Ok(Entry { is_default, pattern, actions, sources, decision, wire })
+    }
+}
+
+pub(crate) fn pattern(resource: &str) -> Result<Pattern, Invalid> {
+    Pattern::parse(resource).ok_or_else(|| Invalid::new("The resource is null."))
+}
+
+pub(crate) fn is_default(policy_type: Option<&str>) -> Result<bool, Invalid> {
+    Ok(either("policyType", policy_type, DEFAULT, CUSTOM)?.unwrap_or(false))
+}
+
+/// Reads a field that has one of two words, or none.
+pub(crate) fn either(field: &str, word: Option<&str>, yes: &str, no: &str) -> Result<Option<bool>, Invalid> {
+    match word.map(str::trim) {
+        None | Some("") => Ok(None),
+        Some(word) if word.eq_ignore_ascii_case(yes) => Ok(Some(true)),
+        Some(word) if word.eq_ignore_ascii_case(no) => Ok(Some(false)),
+        Some(word) => Err(Invalid::new(format!("{field} {word:.40} is neither {yes} nor {no}"))),
+    }
+}

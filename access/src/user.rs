@@ -1,0 +1,278 @@
+//! A user as brokers store and replicate it, and what the requests 3001 to 3003 and 3006 to 3008 make of one (P§2.8).
+
+use protocol::bodies::acl::{self, AclInfo, DISABLE, ENABLE, NORMAL, REPLACE, SUPER, UserInfo};
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::frame::FrameView;
+use protocol::json::JsonBody;
+use protocol::signature::Secret;
+use serde::{Deserialize, Serialize};
+
+use crate::account::{Account, Rank, is_disabled, is_super};
+use crate::refused::{Invalid, printable};
+use crate::resource::Pattern;
+use crate::rights::{self, Rights};
+use crate::sealed::{Keyring, Sealed};
+
+/// Bytes of a name or a password at most.
+const MAX_TEXT: usize = 255;
+/// The context in which a list of users is sealed; no user's name has a control character.
+const LIST: &str = "\nusers";
+
+/// A user with all rights, passwords sealed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct StoredUser {
+    /// The user's name.
+    pub name: String,
+    password: Sealed,
+    /// A second password and its end, ms since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    previous: Option<(Sealed, i64)>,
+    #[serde(rename = "super")]
+    is_super: bool,
+    disabled: bool,
+    rights: Rights,
+}
+
+impl StoredUser {
+    /// Makes one of what another broker has answered.
+    ///
+    /// # Errors
+    /// What a request to create the user or the rights would be told.
+    pub fn from_wire(user: &UserInfo, acl: Option<&AclInfo>, keys: &Keyring) -> Result<StoredUser, Invalid> {
+        let rights = Rights::parse(acl.map_or(&[], |acl| &acl.policies))?;
+        Ok(StoredUser { rights, ..StoredUser::create(user, keys)? })
+    }
+
+    /// Returns it as it is answered, with the passwords that `keys` open.
+    pub fn info(&self, keys: &Keyring) -> UserInfo {
+        UserInfo {
+            password: keys.open(&self.name, &self.password),
+            previous_password: self.previous.as_ref().and_then(|(sealed, _)| keys.open(&self.name, sealed)),
+            previous_until_ms: self.previous.as_ref().map(|(_, until_ms)| *until_ms),
+            user_status: Some(if self.disabled { DISABLE } else { ENABLE }.to_owned()),
+            user_type: Some(if self.is_super { SUPER } else { NORMAL }.to_owned()),
+            username: self.name.clone(),
+        }
+    }
+
+    /// Returns the entries whose resource contains `filter`, if there are any.
+    pub fn acl(&self, filter: &str) -> Option<AclInfo> {
+        let policies = self.rights.policies(filter);
+        (!policies.is_empty()).then(|| AclInfo { policies, subject: acl::subject(&self.name) })
+    }
+
+    /// Returns it as the gate knows it.
+    pub fn account(&self, keys: &Keyring) -> Account {
+        Account::of(&self.info(keys), self.is_super, self.disabled, self.rights.clone())
+    }
+
+    /// Seals with the first key what any of them opens.
+    pub fn resealed(mut self, keys: &Keyring) -> StoredUser {
+        for sealed in
+            std::iter::once(&mut self.password).chain(self.previous.as_mut().map(|(sealed, _)| sealed))
+        {
+            if let Some(fresh) =
+                keys.open(&self.name, sealed).and_then(|secret| keys.seal(&self.name, &secret))
+            {
+                *sealed = fresh;
+            }
+        }
+        self
+    }
+
+    /// Returns what name servers need to know of a user who may administer a cluster.
+    pub fn as_administrator(&self, cluster: &str) -> Option<StoredUser> {
+        let rights = if self.is_super { Rights::default() } else { self.rights.on_cluster(cluster)? };
+        Some(StoredUser { rights, ..self.clone() })
+    }
+
+    fn create(user: &UserInfo, keys: &Keyring) -> Result<StoredUser, Invalid> {
+        let name = user.username.clone();
+        if name.len() > MAX_TEXT || name.contains(char::is_control) {
+            return Err(Invalid::new(format!(
+                "a username has at most {MAX_TEXT} bytes and no control characters"
+            )));
+        }
+        let password = seal(&name, &user.password, keys)?.ok_or_else(no_password)?;
+        let rights = Rights::default();
+        StoredUser { name, password, previous: None, is_super: false, disabled: false, rights }
+            .update(user, keys)
+    }
+
+    fn update(mut self, user: &UserInfo, keys: &Keyring) -> Result<StoredUser, Invalid> {
+        let password = seal(&self.name, &user.password, keys)?;
+        if password.is_some() || user.previous_until_ms.is_some() {
+            // The same request a second time leaves the same previous password.
+            let replaced = match password.filter(|password| *password != self.password) {
+                Some(password) => Some(std::mem::replace(&mut self.password, password)),
+                None => self.previous.take().map(|(sealed, _)| sealed),
+            };
+            self.previous =
+                seal(&self.name, &user.previous_password, keys)?.or(replaced).zip(user.previous_until_ms);
+        }
+        self.is_super = is_super(user)?.unwrap_or(self.is_super);
+        self.disabled = is_disabled(user)?.unwrap_or(self.disabled);
+        Ok(self)
+    }
+}
+
+/// Users on their way to slaves or name servers.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredUsers {
+    /// Sorted by name.
+    pub users: Vec<StoredUser>,
+}
+
+impl JsonBody for StoredUsers {}
+
+impl StoredUsers {
+    /// Seals the list as a whole, so that only a member can have made it.
+    pub fn seal(&self, keys: &Keyring) -> Option<Sealed> {
+        keys.seal(LIST, &Secret::new(serde_json::to_string(self).ok()?))
+    }
+
+    /// Opens such a list.
+    pub fn open(sealed: &Sealed, keys: &Keyring) -> Option<StoredUsers> {
+        serde_json::from_str(keys.open(LIST, sealed)?.expose()).ok()
+    }
+}
+
+/// A well-formed request to change one user.
+#[derive(Debug, Clone)]
+pub struct Edit {
+    /// Whom it is about.
+    pub name: String,
+    what: What,
+}
+
+#[derive(Debug, Clone)]
+enum What {
+    Create(UserInfo),
+    Update(UserInfo),
+    Delete,
+    AddRights(Rights),
+    SetRights(Rights),
+    /// One entry, by whether it is a `Default` one and its resource, or all.
+    DeleteRights(Option<(bool, Pattern)>),
+}
+
+impl Edit {
+    /// Reads a request for which [`crate::changes_users`] holds.
+    ///
+    /// # Errors
+    /// What is wrong with it, whichever users there are.
+    pub fn read(frame: &FrameView<'_>) -> Result<Edit, Invalid> {
+        let field = |name| frame.header.ext.get(name).filter(|value| !value.trim().is_empty());
+        let name = subject_of(frame).ok_or_else(|| Invalid::new("username can not be blank"))?;
+        let user = || decode(frame.body).map(|user| UserInfo { username: name.clone(), ..user });
+        let rights = || match Rights::parse(&decode::<AclInfo>(frame.body)?.policies)? {
+            rights if rights.is_empty() => Err(Invalid::new("The policies is empty.")),
+            rights => Ok(rights),
+        };
+        let what = match (RequestCode(frame.header.code), field("resource")) {
+            (RequestCode::CREATE_USER, _) => What::Create(user()?),
+            (RequestCode::UPDATE_USER, _) => What::Update(user()?),
+            (RequestCode::DELETE_USER, _) => What::Delete,
+            (RequestCode::DELETE_ACL, None) => What::DeleteRights(None),
+            (RequestCode::DELETE_ACL, Some(resource)) => {
+                let is_default = rights::is_default(field("policyType").as_deref())?;
+                What::DeleteRights(Some((is_default, rights::pattern(&resource)?)))
+            }
+            _ if field(REPLACE).is_some() => What::SetRights(rights()?),
+            _ => What::AddRights(rights()?),
+        };
+        match &what {
+            What::Create(user) if given(&user.password).is_none() => return Err(no_password()),
+            What::Create(user) | What::Update(user) => _ = (is_super(user)?, is_disabled(user)?),
+            _ => {}
+        }
+        Ok(Edit { name, what })
+    }
+
+    /// Checks that only a super user makes or touches a super user.
+    ///
+    /// # Errors
+    /// Java's code and remark.
+    pub fn check_rank(&self, current: Option<&StoredUser>, by: Rank) -> Result<(), Invalid> {
+        let (code, verb) = match &self.what {
+            _ if by >= Rank::Super => return Ok(()),
+            What::Create(user) if is_super(user)? == Some(true) => (ResponseCode::SYSTEM_ERROR, "create"),
+            What::Update(user) if is_super(user)? == Some(true) => (ResponseCode::SYSTEM_ERROR, "update"),
+            _ if current.is_some_and(|user| user.is_super) => (ResponseCode::NO_PERMISSION, "update"),
+            _ => return Ok(()),
+        };
+        Err(Invalid { code, remark: format!("The super user can only be {verb} by super user") })
+    }
+
+    /// Returns what becomes of the user; `None` is no user.
+    ///
+    /// # Errors
+    /// The change does not fit the user as it is.
+    pub fn apply(&self, current: Option<&StoredUser>, keys: &Keyring) -> Result<Option<StoredUser>, Invalid> {
+        Ok(Some(match (&self.what, current.map(|user| user.clone().resealed(keys))) {
+            (What::Delete, _) => return Ok(None),
+            (What::Create(info), None) => StoredUser::create(info, keys)?,
+            (What::Create(_), Some(_)) => return Err(Invalid::new("The user is existed")),
+            (What::Update(info), Some(user)) => user.update(info, keys)?,
+            (What::Update(_), None) => return Err(Invalid::new("The user is not exist")),
+            (_, None) => {
+                return Err(Invalid::new(format!(
+                    "The subject of User:{} is not exist.",
+                    printable(&self.name)
+                )));
+            }
+            (What::AddRights(rights), Some(user)) => StoredUser { rights: user.rights.with(rights), ..user },
+            (What::SetRights(rights), Some(user)) => StoredUser { rights: rights.clone(), ..user },
+            (What::DeleteRights(_), Some(user)) if user.rights.is_empty() => {
+                return Err(Invalid::new("The acl is not exist."));
+            }
+            (What::DeleteRights(None), Some(user)) => StoredUser { rights: Rights::default(), ..user },
+            (What::DeleteRights(Some((is_default, pattern))), Some(user)) => {
+                StoredUser { rights: user.rights.without(*is_default, pattern), ..user }
+            }
+        }))
+    }
+
+    /// Says whether the user is as this change would leave it.
+    pub fn is_done(&self, current: Option<&StoredUser>, keys: &Keyring) -> bool {
+        match (&self.what, current) {
+            (What::Create(info), Some(user)) => user.clone().update(info, keys).as_ref() == Ok(user),
+            (What::DeleteRights(_), user) if user.is_none_or(|user| user.rights.is_empty()) => true,
+            _ => self.apply(current, keys).is_ok_and(|after| after.as_ref() == current),
+        }
+    }
+}
+
+/// Returns the user that a change is about.
+pub(crate) fn subject_of(frame: &FrameView<'_>) -> Option<String> {
+    let name = match RequestCode(frame.header.code) {
+        RequestCode::CREATE_USER | RequestCode::UPDATE_USER | RequestCode::DELETE_USER => {
+            frame.header.ext.get("username")?.into_owned()
+        }
+        _ => acl::user_of(&frame.header.ext.get("subject")?)?.to_owned(),
+    };
+    (!name.trim().is_empty()).then_some(name)
+}
+
+/// The decoder's own words could quote a password.
+fn decode<T: JsonBody>(body: &[u8]) -> Result<T, Invalid> {
+    T::decode(body).map_err(|_| Invalid::new("the body holds no user or rights"))
+}
+
+fn given(password: &Option<Secret>) -> Option<&Secret> {
+    password.as_ref().filter(|password| !password.expose().trim().is_empty())
+}
+
+fn no_password() -> Invalid {
+    Invalid::new("password can not be blank")
+}
+
+fn seal(name: &str, password: &Option<Secret>, keys: &Keyring) -> Result<Option<Sealed>, Invalid> {
+    let Some(password) = given(password) else { return Ok(None) };
+    if password.expose().len() > MAX_TEXT {
+        return Err(Invalid::new(format!("a password has at most {MAX_TEXT} bytes")));
+    }
+    let no_key = || Invalid::new("there is no inner user, whose secret seals passwords; set innerUserFile");
+    keys.seal(name, password).map(Some).ok_or_else(no_key)
+}

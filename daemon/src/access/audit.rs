@@ -1,0 +1,77 @@
+//! The log target `audit`: a line per change, and a bounded number of lines about refusals.
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+
+use access::{Reason, Refused};
+use tracing::info;
+
+/// Users and addresses that are told apart per reason between two summaries; anybody can invent more.
+const MAX_NAMED: usize = 200;
+
+/// The line of a change whose result is not known yet.
+#[derive(Debug)]
+#[must_use]
+pub struct Audit {
+    /// `-` for a request that proves nobody's identity.
+    pub(super) user: String,
+    pub(super) from: IpAddr,
+    pub(super) request: &'static str,
+    pub(super) resource: String,
+}
+
+impl Audit {
+    /// Writes the line.
+    pub fn finish(self, result: &str) {
+        let Audit { user, from, request, resource } = self;
+        info!(target: "audit", user, %from, request, resource, result, "change");
+    }
+}
+
+/// The refusals since the last summary.
+#[derive(Default)]
+pub(super) struct Refusals {
+    /// How many followed the one that was logged.
+    repeated: HashMap<Reason, HashMap<(String, IpAddr), u64>>,
+    unnamed: u64,
+}
+
+impl Refusals {
+    /// Counts a refusal, and says whether it is the first of its user, address and reason.
+    pub fn is_first(&mut self, refused: &Refused, from: IpAddr) -> bool {
+        let (named, key) = (self.repeated.entry(refused.reason).or_default(), (refused.user.clone(), from));
+        if let Some(times) = named.get_mut(&key) {
+            *times += 1;
+        } else if named.len() < MAX_NAMED {
+            return named.insert(key, 0).is_none();
+        } else {
+            self.unnamed += 1;
+        }
+        false
+    }
+
+    /// Logs how many were not logged.
+    pub fn summarize(self) {
+        for (reason, named) in self.repeated {
+            for ((user, from), times) in named.into_iter().filter(|(_, times)| *times > 0) {
+                info!(target: "audit", user, %from, reason = reason.label(), times, "more requests without permission");
+            }
+        }
+        if self.unnamed > 0 {
+            info!(target: "audit", times = self.unnamed, "requests without permission from too many callers to name");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_caller_is_logged_once_and_a_flood_of_callers_is_only_counted() {
+        let mut refusals = Refusals::default();
+        let callers = (0..=255).chain(0..=255).map(|host| IpAddr::from([10, 0, 0, host]));
+        assert_eq!(callers.filter(|from| refusals.is_first(&Refused::unsigned(), *from)).count(), MAX_NAMED);
+        assert_eq!(refusals.unnamed, 2 * 56);
+    }
+}

@@ -1,0 +1,168 @@
+//! The settings of access control, the same for all servers, and the files that they name.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+use access::{Decision, Mode, Policy};
+use protocol::signature::{Credentials, Secret};
+
+use crate::config::{self, Reader};
+
+/// Bytes of each file at most.
+const MAX_FILE: u64 = 256 << 10;
+
+const MODES: [(&str, Mode); 3] = [("off", Mode::Off), ("report", Mode::Report), ("enforce", Mode::Enforce)];
+const DECISIONS: [(&str, Decision); 2] = [("deny", Decision::Deny), ("allow", Decision::Allow)];
+const JAVA_SUPER: &str = "initAuthenticationUser";
+const JAVA_INNER: &str = "innerClientAuthenticationCredentials";
+
+/// No request changes these. The files are read again every second.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Settings {
+    /// `aclMode`: `off`, `report` or `enforce`. Default `off`; `enforce` with Java's `authenticationEnabled=true` or
+    /// `authorizationEnabled=true`.
+    pub mode: Mode,
+    /// `aclDefaultPolicy`: `deny` or `allow`, for topics and groups that no entry matches. Default `deny`.
+    pub default: Decision,
+    /// `aclFile`: a properties file that overrides those two while the server runs. It must exist. Default none.
+    pub file: Option<PathBuf>,
+    /// `innerUserFile`: lines `name:secret`. The first signs and seals, all are accepted. Default none.
+    pub inner_user_file: Option<PathBuf>,
+    /// `superUserFile`: lines `name:secret`. Default none.
+    pub super_user_file: Option<PathBuf>,
+    /// `innerClientAuthenticationCredentials`: Java's `{"accessKey":..,"secretKey":..}`; counts as the file's last line.
+    pub inner_user: Option<Secret>,
+    /// `initAuthenticationUser`: Java's `{"username":..,"password":..}`; likewise.
+    pub super_user: Option<Secret>,
+}
+
+impl Settings {
+    /// Reads them. Those with a secret are checked when the server starts, because `read` repeats what it refuses.
+    pub fn read(read: &mut Reader<'_>) -> Settings {
+        let java = read.boolean("authenticationEnabled", false) | read.boolean("authorizationEnabled", false);
+        if read.boolean("aclEnable", false) {
+            read.refuse(
+                "aclEnable",
+                "false: convert plain_acl.yml with `gantry access import`, and use aclMode",
+            );
+        }
+        let (mode, default) = read_live(read, if java { Mode::Enforce } else { Mode::Off }, Decision::Deny);
+        Settings {
+            mode,
+            default,
+            file: read.optional("aclFile").map(PathBuf::from),
+            inner_user_file: read.optional("innerUserFile").map(PathBuf::from),
+            super_user_file: read.optional("superUserFile").map(PathBuf::from),
+            inner_user: read.optional(JAVA_INNER).map(Secret::new),
+            super_user: read.optional(JAVA_SUPER).map(Secret::new),
+        }
+    }
+
+    /// Returns those that hold no secret.
+    pub fn to_properties(&self) -> Vec<(&'static str, String)> {
+        let path =
+            |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string()).unwrap_or_default();
+        let mut pairs = live_properties(self.mode, self.default).to_vec();
+        pairs.extend([
+            ("aclFile", path(&self.file)),
+            ("innerUserFile", path(&self.inner_user_file)),
+            ("superUserFile", path(&self.super_user_file)),
+        ]);
+        pairs
+    }
+
+    /// Returns the others, for a server that rewrites its own configuration file.
+    pub fn secret_properties(&self) -> Vec<(String, String)> {
+        let given = [(JAVA_INNER, &self.inner_user), (JAVA_SUPER, &self.super_user)].into_iter();
+        given.filter_map(|(key, value)| Some((key.to_owned(), value.as_ref()?.expose().to_owned()))).collect()
+    }
+
+    /// Brings `policy` up to the files and returns their problems. What a bad file said before stays, and the others count.
+    pub(super) fn load(&self, policy: &mut Policy) -> Vec<String> {
+        let loaded = [self.load_inner_users(policy), self.load_super_users(policy), self.load_mode(policy)];
+        loaded.into_iter().filter_map(Result::err).collect()
+    }
+
+    fn load_inner_users(&self, policy: &mut Policy) -> Result<(), String> {
+        let mut users = read_users("innerUserFile", self.inner_user_file.as_deref())?;
+        users.extend(java_user(JAVA_INNER, self.inner_user.as_ref(), "accessKey", "secretKey")?);
+        if users.is_empty() && !policy.inner_users.is_empty() {
+            return Err(
+                "innerUserFile is empty or gone; restore it, passwords are sealed with its secret".to_owned()
+            );
+        }
+        policy.inner_users = users;
+        Ok(())
+    }
+
+    fn load_super_users(&self, policy: &mut Policy) -> Result<(), String> {
+        let mut users = read_users("superUserFile", self.super_user_file.as_deref())?;
+        users.extend(java_user(JAVA_SUPER, self.super_user.as_ref(), "username", "password")?);
+        policy.super_users = users;
+        Ok(())
+    }
+
+    fn load_mode(&self, policy: &mut Policy) -> Result<(), String> {
+        let mut wanted = (policy.mode, policy.default);
+        if let Some(path) = &self.file {
+            let problem = |why: &dyn std::fmt::Display| format!("aclFile={}: {why}", path.display());
+            let pairs = config::parse(&read_file(path).map_err(|e| problem(&e))?).map_err(|e| problem(&e))?;
+            // A file is empty for a moment while it is overwritten, and that must not switch rights off.
+            if !pairs.is_empty() {
+                let mut read = Reader::new(&pairs);
+                wanted = read_live(&mut read, self.mode, self.default);
+                read.finish().map_err(|e| problem(&e))?;
+            }
+        }
+        if wanted.0 != Mode::Off && policy.inner_users.is_empty() {
+            let mode = MODES[wanted.0 as usize].0;
+            return Err(format!(
+                "aclMode={mode} needs an inner user; put a line name:secret into innerUserFile"
+            ));
+        }
+        (policy.mode, policy.default) = wanted;
+        Ok(())
+    }
+}
+
+pub(super) fn live_properties(mode: Mode, default: Decision) -> [(&'static str, String); 2] {
+    [
+        ("aclMode", MODES[mode as usize].0.to_owned()),
+        ("aclDefaultPolicy", DECISIONS[default as usize].0.to_owned()),
+    ]
+}
+
+fn read_live(read: &mut Reader<'_>, mode: Mode, default: Decision) -> (Mode, Decision) {
+    (read.choice("aclMode", mode, &MODES), read.choice("aclDefaultPolicy", default, &DECISIONS))
+}
+
+fn read_users(key: &str, path: Option<&Path>) -> Result<Vec<Credentials>, String> {
+    let Some(path) = path else { return Ok(Vec::new()) };
+    match read_file(path).and_then(|text| Credentials::parse_lines(&text).map_err(io::Error::other)) {
+        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+        users => users.map_err(|e| format!("{key}={}: {e}", path.display())),
+    }
+}
+
+fn java_user(
+    key: &str,
+    json: Option<&Secret>,
+    name: &str,
+    secret: &str,
+) -> Result<Option<Credentials>, String> {
+    let Some(json) = json else { return Ok(None) };
+    let object = protocol::json::parse(json.expose().as_bytes()).unwrap_or_default();
+    match [name, secret].map(|field| object[field].as_str().filter(|text| !text.is_empty())) {
+        [Some(name), Some(secret)] => Ok(Some(Credentials::new(name, secret))),
+        _ => Err(format!(r#"{key}: allowed is {{"{name}":"..","{secret}":".."}}"#)),
+    }
+}
+
+fn read_file(path: &Path) -> io::Result<String> {
+    let text = io::read_to_string(File::open(path)?.take(MAX_FILE + 1))?;
+    if text.len() as u64 > MAX_FILE {
+        return Err(io::Error::other(format!("it has more than {MAX_FILE} bytes")));
+    }
+    Ok(text)
+}
