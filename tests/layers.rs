@@ -11,14 +11,15 @@ use std::process::Command;
 /// A crate that does not exist yet has its line already.
 const ARROWS: &[(&str, &[&str])] = &[
     ("protocol", &[]),
-    ("daemon", &["protocol", "access"]),
+    ("tls", &[]),
+    ("daemon", &["protocol", "access", "tls"]),
     ("manifest", &[]),
     ("access", &["protocol"]),
-    ("remoting", &["protocol"]),
+    ("remoting", &["protocol", "tls"]),
     ("store", &["protocol"]),
     ("planner", &["manifest"]),
     ("client", &["protocol", "remoting"]),
-    ("replication", &["protocol", "store"]),
+    ("replication", &["protocol", "tls", "store"]),
     ("namesrv", &["protocol", "access", "remoting", "daemon"]),
     ("controller", &["protocol", "access", "remoting", "daemon"]),
     ("broker", &["protocol", "access", "remoting", "store", "replication", "client", "daemon"]),
@@ -27,7 +28,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("console", &["protocol", "access", "manifest", "planner", "client", "members", "daemon"]),
     ("operator", &["manifest", "planner", "client", "members", "daemon"]),
     ("local", &["manifest", "planner", "members", "namesrv", "controller", "broker", "proxy", "daemon"]),
-    ("bench", &["protocol", "client", "local"]),
+    ("bench", &["protocol", "tls", "client", "local"]),
     ("cli", &["manifest", "planner", "protocol", "client", "store", "members", "console", "local", "bench"]),
     ("tests", &["*"]),
 ];

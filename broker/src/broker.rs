@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use daemon::metrics::RequestMetrics;
+use daemon::tls::Tls;
 use parking_lot::Mutex;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
@@ -13,6 +14,7 @@ use protocol::codes::ResponseCode;
 use protocol::frame::Prepared;
 use protocol::names::{HIDDEN_TOPICS, SCHEDULE_TOPIC};
 use protocol::properties::{self, names};
+use remoting::ClientOptions;
 use replication::Leader;
 use store::{Queue, Store};
 use tokio::sync::Notify;
@@ -63,6 +65,8 @@ pub struct Broker {
     pub config: Config,
     /// Those of them that change while it runs, as they are now.
     pub live: Live,
+    /// How its connections are encrypted; not at all, unless it is given that of its process.
+    pub tls: Tls,
     /// Whose messages its folder holds: its own.
     pub identity: Identity,
     /// Its messages.
@@ -135,6 +139,11 @@ pub struct Broker {
 }
 
 impl Broker {
+    /// Returns how it calls other members.
+    pub fn client_options(&self) -> ClientOptions {
+        ClientOptions { tls: self.tls.connector(), ..ClientOptions::default() }
+    }
+
     /// Makes a broker of an open store and the tables in its folder. `address` is where clients reach it unless
     /// `brokerIP1` says otherwise.
     pub fn new(
@@ -172,6 +181,7 @@ impl Broker {
             groups: Groups::load(&folder, now_ms())?,
             offsets: Offsets::load(&folder, now_ms())?,
             metadata: MetadataLog::new(&store),
+            tls: Tls::default(),
             delays: Delays::default(),
             timers: Timers::default(),
             transactions: Transactions::default(),

@@ -61,10 +61,14 @@ impl Forwarder {
     /// Makes one, where masters are elected.
     pub fn new(broker: &Arc<Broker>) -> Option<Box<Forwarder>> {
         let failover = broker.failover.clone()?;
+        let options = remoting::ClientOptions {
+            on_request: Some(replies::pass_on(broker.clone())),
+            ..broker.client_options()
+        };
         Some(Box::new(Forwarder {
             broker: broker.clone(),
             standing: failover.standing(),
-            upstream: Upstream::new(failover.standing(), replies::pass_on(broker.clone())),
+            upstream: Upstream::new(failover.standing(), options),
             failover,
             held: VecDeque::new(),
             held_bytes: 0,
@@ -152,7 +156,9 @@ impl Forwarder {
         let Ok(ForwardedFor { client, epoch, .. }) = ForwardedFor::decode(&frame.header.ext) else { return };
         self.came_for = epoch as u64;
         // Whose address a message is stored with, those may say who may say it by a PROXY header.
-        if self.broker.config.limits.proxy_protocol_from.contain(peer.addr.ip()) {
+        if peer.tls.may_act_as_member()
+            && self.broker.config.limits.proxy_protocol_from.contain(peer.addr.ip())
+        {
             peer.addr = client.parse().unwrap_or(peer.addr);
         }
     }

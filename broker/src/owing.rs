@@ -524,7 +524,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let broker = test_slave::open(dir.path(), &MemoryDisk::new(64 << 20));
         let addr = "127.0.0.1:1".parse().unwrap();
-        let mut owing = Owing::new(broker, Peer { id: 1, addr, local: addr, mailbox: Arc::default() });
+        let mut owing = Owing::new(broker, Peer::new(1, addr, addr, Arc::default()));
         let mut request = Vec::new();
         frame::encode(&mut request, &CommandHead::request(Serialization::Json, 34, 7), &NoFields, b"");
         let Decoded::Frame(request, _) = frame::decode(&request) else { panic!() };

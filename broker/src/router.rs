@@ -238,6 +238,12 @@ pub fn answer(
         // Always done already: index entries go with their segment, and queues with their topic.
         RequestCode::CLEAN_EXPIRED_CONSUMEQUEUE | RequestCode::CLEAN_UNUSED_TOPIC => Answer::done(),
 
+        RequestCode::EXCHANGE_BROKER_HA_INFO if !peer.tls.may_act_as_member() => {
+            return Err(Refusal::new(
+                ResponseCode::NO_PERMISSION,
+                daemon::tls::Reason::NotMember.to_string(),
+            ));
+        }
         RequestCode::EXCHANGE_BROKER_HA_INFO => {
             match replication::exchange_ha_info(broker, peer, &decode(frame)?)? {
                 None => Answer::done(),

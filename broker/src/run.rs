@@ -10,6 +10,7 @@ use daemon::addresses::{self, BindError, bind, bind_optional};
 use daemon::health::Health;
 use daemon::metrics::Metrics;
 use daemon::signals::Shutdown;
+use daemon::tls::{self, Port, Tls};
 use protocol::names::HIDDEN_TOPICS;
 use remoting::Stats;
 use store::disk::real::RealDisk;
@@ -41,6 +42,9 @@ pub enum RunError {
     /// A port cannot be used.
     #[error(transparent)]
     Bind(#[from] BindError),
+    /// The TLS settings cannot be used.
+    #[error(transparent)]
+    Tls(#[from] tls::StartError),
     /// No address that clients could use is known.
     #[error("the address of this broker is not known: {0}; set brokerIP1")]
     Address(io::Error),
@@ -157,7 +161,7 @@ impl Sockets {
 pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Result<(), RunError> {
     let basis = Basis { given: config.to_properties(), config: config.clone() };
     let Listeners { remoting, fast, ha, http, admin } = listeners;
-    let process = Process::start(basis, Lasting::ForNow, Doors { http, admin }, shutdown);
+    let process = Process::start(basis, Lasting::ForNow, Doors { http, admin }, shutdown)?;
     let identity = tokio::task::block_in_place(|| Identity::open(&config))?;
     process.member.begin(identity);
     process.run_broker(config, Sockets { clients: [remoting, fast], slaves: ha }).await
@@ -176,7 +180,7 @@ pub async fn run_with_live(
     sockets: impl AsyncFnOnce(&Config) -> Result<Sockets, RunError>,
     shutdown: Shutdown,
 ) -> Result<(), RunError> {
-    let mut process = Process::start(basis, Lasting::Kept, doors, shutdown.clone());
+    let mut process = Process::start(basis, Lasting::Kept, doors, shutdown.clone())?;
     let begun = tokio::select! {
         () = shutdown.wait() => return Ok(()),
         begun = process.wait_for_settings(file) => begun?,
@@ -190,6 +194,7 @@ struct Process {
     member: Arc<Member>,
     health: Health,
     metrics: Metrics,
+    tls: Tls,
     shutdown: Shutdown,
     /// Ends with the process.
     tasks: JoinSet<()>,
@@ -197,12 +202,13 @@ struct Process {
 }
 
 impl Process {
-    fn start(basis: Basis, lasting: Lasting, doors: Doors, shutdown: Shutdown) -> Process {
+    fn start(basis: Basis, lasting: Lasting, doors: Doors, shutdown: Shutdown) -> Result<Process, RunError> {
         daemon::open_files::raise_limit();
         for unknown in &basis.config.unknown {
             warn!("{unknown}");
         }
         let (health, metrics) = (Health::new(), Metrics::new());
+        let tls = tls::start(&basis.config.tls, &metrics)?;
         let token = basis.config.admin_token_file.clone();
         let member = Member::new(basis, lasting, health.clone());
         let mut tasks = JoinSet::new();
@@ -216,16 +222,16 @@ impl Process {
         }
         // Without a token file nobody would be let in.
         if let (Some(listener), Some(token)) = (doors.admin, token) {
-            let member = member.clone();
+            let (member, tls) = (member.clone(), tls.clone());
             tasks.spawn(async move {
-                if let Err(e) = daemon::admin::serve(listener, token, member).await {
+                if let Err(e) = daemon::admin::serve(listener, &tls, token, member).await {
                     error!("the admin port broke, nobody can look after this broker: {e}");
                 }
             });
         }
         health.set_started();
         let beating = tasks.spawn(health.clone().keep_beating(shutdown.clone()));
-        Process { member, health, metrics, shutdown, tasks, beating }
+        Ok(Process { member, health, metrics, tls, shutdown, tasks, beating })
     }
 
     /// Returns the settings to begin with, once there are some and the store is the right one.
@@ -254,8 +260,11 @@ impl Process {
             // What slaves are told is where the socket really is.
             config.ha.listen_port = listener.local_addr().map_err(RunError::Address)?.port();
         }
+        let secure = bind_optional(config.bind_address, config.secure_port, "secureListenPort").await?;
         let store = open(&config, &self.health)?;
-        let broker = Arc::new(Broker::new(config, store.clone(), address, metrics::requests())?);
+        let mut broker = Broker::new(config, store.clone(), address, metrics::requests())?;
+        broker.tls = self.tls.clone();
+        let broker = Arc::new(broker);
         tokio::task::block_in_place(|| metadata::apply::recover(&broker)).map_err(RunError::Recover)?;
         tokio::task::block_in_place(|| elected::prepare(&broker)).map_err(RunError::Start)?;
         if broker.terms.leads() {
@@ -269,7 +278,7 @@ impl Process {
         tokio::task::block_in_place(|| later::hold::look(&broker));
         store.start().map_err(RunError::Start)?;
         tokio::task::block_in_place(|| self.member.serve(&broker));
-        let served = serve(&broker, sockets, &stats, &self.health, &self.shutdown).await;
+        let served = serve(&broker, sockets, secure, &stats, &self.health, &self.shutdown).await;
         self.health.set_not_ready("stopping");
         tokio::task::block_in_place(|| {
             if let Err(e) = broker.persist_offsets() {
@@ -317,6 +326,7 @@ fn restore_topics(broker: &Broker) {
 async fn serve(
     broker: &Arc<Broker>,
     sockets: Sockets,
+    secure: Option<TcpListener>,
     stats: &Arc<Stats>,
     health: &Health,
     shutdown: &Shutdown,
@@ -326,9 +336,11 @@ async fn serve(
     // Connections end a moment after the broker began to refuse, so that open answers leave first.
     let (stop_connections, connections_stop) = watch::channel(false);
     let mut servers = JoinSet::new();
-    for listener in sockets.clients {
-        servers.spawn(remoting::serve(
+    let usual = sockets.clients.map(|listener| (listener, Port::Main));
+    for (listener, port) in usual.into_iter().chain(secure.zip(Some(Port::Secure))) {
+        servers.spawn(remoting::serve_tls(
             listener,
+            broker.tls.acceptor(port),
             service.clone(),
             limits.clone(),
             stats.clone(),

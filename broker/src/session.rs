@@ -267,7 +267,7 @@ mod tests {
     /// Has a session prepare a send; `between` happens before it is appended. Returns the answer's code.
     fn send(broker: &Arc<Broker>, between: impl FnOnce()) -> ResponseCode {
         let addr = "127.0.0.1:1".parse().unwrap();
-        let peer = Peer { id: 1, addr, local: addr, mailbox: Arc::default() };
+        let peer = Peer::new(1, addr, addr, Arc::default());
         let mut session = BrokerService(broker.clone()).accept(&peer);
         let head = CommandHead::request(Serialization::Json, RequestCode::SEND_MESSAGE.0, 7);
         let fields = [

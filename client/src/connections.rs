@@ -46,7 +46,9 @@ impl Connections {
     /// # Errors
     /// [`CallError::Connect`]; try another server, or later.
     pub async fn to(&self, addr: &str) -> Result<Client, CallError> {
-        if let Some(client) = self.open.lock().get(addr).filter(|client| !client.is_lost()) {
+        if let Some(client) =
+            self.open.lock().get(addr).filter(|client| !client.is_lost() && !client.is_outdated())
+        {
             return Ok(client.clone());
         }
         let client = match &self.way {

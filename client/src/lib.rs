@@ -54,4 +54,5 @@ mod scripted;
 pub use connections::Connections;
 pub use error::RequestError;
 pub use protocol::signature::{Credentials, Secret, Signer};
+pub use remoting::tls;
 pub use remoting::{CallError, Client, ClientOptions};

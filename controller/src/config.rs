@@ -25,6 +25,8 @@ pub struct Config {
     pub bind_address: IpAddr,
     /// `listenPort`: the port for brokers, tools and the other controllers. Default 9878.
     pub listen_port: u16,
+    /// `tls.*`: modes and certificates.
+    pub tls: daemon::tls::Config,
     /// `healthPort`: the HTTP port for probes and metrics, 0 for none. Default 0.
     pub health_port: u16,
     /// `adminPort`: the HTTP port for status, live settings and orders, 0 for none. Default 0.
@@ -75,6 +77,7 @@ impl Config {
             cluster: read.text("brokerClusterName", "DefaultCluster"),
             bind_address: read.parsed("bindAddress", everywhere, "an IP address", |text| text.parse().ok()),
             listen_port,
+            tls: daemon::tls::Config::read(&mut read),
             health_port: read.number("healthPort", 0, 0..=65535),
             admin_port: read.number("adminPort", 0, 0..=65535),
             token_file: read.optional("adminTokenFile").map(PathBuf::from),
@@ -93,7 +96,7 @@ impl Config {
 
     /// Returns the settings that need a restart, as they are read.
     pub fn static_properties(&self) -> Vec<(String, String)> {
-        owned([
+        let own = owned([
             ("brokerClusterName", self.cluster.clone()),
             ("bindAddress", self.bind_address.to_string()),
             ("listenPort", self.listen_port.to_string()),
@@ -103,7 +106,8 @@ impl Config {
             ("controllerStorePath", self.store.display().to_string()),
             ("controllerAddress", self.address.clone()),
             ("logFormat", word(LOG_FORMATS, self.log_format)),
-        ])
+        ]);
+        [own, self.tls.to_properties()].concat()
     }
 }
 

@@ -9,6 +9,7 @@ use daemon::addresses::{BindError, bind, bind_optional};
 use daemon::health::Health;
 use daemon::metrics::Metrics;
 use daemon::signals::Shutdown;
+use daemon::tls::{self, Port, Tls};
 use remoting::Limits;
 use tokio::net::TcpListener;
 use tracing::{info, warn};
@@ -26,6 +27,9 @@ pub enum RunError {
     /// A port cannot be used.
     #[error(transparent)]
     Bind(#[from] BindError),
+    /// The TLS settings cannot be used.
+    #[error(transparent)]
+    Tls(#[from] tls::StartError),
     /// The store cannot be used.
     #[error(
         "open controllerStorePath={}: {source}; if it is damaged and a majority of the controllers runs, empty the folder",
@@ -83,8 +87,11 @@ pub async fn run(
     config.unknown.iter().for_each(|unknown| warn!("{unknown}"));
     daemon::open_files::raise_limit();
     let (path, token_file) = (config.store.clone(), config.token_file.clone());
-    let controller = open(config, live_file).await.map_err(|source| RunError::Store { path, source })?;
-    let (health, metrics, node) = (Health::new(), Metrics::new(), &controller.node);
+    let (health, metrics) = (Health::new(), Metrics::new());
+    let tls = tls::start(&config.tls, &metrics)?;
+    let controller =
+        open(config, live_file, tls.clone()).await.map_err(|source| RunError::Store { path, source })?;
+    let node = &controller.node;
     let router =
         Router { controller: controller.clone(), requests: metrics::register(&metrics, &controller) };
     health.set_started();
@@ -101,7 +108,7 @@ pub async fn run(
     };
     let admin = async {
         let Some(listener) = listeners.admin else { return pending().await };
-        daemon::admin::serve_directed(listener, token_file, controller.clone()).await
+        daemon::admin::serve_directed(listener, &tls, token_file, controller.clone()).await
     };
     let close = Shutdown::new();
     let retired = async {
@@ -120,8 +127,16 @@ pub async fn run(
         close.trigger();
         pending().await
     };
+    let serving = remoting::serve_tls(
+        listeners.remoting,
+        tls.acceptor(Port::Controller),
+        Arc::new(router),
+        limits(),
+        Arc::default(),
+        close.receiver(),
+    );
     let ended = tokio::select! {
-        () = remoting::serve(listeners.remoting, Arc::new(router), limits(), Arc::default(), close.receiver()) => Ok(()),
+        () = serving => Ok(()),
         broken = probes => broken.map_err(RunError::Http),
         broken = admin => broken.map_err(RunError::Http),
         why = duties => Err(RunError::Raft(why)),
@@ -130,9 +145,9 @@ pub async fn run(
     ended.inspect(|()| info!("controller stopped"))
 }
 
-async fn open(config: Config, live_file: Option<PathBuf>) -> io::Result<Arc<Controller>> {
+async fn open(config: Config, live_file: Option<PathBuf>, tls: Tls) -> io::Result<Arc<Controller>> {
     let disk = Disk::open(&config.store).await?;
-    let settings = Settings::load(config, live_file, disk.clone()).await?;
+    let settings = Settings::load(config, live_file, tls, disk.clone()).await?;
     let node = Node::start(disk, settings.clone()).await?;
     Ok(Arc::new(Controller::new(settings, node)))
 }

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use daemon::admin::{MAX_CONFIG, are_equal, read_token};
 use daemon::config::{self, Problem, Reader};
+use daemon::tls::Tls;
 use parking_lot::{Mutex, RwLock};
 use tracing::{info, warn};
 
@@ -23,6 +24,7 @@ pub struct Settings {
     /// As at the start.
     pub config: Config,
     pub file: Option<PathBuf>,
+    pub tls: Tls,
     disk: Arc<Disk>,
     /// The revision, once a text was taken over, and what holds.
     current: RwLock<(Option<u64>, Arc<Live>)>,
@@ -33,7 +35,12 @@ pub struct Settings {
 
 impl Settings {
     /// Takes over what was kept, then what the files have.
-    pub async fn load(config: Config, file: Option<PathBuf>, disk: Arc<Disk>) -> io::Result<Arc<Settings>> {
+    pub async fn load(
+        config: Config,
+        file: Option<PathBuf>,
+        tls: Tls,
+        disk: Arc<Disk>,
+    ) -> io::Result<Arc<Settings>> {
         // Without a live file the settings of the start are the owner's latest word.
         let kept = disk.live_text().await?.filter(|_| file.is_some());
         set_log_level(&config.live.log_level);
@@ -41,6 +48,7 @@ impl Settings {
         let settings = Arc::new(Settings {
             config,
             file,
+            tls,
             disk,
             current,
             text: Mutex::default(),
@@ -88,6 +96,9 @@ impl Settings {
             return Ok(self.revision());
         }
         let pairs = config::parse(text).map_err(|e| format!("{e}; live settings are lines of key=value"))?;
+        if let Some((key, _)) = pairs.iter().find(|(key, _)| daemon::tls::is_key(key)) {
+            return Err(format!("{key}: TLS is changed in the file of tls.config.file"));
+        }
         let fixed = self.config.static_properties();
         if let Some((key, value)) = pairs.iter().find(|(key, _)| fixed.iter().any(|(fixed, _)| fixed == key))
         {

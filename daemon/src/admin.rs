@@ -15,6 +15,7 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
+use tls::{Port, Tls};
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpListener;
 
@@ -66,8 +67,13 @@ pub enum OrderError {
 ///
 /// # Errors
 /// The listener broke; the process should stop.
-pub async fn serve(listener: TcpListener, token: PathBuf, process: Arc<dyn Administered>) -> io::Result<()> {
-    serve_bounded(listener, router(token, process)).await
+pub async fn serve(
+    listener: TcpListener,
+    tls: &Tls,
+    token: PathBuf,
+    process: Arc<dyn Administered>,
+) -> io::Result<()> {
+    serve_bounded(listener, tls.acceptor(Port::Members), router(token, process)).await
 }
 
 /// Serves the admin port of a process that takes orders, as [`serve`] does. Without a token file everybody is let in.
@@ -76,6 +82,7 @@ pub async fn serve(listener: TcpListener, token: PathBuf, process: Arc<dyn Admin
 /// The listener broke; the process should stop.
 pub async fn serve_directed<P: Directed>(
     listener: TcpListener,
+    tls: &Tls,
     token: Option<PathBuf>,
     process: Arc<P>,
 ) -> io::Result<()> {
@@ -85,7 +92,7 @@ pub async fn serve_directed<P: Directed>(
         .route("/admin/v1/orders", post(order::<P>).fallback(wrong_method))
         .with_state(process.clone())
         .merge(routes(process, DIRECTED_PATHS));
-    serve_bounded(listener, guarded(routes, token)).await
+    serve_bounded(listener, tls.acceptor(Port::Members), guarded(routes, token)).await
 }
 
 fn router(token: PathBuf, process: Arc<dyn Administered>) -> Router {
@@ -236,7 +243,11 @@ mod tests {
             std::fs::write(&token, "secret\n").unwrap();
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             let address = listener.local_addr().unwrap();
-            tokio::spawn(serve(listener, token.clone(), Arc::new(Process)));
+            tokio::spawn(serve_bounded(
+                listener,
+                tls::Acceptor::default(),
+                router(token.clone(), Arc::new(Process)),
+            ));
             Port { address, token }
         }
 

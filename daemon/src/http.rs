@@ -1,5 +1,5 @@
 //! The HTTP ports of a process. The open one: `/startupz`, `/livez` and `/readyz` for probes, `/metrics` for Prometheus.
-//! The other is [`crate::admin`]'s. Plain HTTP, one request per connection, few connections, each for a few seconds only: whoever can
+//! The other is [`crate::admin`]'s. One request per connection, few connections, each for a few seconds only: whoever can
 //! reach this port cannot make the process hold much for him.
 
 use std::collections::BTreeMap;
@@ -16,8 +16,9 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use parking_lot::Mutex;
+use tls::{Acceptor, Socket};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Sleep;
 
@@ -45,13 +46,17 @@ const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset
 /// # Errors
 /// The listener broke; the process should stop.
 pub async fn serve(listener: TcpListener, health: Health, metrics: Metrics) -> io::Result<()> {
-    serve_bounded(listener, router(health, metrics)).await
+    serve_bounded(listener, Acceptor::default(), router(health, metrics)).await
 }
 
 /// Serves any routes within the bounds of this module.
-pub(crate) async fn serve_bounded(listener: TcpListener, routes: Router) -> io::Result<()> {
+pub(crate) async fn serve_bounded(
+    listener: TcpListener,
+    acceptor: Acceptor,
+    routes: Router,
+) -> io::Result<()> {
     let permits = Arc::new(Semaphore::new(MAX_CONNECTIONS));
-    let listener = BoundedListener { listener, permits, shares: Arc::default() };
+    let listener = BoundedListener { listener, acceptor, permits, shares: Arc::default() };
     axum::serve(listener, routes.layer(axum::middleware::map_response(close_after))).await
 }
 
@@ -78,6 +83,7 @@ async fn close_after(mut response: Response) -> Response {
 
 struct BoundedListener {
     listener: TcpListener,
+    acceptor: Acceptor,
     permits: Arc<Semaphore>,
     shares: Arc<Mutex<Shares>>,
 }
@@ -127,6 +133,8 @@ impl axum::serve::Listener for BoundedListener {
                 Ok((stream, peer)) => {
                     let Some(share) = Share::take(&self.shares, peer.ip()) else { continue };
                     let deadline = Box::pin(tokio::time::sleep(CONNECTION_LIMIT));
+                    let acceptor = self.acceptor.clone();
+                    let stream = Stream::Opening(Box::pin(async move { acceptor.accept(stream).await }));
                     return (BoundedStream { stream, deadline, _share: share, _permit: permit }, peer);
                 }
                 Err(error) => {
@@ -142,9 +150,28 @@ impl axum::serve::Listener for BoundedListener {
     }
 }
 
+/// The handshake is part of the first read, so that a slow one does not hold up the listener.
+enum Stream {
+    Opening(Pin<Box<dyn Future<Output = io::Result<Socket>> + Send>>),
+    Open(Socket),
+    Refused,
+}
+
+impl Stream {
+    fn poll_open(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<&mut Socket>> {
+        if let Stream::Opening(opening) = self {
+            *self = ready!(opening.as_mut().poll(cx)).map_or(Stream::Refused, Stream::Open);
+        }
+        Poll::Ready(match self {
+            Stream::Open(socket) => Ok(socket),
+            _ => Err(io::ErrorKind::PermissionDenied.into()),
+        })
+    }
+}
+
 /// A connection that gives its place back when it ends, and ends when its time is up.
 struct BoundedStream {
-    stream: TcpStream,
+    stream: Stream,
     deadline: Pin<Box<Sleep>>,
     _share: Share,
     _permit: Option<OwnedSemaphorePermit>,
@@ -155,9 +182,11 @@ impl BoundedStream {
     fn poll_in_time<T>(
         &mut self,
         cx: &mut Context<'_>,
-        poll: impl FnOnce(Pin<&mut TcpStream>, &mut Context<'_>) -> Poll<io::Result<T>>,
+        poll: impl FnOnce(Pin<&mut Socket>, &mut Context<'_>) -> Poll<io::Result<T>>,
     ) -> Poll<io::Result<T>> {
-        if let Poll::Ready(result) = poll(Pin::new(&mut self.stream), cx) {
+        if let Poll::Ready(socket) = self.stream.poll_open(cx)
+            && let Poll::Ready(result) = poll(Pin::new(socket?), cx)
+        {
             return Poll::Ready(result);
         }
         ready!(self.deadline.as_mut().poll(cx));
@@ -194,6 +223,7 @@ mod tests {
     use super::*;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::TcpSocket;
+    use tokio::net::TcpStream;
 
     async fn start() -> (SocketAddr, Health) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();

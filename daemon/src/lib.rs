@@ -10,6 +10,7 @@
 //! | [`http`]    | the port for probes and Prometheus                                   |
 //! | [`admin`]   | the port for whoever looks after the process, behind a token         |
 //! | [`mod@access`] | who is let in: the files of the gate, the audit log               |
+//! | [`tls`]     | which TLS modes and certificates hold, as their files change         |
 //! | [`signals`] | the one stop signal everybody waits for                              |
 //! | [`addresses`]  | where it listens, and under which address others see it            |
 //! | [`open_files`] | how many files and sockets it may have open                       |
@@ -29,3 +30,4 @@ pub mod logs;
 pub mod metrics;
 pub mod open_files;
 pub mod signals;
+pub mod tls;

@@ -186,6 +186,7 @@ pub const BROKER_KEYS: &[ConfigKey] = &[
     key("recallMessageEnable", Restart(Flag)),
     key("regionId", Restart(Text)),
     key("registerNameServerPeriod", Restart(Number(10_000, 60_000))),
+    key("secureListenPort", Forbidden),
     key("serverChannelMaxIdleTimeSeconds", Restart(Number(1, 86_400))),
     key("slaveReadEnable", Field("spec.brokers.slaveRead")),
     key("slaveTimeout", Live(Number(1, 60_000))),

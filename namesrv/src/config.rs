@@ -24,6 +24,8 @@ pub struct Config {
     /// `listenerPorts`: further ports, `name=port` separated by `,`: each answers with the addresses that brokers named
     /// for the listener of that name, and leaves out brokers that named none. Default none, 7 at most.
     pub listener_ports: Vec<(String, u16)>,
+    /// `tls.*`: modes and certificates.
+    pub tls: daemon::tls::Config,
     /// `healthPort`: the HTTP port for probes and metrics, 0 for none. Default 0.
     pub health_port: u16,
     /// `warmUpMillis`: how long the server waits for brokers at most before it says that it is ready; when brokers have
@@ -107,6 +109,7 @@ impl Config {
             bind_address: read.parsed("bindAddress", bind_address, "an IP address", |text| text.parse().ok()),
             listen_port: read.number("listenPort", 9876, 0..=u16::MAX),
             listener_ports: read.parsed("listenerPorts", Vec::new(), LISTENER_PORTS, listener_ports),
+            tls: daemon::tls::Config::read(&mut read),
             health_port: read.number("healthPort", 0, 0..=u16::MAX),
             warm_up: read.duration("warmUpMillis", Unit::Milliseconds, 0, 0..=600_000),
             kv_config_path: read.optional("kvConfigPath").map_or_else(default_kv_config_path, PathBuf::from),
@@ -183,7 +186,8 @@ impl Config {
             ("maxUnansweredBytes", self.max_unanswered_bytes.to_string()),
         ];
         pairs.extend(self.live.to_properties());
-        pairs.into_iter().map(|(key, value)| (key.to_owned(), value)).collect()
+        let own = pairs.into_iter().map(|(key, value)| (key.to_owned(), value));
+        self.tls.to_properties().into_iter().chain(own).collect()
     }
 
     /// Returns the bounds of the connections. A name server's requests are small and its connections idle, so the read

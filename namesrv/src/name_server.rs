@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Instant;
 
+use daemon::tls::Tls;
 use parking_lot::{Mutex, RwLock};
 use remoting::{Mailbox, Peer};
 use tokio::sync::mpsc;
@@ -24,6 +25,8 @@ pub struct NameServer {
     pub routes: RwLock<Routes>,
     /// The KV configuration.
     pub kv: KvConfig,
+    /// How its connections are encrypted.
+    pub tls: Tls,
     /// When the server started.
     pub started: Instant,
     settings: RwLock<Arc<Config>>,
@@ -35,11 +38,17 @@ pub struct NameServer {
 impl NameServer {
     /// Makes a server with an empty route table, and the receiving end of what it wants to tell brokers.
     #[must_use]
-    pub fn new(config: Config, kv: KvConfig, started: Instant) -> (Self, mpsc::Receiver<MinBrokerIdChange>) {
+    pub fn new(
+        config: Config,
+        kv: KvConfig,
+        tls: Tls,
+        started: Instant,
+    ) -> (Self, mpsc::Receiver<MinBrokerIdChange>) {
         let (changes, waiting) = mpsc::channel(MAX_WAITING_CHANGES);
         let server = Self {
             routes: RwLock::default(),
             kv,
+            tls,
             started,
             settings: RwLock::new(Arc::new(config)),
             connections: Mutex::default(),

@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
+use daemon::tls::Connector;
 use protocol::codes::RequestCode;
 use protocol::frame::{self, CommandHead};
 use protocol::header::Serialization;
 use protocol::requests::NotifyMinBrokerIdChange;
 use tokio::io::AsyncWriteExt;
-use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -20,15 +20,15 @@ use crate::routes::MinBrokerIdChange;
 const TIMEOUT: Duration = Duration::from_millis(300);
 
 /// Sends what is put into the channel until its other end is dropped. Safe to cancel.
-pub async fn run(mut changes: mpsc::Receiver<MinBrokerIdChange>) {
+pub async fn run(mut changes: mpsc::Receiver<MinBrokerIdChange>, tls: Connector) {
     while let Some(change) = changes.recv().await {
         let frame = encode(&change);
         let mut sending = JoinSet::new();
         for addr in change.notify {
-            let frame = frame.clone();
+            let (frame, tls) = (frame.clone(), tls.clone());
             sending.spawn(async move {
                 if let Err(error) =
-                    timeout(TIMEOUT, send(&addr, &frame)).await.unwrap_or_else(|late| Err(late.into()))
+                    timeout(TIMEOUT, send(&tls, &addr, &frame)).await.unwrap_or_else(|late| Err(late.into()))
                 {
                     info!(addr, "broker not told of the new lowest id: {error}");
                 }
@@ -39,8 +39,8 @@ pub async fn run(mut changes: mpsc::Receiver<MinBrokerIdChange>) {
     }
 }
 
-async fn send(addr: &str, frame: &[u8]) -> std::io::Result<()> {
-    let mut stream = TcpStream::connect(addr).await?;
+async fn send(tls: &Connector, addr: &str, frame: &[u8]) -> std::io::Result<()> {
+    let mut stream = tls.connect(addr).await?;
     stream.write_all(frame).await?;
     stream.shutdown().await
 }
@@ -77,7 +77,7 @@ mod tests {
         let unreachable = gone.local_addr().unwrap().to_string();
         drop(gone);
         let (changes, waiting) = mpsc::channel(1);
-        let task = tokio::spawn(run(waiting));
+        let task = tokio::spawn(run(waiting, Connector::default()));
         let change = MinBrokerIdChange {
             broker_name: "a".to_owned(),
             min_broker_id: 1,

@@ -39,7 +39,7 @@ pub async fn ask_for_kv_config(server: &Arc<NameServer>) {
 
 async fn ask_until_answered(addr: String, server: Arc<NameServer>) {
     loop {
-        if let Some(theirs) = ask(&addr).await {
+        if let Some(theirs) = ask(&server, &addr).await {
             match server.kv.merge(&theirs) {
                 Ok(true) => info!(from = addr, "kv config taken over from another name server"),
                 Ok(false) => {}
@@ -53,8 +53,9 @@ async fn ask_until_answered(addr: String, server: Arc<NameServer>) {
 
 /// Returns what a name server has; `None` when it does not answer yet. One that is not ours tells the order
 /// configurations only.
-async fn ask(addr: &str) -> Option<History> {
-    let options = ClientOptions { connect_timeout: TIMEOUT, ..ClientOptions::default() };
+async fn ask(server: &NameServer, addr: &str) -> Option<History> {
+    let options =
+        ClientOptions { connect_timeout: TIMEOUT, tls: server.tls.connector(), ..ClientOptions::default() };
     let client = Client::connect(addr, options).await.ok()?;
     let request = KvNamespace { namespace: ORDER_TOPIC_CONFIG.into(), whole: Some(true) };
     let answer = client.call(RequestCode::GET_KVLIST_BY_NAMESPACE, &request, b"", TIMEOUT).await.ok()?;

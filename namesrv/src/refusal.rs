@@ -40,6 +40,9 @@ pub enum Refusal {
         "No topic route info in name server for the topic: {0}\nIt has just started, and {ROUTES_COME_IN}: ask again."
     )]
     TopicNotKnownYet(String),
+    /// A request of brokers, from somebody who has not shown to be one.
+    #[error("{}", daemon::tls::Reason::NotMember)]
+    NotMember,
     /// Too early: brokers have not had time to register.
     #[error("name server not ready")]
     NotReady,
@@ -88,7 +91,7 @@ impl Refusal {
             Self::Unsupported(_) => ResponseCode::REQUEST_CODE_NOT_SUPPORTED,
             Self::TopicUnknown(_) | Self::TopicNotKnownYet(_) => ResponseCode::TOPIC_NOT_EXIST,
             Self::NoConfigItem { .. } | Self::NoNamespace(_) => ResponseCode::QUERY_NOT_FOUND,
-            Self::BlackListed => ResponseCode::NO_PERMISSION,
+            Self::BlackListed | Self::NotMember => ResponseCode::NO_PERMISSION,
             Self::Missing(_)
             | Self::BadBody(_)
             | Self::ChecksumMismatch

@@ -72,6 +72,14 @@ impl Router {
                     get_route_info::handle(server, listener, &decode(request)?, version, now)?;
                 bytes(json::to_vec(&route, dialect))
             }
+            RequestCode::REGISTER_BROKER
+            | RequestCode::UNREGISTER_BROKER
+            | RequestCode::QUERY_DATA_VERSION
+            | RequestCode::BROKER_HEARTBEAT
+                if !peer.tls.may_act_as_member() =>
+            {
+                return Err(Refusal::NotMember);
+            }
             RequestCode::REGISTER_BROKER => {
                 let (reply, order) =
                     register_broker::handle(server, peer, &decode(request)?, text, version, now)?;

@@ -8,6 +8,7 @@ use daemon::addresses::{BindError, bind, bind_optional};
 use daemon::health::Health;
 use daemon::metrics::Metrics;
 use daemon::signals::Shutdown;
+use daemon::tls::{self, Port};
 use protocol::listeners::INTERNAL;
 use remoting::Stats;
 use remoting::handler::HandlerService;
@@ -31,6 +32,9 @@ pub enum RunError {
     /// A port cannot be used.
     #[error(transparent)]
     Bind(#[from] BindError),
+    /// The TLS settings cannot be used.
+    #[error(transparent)]
+    Tls(#[from] tls::StartError),
     /// The KV configuration cannot be read.
     #[error(transparent)]
     KvConfig(#[from] LoadError),
@@ -76,15 +80,16 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
     daemon::open_files::raise_limit();
     let limits = config.limits();
     let kv = KvConfig::load(config.kv_config_path.clone())?;
-    let (server, changes) = NameServer::new(config, kv, tokio::time::Instant::now().into_std());
-    let (server, stats) = (Arc::new(server), Arc::<Stats>::default());
     let (health, metrics) = (Health::new(), Metrics::new());
+    let tls = tls::start(&config.tls, &metrics)?;
+    let (server, changes) = NameServer::new(config, kv, tls, tokio::time::Instant::now().into_std());
+    let (server, stats) = (Arc::new(server), Arc::<Stats>::default());
     let requests = metrics::register(&metrics, &server, &stats);
 
     // Dropped, and with it aborted, when this function returns.
     let mut tasks = JoinSet::new();
     tasks.spawn(scan(server.clone()));
-    tasks.spawn(notify::run(changes));
+    tasks.spawn(notify::run(changes, server.tls.connector()));
     health.set_started();
     tasks.spawn(health.clone().keep_beating(shutdown.clone()));
 
@@ -93,10 +98,18 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
         if let Ok(addr) = socket.local_addr() {
             info!(%addr, listener = listener.as_deref().unwrap_or(INTERNAL), "name server listens");
         }
+        let acceptor = server.tls.acceptor(listener.clone().map_or(Port::Main, Port::Listener));
         let router = Router::new(server.clone(), requests.clone(), listener);
         let service = Arc::new(HandlerService(Arc::new(router)));
         // The bounds hold for all ports together.
-        servers.spawn(remoting::serve(socket, service, limits.clone(), stats.clone(), shutdown.receiver()));
+        servers.spawn(remoting::serve_tls(
+            socket,
+            acceptor,
+            service,
+            limits.clone(),
+            stats.clone(),
+            shutdown.receiver(),
+        ));
     };
     serve(None, listeners.remoting);
     for (listener, socket) in listeners.further {

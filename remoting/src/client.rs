@@ -13,10 +13,10 @@ use protocol::frame::{self, CommandHead};
 use protocol::header::Serialization;
 use protocol::requests::EncodeExt;
 use protocol::signature::{self, Signer};
-use tokio::sync::{Notify, oneshot};
+use tls::{Connector, Kind, Socket};
+use tokio::sync::{Notify, oneshot, watch};
 
 use crate::incoming::{Answers, Incoming, OnRequest, Response, ServerRequest};
-use crate::stream::Stream;
 
 /// A connection without anything to say keeps no larger buffer for requests.
 const MAX_IDLE_OUT: usize = 64 * 1024;
@@ -26,6 +26,8 @@ const MAX_IDLE_OUT: usize = 64 * 1024;
 pub struct ClientOptions {
     /// How long connecting may take.
     pub connect_timeout: Duration,
+    /// Whether and how the connection is encrypted.
+    pub tls: Connector,
     /// Encoding of the headers.
     pub serialization: Serialization,
     /// Signs every request, while it has credentials.
@@ -40,6 +42,7 @@ impl Default for ClientOptions {
     fn default() -> Self {
         ClientOptions {
             connect_timeout: Duration::from_secs(3),
+            tls: Connector::default(),
             serialization: Serialization::Binary,
             signer: Signer::default(),
             max_queued_bytes: 64 * 1024 * 1024,
@@ -99,6 +102,8 @@ struct Inner {
     state: Mutex<State>,
     queued: Notify,
     gone: Notify,
+    kind: Kind,
+    outdated: watch::Sender<bool>,
 }
 
 #[derive(Default)]
@@ -112,7 +117,7 @@ impl Client {
     /// Connects to `host:port`.
     pub async fn connect(addr: &str, options: ClientOptions) -> Result<Client, CallError> {
         let fail = |source| CallError::Connect { addr: addr.to_owned(), source };
-        let stream = tokio::time::timeout(options.connect_timeout, Stream::connect(addr))
+        let stream = tokio::time::timeout(options.connect_timeout, Box::pin(options.tls.connect(addr)))
             .await
             .map_err(|_| fail(std::io::ErrorKind::TimedOut.into()))?
             .map_err(fail)?;
@@ -123,6 +128,8 @@ impl Client {
             state: Mutex::default(),
             queued: Notify::new(),
             gone: Notify::new(),
+            kind: stream.kind(),
+            outdated: watch::Sender::new(false),
         });
         let task = tokio::spawn(drive(stream, inner.clone()));
         Ok(Client { inner, _task: Arc::new(AbortOnDrop(task)) })
@@ -131,6 +138,21 @@ impl Client {
     /// Returns the address it is connected to.
     pub fn addr(&self) -> &str {
         &self.inner.addr
+    }
+
+    /// Returns how the connection is protected.
+    pub fn kind(&self) -> Kind {
+        self.inner.kind
+    }
+
+    /// Says whether TLS has been switched on since it was made. It still works: connect anew, then drop this one.
+    pub fn is_outdated(&self) -> bool {
+        *self.inner.outdated.borrow()
+    }
+
+    /// Resolves when it is outdated. Safe to cancel.
+    pub async fn outdated(&self) {
+        let _ = self.inner.outdated.subscribe().wait_for(|outdated| *outdated).await;
     }
 
     /// Says whether the connection is gone; connect anew then.
@@ -309,13 +331,22 @@ impl Answers for Inner {
 }
 
 /// Reads answers and writes requests until the connection is gone.
-async fn drive(mut stream: Stream, inner: Arc<Inner>) {
+async fn drive(mut stream: Socket, inner: Arc<Inner>) {
+    let watch_tls = async {
+        inner.options.tls.outdates(&inner.addr, inner.kind).await;
+        inner.outdated.send_replace(true);
+        std::future::pending().await
+    };
     // Why it ended interests nobody: every open call is told that it is lost.
-    let _ = exchange(&mut stream, &inner).await;
+    tokio::select! {
+        biased;
+        _ = exchange(&mut stream, &inner) => {}
+        () = watch_tls => {}
+    }
     inner.lose();
 }
 
-async fn exchange(stream: &mut Stream, inner: &Arc<Inner>) -> io::Result<()> {
+async fn exchange(stream: &mut Socket, inner: &Arc<Inner>) -> io::Result<()> {
     let mut incoming = Incoming::default();
     let (mut out, mut written) = (Vec::new(), 0);
     loop {

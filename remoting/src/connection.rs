@@ -2,7 +2,7 @@
 //! No task, channel or lock stands between the socket and the session.
 
 use std::io::ErrorKind;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -10,17 +10,17 @@ use std::time::Duration;
 
 use protocol::codes::ResponseCode;
 use protocol::frame::{self, CommandHead, FrameView, MalformedFrame};
-use protocol::proxy_header::{self, ProxyHeader};
 use protocol::requests::NoFields;
+use rustix::net::sockopt::set_socket_linger;
+use tls::{Admission, Reason, Refused, Socket};
 use tokio::time::{Instant, Sleep, sleep, sleep_until};
-use tracing::{debug, warn};
+use tracing::debug;
 
 use crate::Shutdown;
 use crate::input::Input;
-use crate::limits::Reserved;
+use crate::limits::{Reserved, Stats};
 use crate::mailbox::Mailbox;
-use crate::server::{Service, Shared, canonical};
-use crate::stream::Stream;
+use crate::server::Shared;
 
 /// How long a stopping connection waits for answers that are still due.
 pub const DRAIN: Duration = Duration::from_secs(3);
@@ -42,6 +42,17 @@ pub struct Peer {
     pub local: SocketAddr,
     /// Where other tasks leave frames and tokens.
     pub mailbox: Arc<Mailbox>,
+    /// Where the socket comes from, whatever a PROXY header says.
+    pub socket_ip: IpAddr,
+    /// Whether the connection is encrypted, and whether it is a member's.
+    pub tls: Admission,
+}
+
+impl Peer {
+    /// Returns a peer that is connected directly and in plain text.
+    pub fn new(id: u64, addr: SocketAddr, local: SocketAddr, mailbox: Arc<Mailbox>) -> Peer {
+        Peer { id, addr, local, mailbox, socket_ip: addr.ip(), tls: Admission::default() }
+    }
 }
 
 /// What a server does on one connection. Runs on the connection's task only; `out` collects whole frames, written in
@@ -112,6 +123,10 @@ pub(crate) enum Ended {
     Malformed(#[from] MalformedFrame),
     #[error("a PROXY header from an address that is not in proxyProtocolFrom")]
     Claim,
+    #[error("neither a frame nor a PROXY header")]
+    Unknown,
+    #[error(transparent)]
+    Tls(#[from] Box<Refused>),
     #[error("idle for too long")]
     Idle,
     #[error("frame incomplete for too long")]
@@ -124,21 +139,37 @@ pub(crate) enum Ended {
     Stopping,
 }
 
+impl Ended {
+    pub fn note(&self, peer: &Peer, stats: &Stats) {
+        match self {
+            Ended::Malformed(_) | Ended::Claim | Ended::Unknown => {
+                _ = stats.malformed.fetch_add(1, Ordering::Relaxed)
+            }
+            // To a port without TLS, a handshake is just bytes that are no frame.
+            Ended::Tls(refused) if refused.reason == Reason::Disabled => {
+                _ = stats.malformed.fetch_add(1, Ordering::Relaxed)
+            }
+            Ended::Idle | Ended::SlowFrame | Ended::SlowReader | Ended::Budget(_) => {
+                stats.expelled.fetch_add(1, Ordering::Relaxed);
+            }
+            _ => {}
+        }
+        debug!(peer = %peer.addr, "connection ended: {self}");
+    }
+}
+
 /// Runs a connection to its end.
-pub(crate) async fn run<S: Session>(
-    stream: Stream,
-    peer: Peer,
-    session: S,
-    service: Arc<impl Service<Session = S>>,
+pub(crate) async fn run(
+    stream: Socket,
+    peer: &Peer,
+    session: impl Session,
     shared: Arc<Shared>,
     shutdown: Shutdown,
 ) {
     let mut session = Closing(session);
     let mut c = Connection {
         stream,
-        service,
         mailbox: peer.mailbox.clone(),
-        peer,
         input: Input::new(shared.clone()),
         out: Vec::new(),
         shared,
@@ -149,18 +180,10 @@ pub(crate) async fn run<S: Session>(
     };
     // In case this process is killed. Java clients 4.x fail their open requests at a reset; after an ordinary close they
     // wait for the timeout, which stops a consumer for 30 s.
-    c.stream.set_reset_on_close(true);
+    let _ = set_socket_linger(c.stream.tcp(), Some(Duration::ZERO));
     let ended = c.drive(&mut session).await.expect_err("drive ends only with a reason");
-    c.stream.set_reset_on_close(false);
-    let stats = &c.shared.stats;
-    match ended {
-        Ended::Malformed(_) | Ended::Claim => _ = stats.malformed.fetch_add(1, Ordering::Relaxed),
-        Ended::Idle | Ended::SlowFrame | Ended::SlowReader | Ended::Budget(_) => {
-            stats.expelled.fetch_add(1, Ordering::Relaxed);
-        }
-        _ => {}
-    }
-    debug!(peer = %c.peer.addr, "connection ended: {ended}");
+    let _ = set_socket_linger(c.stream.tcp(), None);
+    ended.note(peer, &c.shared.stats);
 }
 
 #[cold]
@@ -176,11 +199,8 @@ enum Event {
     Stop,
 }
 
-struct Connection<V> {
-    stream: Stream,
-    /// Makes another session when the client is another one than it seemed.
-    service: Arc<V>,
-    peer: Peer,
+struct Connection {
+    stream: Socket,
     mailbox: Arc<Mailbox>,
     input: Input,
     out: Vec<u8>,
@@ -195,8 +215,11 @@ struct Connection<V> {
     has_left: bool,
 }
 
-impl<V: Service> Connection<V> {
-    async fn drive(&mut self, session: &mut Closing<V::Session>) -> Result<std::convert::Infallible, Ended> {
+impl Connection {
+    async fn drive(
+        &mut self,
+        session: &mut Closing<impl Session>,
+    ) -> Result<std::convert::Infallible, Ended> {
         let mut last_activity = Instant::now();
         let timer = sleep_until(
             last_activity + self.shared.limits.idle_timeout.min(self.shared.limits.frame_timeout),
@@ -270,26 +293,16 @@ impl<V: Service> Connection<V> {
         }
     }
 
-    async fn handle_frames(&mut self, session: &mut Closing<V::Session>) -> Result<(), Ended> {
+    async fn handle_frames(&mut self, session: &mut Closing<impl Session>) -> Result<(), Ended> {
         loop {
-            let found = self.input.each_frame(|frame| {
+            let (used, more) = self.input.each_frame(|frame| {
                 if self.going_away.is_some() && !frame.header.is_oneway() && !frame.header.is_response() {
                     go_away(&frame, &mut self.out);
                 } else {
                     session.0.on_frame(frame, &mut self.out);
                 }
                 self.out.len() < self.shared.limits.max_unanswered_bytes
-            });
-            let (used, more) = match found {
-                Ok(found) => found,
-                Err(malformed) => match self.take_proxy_header(malformed)? {
-                    true => {
-                        *session = Closing(self.service.accept(&self.peer));
-                        continue;
-                    }
-                    false => return Ok(()),
-                },
-            };
+            })?;
             session.0.on_read_end(&mut self.out);
             self.input.consume(used);
             if !more {
@@ -297,34 +310,6 @@ impl<V: Service> Connection<V> {
             }
             // The answers to the first frames are large: write them before the next ones are handled.
             self.write().await?;
-        }
-    }
-
-    /// What is no frame may be a load balancer that says first for whom the connection is. Returns false when that needs
-    /// more bytes. A connection that begins with a frame never comes here.
-    fn take_proxy_header(&mut self, malformed: MalformedFrame) -> Result<bool, Ended> {
-        let header = self.input.opening().map_or(ProxyHeader::None, proxy_header::decode);
-        if header == ProxyHeader::None {
-            return Err(malformed.into());
-        }
-        let from = self.peer.addr.ip();
-        if !self.shared.limits.proxy_protocol_from.contain(from) {
-            if let Some(times) = self.shared.claims.lock().note(1, std::time::Instant::now()) {
-                warn!(%from, times, "{}: add the load balancer there, or let it send none", Ended::Claim);
-            }
-            return Err(Ended::Claim);
-        }
-        match header {
-            ProxyHeader::Of { client, used } => {
-                self.peer.addr = client.map_or(self.peer.addr, canonical);
-                self.input.consume(used);
-                Ok(true)
-            }
-            ProxyHeader::NeedMore(wanted) => {
-                self.input.wait_for(wanted);
-                Ok(false)
-            }
-            ProxyHeader::None => Err(malformed.into()),
         }
     }
 

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use protocol::frame::{self, Decoded, FrameView, MalformedFrame};
+use tls::Socket;
 use tokio::time::Instant;
 
 use crate::connection::Ended;
 use crate::limits::Reserved;
 use crate::server::Shared;
-use crate::stream::Stream;
 
 /// The front of a connection's byte stream.
 pub(crate) struct Input {
@@ -22,18 +22,16 @@ pub(crate) struct Input {
     wanted: usize,
     /// When the incomplete frame at the front began.
     pub begun: Option<Instant>,
-    /// Whether nothing was taken off yet: the front is the connection's first byte.
-    fresh: bool,
     shared: Arc<Shared>,
 }
 
 impl Input {
     pub fn new(shared: Arc<Shared>) -> Input {
-        Input { buffer: Vec::new(), filled: 0, reserved: None, wanted: 0, begun: None, fresh: true, shared }
+        Input { buffer: Vec::new(), filled: 0, reserved: None, wanted: 0, begun: None, shared }
     }
 
     /// Reads once. Returns false when there was nothing after all.
-    pub fn read(&mut self, stream: &mut Stream) -> Result<bool, Ended> {
+    pub fn read(&mut self, stream: &mut Socket) -> Result<bool, Ended> {
         if self.filled == self.buffer.len() {
             self.grow()?;
         }
@@ -119,21 +117,9 @@ impl Input {
         }
     }
 
-    /// Returns how the connection begins, as long as nothing was taken off.
-    pub fn opening(&self) -> Option<&[u8]> {
-        self.fresh.then(|| &self.buffer[..self.filled])
-    }
-
-    /// Waits until the front has `wanted` bytes, as long as for a frame.
-    pub fn wait_for(&mut self, wanted: usize) {
-        self.wanted = wanted;
-        self.consume(0);
-    }
-
     /// Lets go of the bytes of handled frames.
     pub fn consume(&mut self, used: usize) {
         if used > 0 {
-            self.fresh = false;
             self.buffer.copy_within(used..self.filled, 0);
             self.filled -= used;
             self.begun = None;

@@ -7,7 +7,7 @@
 //! - `incoming`: answers, and what servers ask of their clients, decoded where they lie
 //! - `open_files`: how many connections the system's limit on open files leaves room for
 //! - [`networks`]: who may say by a PROXY header for whom a connection is
-//! - `stream`: the bytes of a connection, whatever carries them
+//! - `opening`: the PROXY header and the TLS handshake, before the first frame
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 #![warn(missing_docs)]
 
@@ -20,9 +20,9 @@ pub mod limits;
 pub mod mailbox;
 pub mod networks;
 mod open_files;
+mod opening;
 mod rarely;
 pub mod server;
-mod stream;
 
 pub use client::{CallError, Client, ClientOptions};
 pub use connection::{Peer, Session};
@@ -32,7 +32,8 @@ pub use limits::{Limits, Stats};
 pub use mailbox::Mailbox;
 pub use networks::Networks;
 pub use protocol::signature::{Credentials, Secret, Signer};
-pub use server::{Service, serve};
+pub use server::{Service, serve, serve_tls};
+pub use tls;
 
 /// Becomes true when the server is to stop.
 pub type Shutdown = tokio::sync::watch::Receiver<bool>;

@@ -2,11 +2,12 @@
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use tls::{Acceptor, Kind, Reason};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{Id, JoinSet};
 use tokio::time::MissedTickBehavior;
@@ -18,8 +19,8 @@ use crate::input::BufferPool;
 use crate::limits::{Limits, Stats};
 use crate::mailbox::Mailbox;
 use crate::open_files::{LOOK, OpenFiles};
+use crate::opening;
 use crate::rarely::Rarely;
-use crate::stream::Stream;
 
 /// How long a listener rests when the system gives it no socket.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -29,7 +30,7 @@ pub trait Service: Send + Sync + 'static {
     /// What handles one connection.
     type Session: Session + 'static;
 
-    /// A connection was accepted.
+    /// A connection was admitted and has begun to speak.
     fn accept(&self, peer: &Peer) -> Self::Session;
 }
 
@@ -40,13 +41,28 @@ pub(crate) struct Shared {
     pub pool: BufferPool,
     /// Who claimed to speak for others and may not.
     pub claims: Mutex<Rarely>,
+    pub acceptor: Acceptor,
+    /// Whom it refused, by reason.
+    pub refusals: Mutex<[Rarely; Reason::ALL.len()]>,
 }
 
 static NEXT_CONNECTION: AtomicU64 = AtomicU64::new(1);
 
-/// Serves connections of a listener until `shutdown` becomes true, then waits for open answers.
+/// As [`serve_tls`], in plain text only.
 pub async fn serve(
     listener: TcpListener,
+    service: Arc<impl Service>,
+    limits: Limits,
+    stats: Arc<Stats>,
+    shutdown: Shutdown,
+) {
+    serve_tls(listener, Acceptor::default(), service, limits, stats, shutdown).await;
+}
+
+/// Serves connections of a listener until `shutdown` becomes true, then waits for open answers.
+pub async fn serve_tls(
+    listener: TcpListener,
+    acceptor: Acceptor,
     service: Arc<impl Service>,
     limits: Limits,
     stats: Arc<Stats>,
@@ -56,13 +72,20 @@ pub async fn serve(
     if !stats.served.swap(true, Ordering::Relaxed) {
         files.tell(&limits);
     }
-    let shared = Arc::new(Shared { limits, stats, pool: BufferPool::default(), claims: Mutex::default() });
+    let shared = Arc::new(Shared {
+        limits,
+        stats,
+        pool: BufferPool::default(),
+        claims: Mutex::default(),
+        acceptor,
+        refusals: Mutex::default(),
+    });
     let mut door = Door {
         service,
         shared,
         shutdown: shutdown.clone(),
         connections: JoinSet::new(),
-        mailboxes: HashMap::new(),
+        guests: HashMap::new(),
         files,
         refused: Rarely::default(),
         failed: Rarely::default(),
@@ -71,19 +94,20 @@ pub async fn serve(
     look.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         let accepted = tokio::select! {
-            _ = shutdown.wait_for(|stop| *stop) => break,
-            Some(ended) = door.connections.join_next_with_id(), if !door.connections.is_empty() => {
-                // A panic of a handler ended one connection; it was reported by the panic hook.
-                let id = ended.map_or_else(|panic| panic.id(), |(id, ())| id);
-                door.mailboxes.remove(&id);
-                continue;
-            }
-            _ = look.tick() => {
-                door.look();
-                continue;
-            }
-            accepted = listener.accept() => accepted,
-        };
+                    _ = shutdown.wait_for(|stop| *stop) => break,
+                    Some(ended) = door.connections.join_next_with_id(), if !door.connections.is_empty() => {
+                        // A panic of a handler ended one connection; it was reported by the panic hook.
+                        let id = ended.map_or_else(|panic| panic.id(), |(id, ())| id);
+                        door.guests.remove(&id);
+                        continue;
+                    }
+                    _ = look.tick() => {
+                        door.look();
+        door.enforce_tls();
+                        continue;
+                    }
+                    accepted = listener.accept() => accepted,
+                };
         match accepted {
             Ok((socket, _)) => door.open(socket),
             Err(e) => {
@@ -105,11 +129,17 @@ struct Door<S> {
     shared: Arc<Shared>,
     shutdown: Shutdown,
     connections: JoinSet<()>,
-    /// Of each connection's task, to send it away when files run short.
-    mailboxes: HashMap<Id, Arc<Mailbox>>,
+    /// Of each connection's task, to send it away.
+    guests: HashMap<Id, Arc<Guest>>,
     files: OpenFiles,
     refused: Rarely,
     failed: Rarely,
+}
+
+struct Guest {
+    mailbox: Arc<Mailbox>,
+    /// Known once it is admitted.
+    kind: OnceLock<Kind>,
 }
 
 impl<S: Service> Door<S> {
@@ -129,26 +159,43 @@ impl<S: Service> Door<S> {
             }
             return;
         }
-        let opened = Stream::plain(socket).and_then(|stream| stream.ends().map(|ends| (stream, ends)));
-        let (stream, (addr, local)) = match opened {
-            Ok(opened) => opened,
+        let ends = socket.set_nodelay(true).and_then(|()| Ok((socket.peer_addr()?, socket.local_addr()?)));
+        let (addr, local) = match ends {
+            Ok(ends) => ends,
             Err(e) => {
                 debug!("a connection was gone before it was served: {e}");
                 return;
             }
         };
         let id = NEXT_CONNECTION.fetch_add(1, Ordering::Relaxed);
-        let mailbox = Arc::new(Mailbox::default());
-        let peer = Peer { id, addr: canonical(addr), local: canonical(local), mailbox: mailbox.clone() };
-        let session = self.service.accept(&peer);
+        let guest = Arc::new(Guest { mailbox: Arc::default(), kind: OnceLock::new() });
+        let mut peer = Peer::new(id, canonical(addr), canonical(local), guest.mailbox.clone());
         stats.connections.fetch_add(1, Ordering::Relaxed);
         stats.accepted.fetch_add(1, Ordering::Relaxed);
-        let (service, shared, shutdown) = (self.service.clone(), self.shared.clone(), self.shutdown.clone());
+        let (service, shared, mut shutdown) =
+            (self.service.clone(), self.shared.clone(), self.shutdown.clone());
+        let admitted = guest.clone();
         let task = self.connections.spawn(async move {
             let _open = Open(shared.stats.clone());
-            connection::run(stream, peer, session, service, shared, shutdown).await;
+            let socket = match Box::pin(opening::open(socket, &mut peer, &shared, &mut shutdown)).await {
+                Ok(socket) => socket,
+                Err(ended) => return ended.note(&peer, &shared.stats),
+            };
+            let _ = admitted.kind.set(socket.kind());
+            connection::run(socket, &peer, service.accept(&peer), shared, shutdown).await;
         });
-        self.mailboxes.insert(task.id(), mailbox);
+        self.guests.insert(task.id(), guest);
+    }
+
+    /// Closes what came in under a laxer mode.
+    fn enforce_tls(&self) {
+        for kind in [Kind::Plain, Kind::Client].into_iter().filter(|kind| !self.shared.acceptor.keeps(*kind))
+        {
+            self.guests
+                .values()
+                .filter(|guest| guest.kind.get() == Some(&kind))
+                .for_each(|guest| guest.mailbox.close());
+        }
     }
 
     /// Looks what else is open in this process, and makes room for it.
@@ -160,8 +207,8 @@ impl<S: Service> Door<S> {
             return;
         }
         // Every listener of the server sends its part away.
-        let part = (surplus * self.mailboxes.len()).div_ceil(open.max(1));
-        self.mailboxes.values().take(part).for_each(|mailbox| mailbox.close());
+        let part = (surplus * self.guests.len()).div_ceil(open.max(1));
+        self.guests.values().take(part).for_each(|guest| guest.mailbox.close());
         self.shared.stats.expelled.fetch_add(part as u64, Ordering::Relaxed);
         if let Some(clients) = self.refused.note(part as u64, Instant::now()) {
             self.files.warn(clients);

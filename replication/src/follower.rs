@@ -6,8 +6,8 @@ use std::pin::Pin;
 use std::time::{Duration, Instant};
 
 use store::AppendLogError;
+use tls::Socket;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
-use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::{Sleep, sleep_until};
 
@@ -126,15 +126,16 @@ pub enum FollowError {
 /// # Errors
 /// It ends only with an error; see [`FollowError`].
 pub async fn follow(
-    stream: TcpStream,
+    stream: impl Into<Socket>,
     log: &impl FollowedLog,
     config: &FollowerConfig,
     following: &Following,
     stop: watch::Receiver<bool>,
 ) -> Result<Infallible, FollowError> {
-    stream.set_nodelay(true).map_err(|source| FollowError::Io { doing: "set TCP_NODELAY", source })?;
-    following.on_local_addr(stream.local_addr().ok());
-    let (reader, writer) = stream.into_split();
+    let stream = stream.into();
+    stream.tcp().set_nodelay(true).map_err(|source| FollowError::Io { doing: "set TCP_NODELAY", source })?;
+    following.on_local_addr(stream.tcp().local_addr().ok());
+    let (reader, writer) = tokio::io::split(stream);
     Connection::new(reader, writer, log, config, following).drive(stop).await
 }
 

@@ -1,6 +1,7 @@
 //! A master's side of the stream: one task per follower sends it what the log has behind its report, and takes its
 //! reports meanwhile. A follower that does not read holds up nobody but itself.
 
+use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
@@ -9,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use store::Store;
+use tls::{Acceptor, Kind};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::futures::Notified;
@@ -114,9 +116,19 @@ impl Leader {
         })
     }
 
+    /// As [`Leader::serve_with`], in plain text only.
+    pub async fn serve(self: Arc<Self>, listener: Arc<TcpListener>, stop: watch::Receiver<bool>) {
+        self.serve_with(listener, Acceptor::default(), stop).await;
+    }
+
     /// Serves followers until `stop` becomes true; they are disconnected then, and it may be called again. Needs a runtime
     /// of several threads, because what is not in memory is waited for on the spot.
-    pub async fn serve(self: Arc<Self>, listener: Arc<TcpListener>, mut stop: watch::Receiver<bool>) {
+    pub async fn serve_with(
+        self: Arc<Self>,
+        listener: Arc<TcpListener>,
+        acceptor: Acceptor,
+        mut stop: watch::Receiver<bool>,
+    ) {
         let mut connections = JoinSet::new();
         loop {
             let accepted = tokio::select! {
@@ -129,7 +141,7 @@ impl Leader {
             match accepted {
                 Ok((stream, addr)) if connections.len() < self.config.max_followers => {
                     let addr = SocketAddr::new(addr.ip().to_canonical(), addr.port());
-                    connections.spawn(self.clone().send_to(stream, addr, stop.clone()));
+                    connections.spawn(self.clone().send_to(stream, acceptor.clone(), addr, stop.clone()));
                 }
                 Ok((_, addr)) => warn!(
                     follower = %addr,
@@ -159,12 +171,36 @@ impl Leader {
         self.moved.notify_waiters();
     }
 
-    async fn send_to(self: Arc<Self>, stream: TcpStream, addr: SocketAddr, stop: watch::Receiver<bool>) {
+    async fn send_to(
+        self: Arc<Self>,
+        stream: TcpStream,
+        acceptor: Acceptor,
+        addr: SocketAddr,
+        mut stop: watch::Receiver<bool>,
+    ) {
         if let Err(e) = stream.set_nodelay(true) {
             debug!(follower = %addr, "set TCP_NODELAY: {e}");
         }
-        let (reader, writer) = stream.into_split();
-        self.send(reader, writer, addr, stop).await;
+        let admitted = tokio::select! {
+            _ = stop.wait_for(|stop| *stop) => return,
+            admitted = acceptor.accept(stream) => admitted,
+        };
+        let socket = match admitted {
+            Ok(socket) => socket,
+            Err(e) if e.kind() == ErrorKind::PermissionDenied => {
+                return warn!(follower = %addr, "follower refused: {e}");
+            }
+            Err(e) => return debug!(peer = %addr, "connection ended: {e}"),
+        };
+        let is_plain = socket.kind() == Kind::Plain;
+        let (reader, writer) = tokio::io::split(socket);
+        tokio::select! {
+            biased;
+            () = acceptor.expels(Kind::Plain), if is_plain => {
+                warn!(follower = %addr, "follower closed: it does not use TLS, and tls.internal.mode is enforcing");
+            }
+            () = self.send(reader, writer, addr, stop) => {}
+        }
     }
 
     async fn send(

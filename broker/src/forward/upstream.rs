@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use protocol::codes::RequestCode;
 use protocol::frame::OwnedFrame;
 use protocol::requests::ForwardedFor;
-use remoting::{Client, ClientOptions, OnRequest, Reply, Response};
+use remoting::{Client, ClientOptions, Reply, Response};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -27,7 +27,7 @@ type Answered = (Released, usize);
 
 pub(super) struct Upstream {
     standing: watch::Receiver<Standing>,
-    on_request: OnRequest,
+    options: ClientOptions,
     /// The epoch whose master `client` and `connecting` are about.
     epoch: u64,
     client: Option<Client>,
@@ -40,9 +40,9 @@ pub(super) struct Upstream {
 }
 
 impl Upstream {
-    pub fn new(standing: watch::Receiver<Standing>, on_request: OnRequest) -> Upstream {
+    pub fn new(standing: watch::Receiver<Standing>, options: ClientOptions) -> Upstream {
         let (connecting, calls) = (JoinSet::new(), JoinSet::new());
-        Upstream { standing, on_request, epoch: 0, client: None, connecting, calls, bytes: 0, first: None }
+        Upstream { standing, options, epoch: 0, client: None, connecting, calls, bytes: 0, first: None }
     }
 
     /// Returns the connection to the master of an epoch, or begins to make it.
@@ -53,9 +53,9 @@ impl Upstream {
         if let Some(connected) = self.connecting.try_join_next() {
             self.client = connected.ok().flatten();
         }
-        self.client.take_if(|client| client.is_lost());
+        self.client.take_if(|client| client.is_lost() || client.is_outdated());
         if self.client.is_none() && self.connecting.is_empty() {
-            self.connecting.spawn(connect(address.to_owned(), epoch, client, self.on_request.clone()));
+            self.connecting.spawn(connect(address.to_owned(), epoch, client, self.options.clone()));
         }
         self.client.clone()
     }
@@ -111,8 +111,7 @@ impl Drop for Upstream {
     }
 }
 
-async fn connect(address: String, epoch: u64, client: SocketAddr, on_request: OnRequest) -> Option<Client> {
-    let options = ClientOptions { on_request: Some(on_request), ..ClientOptions::default() };
+async fn connect(address: String, epoch: u64, client: SocketAddr, options: ClientOptions) -> Option<Client> {
     let Ok(master) = Client::connect(&address, options).await else {
         sleep(RETRY).await;
         return None;

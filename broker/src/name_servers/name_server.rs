@@ -122,19 +122,24 @@ impl NameServer {
         resolver: &mut Resolver,
         voice: &mut Voice,
     ) -> Result<std::convert::Infallible, String> {
-        let (client, peer) = connect(resolver).await?;
+        let (client, peer) = connect(&self.registrations.broker, resolver).await?;
         let connected = slot.insert(Connected { client, told: None, knows: false });
         let elsewhere = || format!("its name does not lead to {peer} any more");
         loop {
             let round = *self.rounds.borrow_and_update();
             let registration = self.registrations.of(round);
             let broker = &self.registrations.broker;
+            // The name server forgets a broker with its connection, so the old one stays until the new one has registered.
+            let outdated = match connected.client.is_outdated() {
+                true => Some(std::mem::replace(&mut connected.client, connect_to(broker, peer).await?)),
+                false => None,
+            };
             let registered = tokio::select! {
                 told = connected.tell(broker, &registration) => told?,
                 () = resolver.moved_from(peer) => return Err(elsewhere()),
             };
             let generation = registration.generation;
-            drop(registration);
+            drop((registration, outdated));
             connected.knows = true;
             match voice.on_registered() {
                 Some(Line::Registered) => info!(name_server = self.name, %peer, "registered"),
@@ -144,6 +149,7 @@ impl NameServer {
             self.report(News::Knows { master: master(broker, registered), generation }).await;
             tokio::select! {
                 Ok(()) = self.rounds.changed() => {}
+                () = connected.client.outdated() => {}
                 () = connected.client.lost() => return Err(format!("the connection to {peer} is lost")),
                 () = resolver.moved_from(peer) => return Err(elsewhere()),
             }
@@ -188,16 +194,20 @@ fn retry_after(in_vain: u32) -> Duration {
 }
 
 /// Connects to the first of its addresses that can be reached.
-async fn connect(resolver: &mut Resolver) -> Result<(Client, SocketAddr), String> {
+async fn connect(broker: &Broker, resolver: &mut Resolver) -> Result<(Client, SocketAddr), String> {
     let mut why = String::new();
     for peer in resolver.resolve().await.map_err(|e| e.to_string())? {
-        let options = ClientOptions { connect_timeout: CONNECT, ..ClientOptions::default() };
-        match Client::connect(&peer.to_string(), options).await {
+        match connect_to(broker, peer).await {
             Ok(client) => return Ok((client, peer)),
-            Err(e) => why = e.to_string(),
+            Err(e) => why = e,
         }
     }
     Err(why)
+}
+
+async fn connect_to(broker: &Broker, peer: SocketAddr) -> Result<Client, String> {
+    let options = ClientOptions { connect_timeout: CONNECT, ..broker.client_options() };
+    Client::connect(&peer.to_string(), options).await.map_err(|e| e.to_string())
 }
 
 /// Returns where the master of a slave is, as a name server says.

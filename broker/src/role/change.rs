@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use daemon::addresses;
+use daemon::tls::Port;
 use replication::Leader;
 use store::Term;
 use tokio::net::TcpListener;
@@ -118,7 +119,9 @@ async fn stream(
             let checks = tokio::spawn(checks::run(broker.clone(), term, ended.clone()));
             let pops = tokio::spawn(pop::run(broker.clone(), ended.clone()));
             match port {
-                Some(port) => leader.clone().serve(port.clone(), ended).await,
+                Some(port) => {
+                    leader.clone().serve_with(port.clone(), broker.tls.acceptor(Port::Members), ended).await
+                }
                 None => turn_away(None, ended).await,
             }
             let _ = tokio::join!(delays, timers, checks, pops);

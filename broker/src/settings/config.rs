@@ -52,6 +52,10 @@ pub struct Config {
     pub pod_ip: Option<IpAddr>,
     /// `registerNameServerPeriod`: ms between two registrations. Default 30000, 10000 to 60000.
     pub register_period: Duration,
+    /// `secureListenPort`: a further port for clients that always requires TLS, 0 for none. Default 0.
+    pub secure_port: u16,
+    /// `tls.*`: modes and certificates.
+    pub tls: daemon::tls::Config,
     /// `healthPort`: the HTTP port for probes and metrics, 0 for none. Default 0.
     pub health_port: u16,
     /// `adminPort`: the HTTP port for live settings and the broker's own status, 0 for none. Default 0.
@@ -251,6 +255,8 @@ impl Config {
                 30_000,
                 10_000..=60_000,
             ),
+            secure_port: read.number("secureListenPort", 0, 0..=u16::MAX),
+            tls: daemon::tls::Config::read(&mut read),
             health_port: read.number("healthPort", 0, 0..=u16::MAX),
             admin_port: read.number("adminPort", 0, 0..=u16::MAX),
             admin_token_file: read.optional("adminTokenFile").map(PathBuf::from),

@@ -96,6 +96,9 @@ fn parse(text: &str) -> Result<Parsed, String> {
 
 fn read(basis: &Basis, own_store: Option<&str>, parsed: Parsed, text: &str) -> Result<LiveFile, String> {
     let Parsed { revision, mut pairs } = parsed;
+    if let Some((key, _)) = pairs.iter().find(|(key, _)| daemon::tls::is_key(key)) {
+        return Err(format!("{key}: TLS is changed in the file of tls.config.file"));
+    }
     if let Some((key, value)) = pairs.iter().find(|(key, _)| is_of_the_start(basis, key)) {
         return Err(format!(
             "{key}={value}: cannot be changed while the broker runs; put it into the file of --config and restart"

@@ -376,7 +376,7 @@ mod tests {
 
     fn peer(id: u64) -> Peer {
         let addr = "127.0.0.1:1".parse().unwrap();
-        Peer { id, addr, local: addr, mailbox: Arc::default() }
+        Peer::new(id, addr, addr, Arc::default())
     }
 
     fn beat(clients: &Clients, peer: &Peer, id: &str, topics: &[(&str, &str)], now: Instant) -> bool {

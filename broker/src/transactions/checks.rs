@@ -215,7 +215,7 @@ mod tests {
         broker.transactions.begin_term(&broker, broker.store.term()).unwrap();
         (0..HALVES).for_each(|_| put_half(&broker, &"x".repeat(60_000)));
         let addr = "127.0.0.1:1".parse().unwrap();
-        let peer = Peer { id: 1, addr, local: addr, mailbox: mailbox.clone() };
+        let peer = Peer::new(1, addr, addr, mailbox.clone());
         let producers = vec![ProducerData { group_name: "P".into() }];
         let data = HeartbeatData { producer_data_set: producers, ..HeartbeatData::default() };
         let header = header::decode(Serialization::Json, br#"{"code":34}"#).unwrap();

@@ -123,7 +123,7 @@ pub struct Client {
 impl Client {
     pub fn connect(broker: &Arc<Broker>, number: u64) -> Client {
         let (mailbox, addr) = (Arc::<Mailbox>::default(), "127.0.0.1:1".parse().unwrap());
-        let peer = Peer { id: number, addr, local: addr, mailbox: mailbox.clone() };
+        let peer = Peer::new(number, addr, addr, mailbox.clone());
         Client { session: BrokerService(broker.clone()).accept(&peer), mailbox }
     }
 

@@ -24,12 +24,8 @@ struct Client {
 impl Client {
     fn asks(rig: &Rig, id: u64, code: RequestCode, fields: &impl EncodeExt) -> Client {
         let (mailbox, addr) = (Arc::<Mailbox>::default(), "127.0.0.1:1".parse().unwrap());
-        let mut session = BrokerService(rig.broker.clone()).accept(&Peer {
-            id,
-            addr,
-            local: addr,
-            mailbox: mailbox.clone(),
-        });
+        let mut session =
+            BrokerService(rig.broker.clone()).accept(&Peer::new(id, addr, addr, mailbox.clone()));
         let (mut bytes, mut out) = (Vec::new(), Vec::new());
         frame::encode(&mut bytes, &CommandHead::request(Serialization::Binary, code.0, 1), fields, b"");
         let Decoded::Frame(frame, _) = frame::decode(&bytes) else { panic!() };

@@ -114,7 +114,7 @@ impl Network {
         // In a task of its own: openraft gives up after one heartbeat interval, in which a slow name lookup would never
         // end and a dead connection would never be noticed.
         let answer =
-            tokio::spawn(exchange(connection, address.to_owned(), self.settings.token(), body)).await??;
+            tokio::spawn(exchange(connection, address.to_owned(), self.settings.clone(), body)).await??;
         match answer.code {
             ResponseCode::SUCCESS => Ok(serde_json::from_slice(&answer.body)?),
             _ => Err(io::Error::new(io::ErrorKind::PermissionDenied, answer.remark.unwrap_or_default())),
@@ -125,18 +125,23 @@ impl Network {
 async fn exchange(
     connection: Connection,
     address: String,
-    token: String,
+    settings: Arc<Settings>,
     body: Vec<u8>,
 ) -> io::Result<remoting::Response> {
     let mut slot = tokio::time::timeout(RETRY_AFTER, connection.lock()).await?;
-    let client = match slot.clone().filter(|client| !client.is_lost()) {
+    let client = match slot.clone().filter(|client| !client.is_lost() && !client.is_outdated()) {
         Some(client) => client,
         None => {
-            let options = ClientOptions { connect_timeout: CALL_WITHIN, ..ClientOptions::default() };
+            let options = ClientOptions {
+                connect_timeout: CALL_WITHIN,
+                tls: settings.tls.connector(),
+                ..ClientOptions::default()
+            };
             slot.insert(Client::connect(&address, options).await.map_err(io::Error::other)?).clone()
         }
     };
     drop(slot);
+    let token = settings.token();
     let answer =
         client.call(RequestCode::CONTROLLER_RAFT, &Fields(&[("token", &token)]), &body, CALL_WITHIN).await;
     if let (Err(_), Ok(mut slot)) = (&answer, connection.try_lock()) {

@@ -49,9 +49,9 @@ type Verdict = Result<Assignment, AskError>;
 
 impl Controllers {
     /// `pushed` is notified when a controller wants a heartbeat at once.
-    pub fn new(pushed: Arc<Notify>) -> Controllers {
+    pub fn new(broker: &Broker, pushed: Arc<Notify>) -> Controllers {
         let on_request = Some(OnRequest::new(move |_| pushed.notify_one()));
-        Controllers { options: ClientOptions { on_request, ..ClientOptions::default() }, leader: None }
+        Controllers { options: ClientOptions { on_request, ..broker.client_options() }, leader: None }
     }
 
     /// Asks the leader; where none is known, all controllers at once, so that a silent one holds up nothing.
@@ -64,6 +64,9 @@ impl Controllers {
     ) -> Verdict {
         let request = Arc::new(Request { code, token: token(broker).await?, body, patience });
         let addresses = broker.live.load().controllers.clone();
+        // Stays open until a heartbeat has come by the new connection, or the leader would take this broker for dead.
+        let _outdated =
+            self.leader.take_if(|leader| code == RequestCode::BROKER_HEARTBEAT && leader.is_outdated());
         let answered = match self.leader.take() {
             Some(leader) => request.to(&leader).await.ok().flatten().map(|verdict| (leader, verdict)),
             None => {

@@ -32,7 +32,7 @@ struct Reporter {
 
 /// Reports until it is dropped.
 pub(super) async fn run(broker: Arc<Broker>, failover: Arc<Failover>) {
-    let controllers = Controllers::new(failover.news.clone());
+    let controllers = Controllers::new(&broker, failover.news.clone());
     let mut reporter =
         Reporter { broker, failover: failover.clone(), controllers, next_handover: Instant::now() };
     loop {

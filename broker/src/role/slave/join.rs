@@ -26,6 +26,8 @@ use crate::metadata::apply;
 pub(super) struct Joined {
     /// What it is made of.
     pub kind: Kind,
+    /// How the connection to its main port is protected.
+    pub tls: client::tls::Kind,
     /// Where its log is followed from.
     pub ha_address: String,
     /// Where its log ended.
@@ -136,7 +138,7 @@ pub(super) async fn join(
         blocking(|| broker.store.note_starts(starts)).map_err(disk("note where queues begin"))?;
     }
     let ha_address = target.ha_address.clone().or(master.ha_address).ok_or_else(no_master(&client))?;
-    Ok(Joined { kind, ha_address, end: bounds.end, history })
+    Ok(Joined { kind, tls: client.kind(), ha_address, end: bounds.end, history })
 }
 
 fn leader_log(bounds: LogBounds) -> LeaderLog {

@@ -23,9 +23,9 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use client::Connections;
+use daemon::tls::Kind;
 use replication::wire::Hello;
 use replication::{FollowError, FollowerConfig, follow};
-use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -62,7 +62,7 @@ enum Ended {
     Lost(String),
     /// A human must do something; `kind` stays the same as long as the reason does.
     Trouble { kind: &'static str, why: String },
-    /// It is elsewhere now.
+    /// It is elsewhere now, or is to be followed with TLS.
     Moved,
 }
 
@@ -81,7 +81,7 @@ pub async fn run(broker: &Broker, link: &SlaveLink, mut stop: watch::Receiver<bo
     let mut life = Life {
         broker,
         link,
-        connections: Connections::default(),
+        connections: Connections::new(broker.client_options()),
         voice: Voice::default(),
         in_vain: 0,
         closed_at_once: 0,
@@ -157,6 +157,8 @@ impl Life<'_> {
                 None => Ended::Nowhere,
                 Some(target) => self.follow_once(target).await,
             };
+            // Whether the master takes TLS is learnt from a new connection.
+            self.connections = Connections::new(self.broker.client_options());
             let lost = matches!(ended, Ended::Away(_) | Ended::Lost(_));
             self.link.change(|state| (state.connected, state.lost) = (false, lost));
             let wait = self.on_ended(&ended, target.as_ref());
@@ -173,11 +175,14 @@ impl Life<'_> {
             Ok(joined) => joined,
             Err(e) => return e.into(),
         };
-        let stream = match timeout(CONNECT_TIMEOUT, TcpStream::connect(&joined.ha_address)).await {
+        let tls = self.broker.tls.connector();
+        let stream = match timeout(CONNECT_TIMEOUT, tls.connect_like(&joined.ha_address, joined.tls)).await {
             Ok(Ok(stream)) => stream,
             Ok(Err(e)) => return Ended::Away(format!("connect to {}: {e}", joined.ha_address)),
             Err(_) => return Ended::Away(format!("connect to {}: no answer", joined.ha_address)),
         };
+        // `tls.enable` is not about the log: only the members' certificate can improve this link.
+        let kind = if stream.kind() == Kind::Member { Kind::Member } else { Kind::Client };
         self.on_joined(target, &joined);
         let received = self.received();
         let log = SlaveLog {
@@ -200,6 +205,7 @@ impl Life<'_> {
                 ended.into()
             }
             () = moved(self.broker, self.link, &mut changes, Some(target)) => Ended::Moved,
+            () = tls.outdates(&target.address, kind) => Ended::Moved,
         }
     }
 

@@ -29,6 +29,7 @@ impl Config {
             ("listenPort", self.listen_port.to_string()),
             ("podIP", self.pod_ip.map_or_else(String::new, |ip| ip.to_string())),
             ("registerNameServerPeriod", ms(self.register_period)),
+            ("secureListenPort", self.secure_port.to_string()),
             ("healthPort", self.health_port.to_string()),
             ("adminPort", self.admin_port.to_string()),
             ("adminTokenFile", path(self.admin_token_file.as_deref())),
@@ -66,7 +67,11 @@ impl Config {
         pairs.extend(self.limits.to_properties());
         pairs.extend(self.pop.to_properties());
         pairs.extend(self.live.to_properties());
-        pairs.into_iter().map(|(key, value)| (key.to_owned(), value)).collect()
+        pairs
+            .into_iter()
+            .map(|(key, value)| (key.to_owned(), value))
+            .chain(self.tls.to_properties())
+            .collect()
     }
 }
 
@@ -162,6 +167,7 @@ mod tests {
             maxMessageSize=1025 maxParkedPulls=9 maxRelayed=9 maxTransferBytesOnMessageInMemory=4097 \
             maxTransferCountOnMessageInMemory=9 maxUnansweredBytes=1025 maxUnansweredSends=9 \
             maxUnflushedBytes=2000000 messageDelayLevel=90s namesrvAddr=a:1;b:2 offsetReplicationInterval=10 openFilesReserve=17 proxyProtocolFrom=fd00::/8 regionId=r \
+            secureListenPort=6 tls.config.file=/tls \
             registerNameServerPeriod=10001 serverChannelMaxIdleTimeSeconds=9 slaveReadEnable=true slaveTimeout=9 \
             recallMessageEnable=false timerEntriesInMemory=300 timerMaxDelaySec=9 timerMaxPendingRatio=9 timerWheelEnable=false \
             storePathRootDir=/x storeSpaceBytes=7 syncFlushTimeout=9 tailCacheBytes=2000000 traceTopicEnable=false transactionCheckInterval=11 transactionCheckMax=2 transactionCheckRate=3 transactionTimeOut=7 writeGraceMillis=9 writeTimeoutMillis=101";

@@ -1,0 +1,149 @@
+//! Certificates, keys and authorities as their files last had them in usable form. Contents are compared, not times: a
+//! mounted Secret changes by a link.
+
+use std::fs::File;
+use std::io::Read;
+use std::path::{Path, PathBuf};
+
+use tls::{Authorities, ClientAuth, ClientSide, Identity, MemberSides, Policy, ServerSide, Trust};
+
+use super::settings::{Need, Paths, Settings};
+
+/// Bytes of a file at most; all public authorities together take a quarter of it.
+const MAX_FILE: u64 = 1 << 20;
+
+/// What one look at the files has found.
+#[derive(Default)]
+pub(super) struct Findings {
+    pub changed: bool,
+    pub problems: Vec<String>,
+}
+
+#[derive(Default)]
+pub(super) struct Certificates {
+    server: Set,
+    internal: Set,
+    client: Set,
+}
+
+impl Certificates {
+    /// Takes over what has changed and is usable. `now` is in seconds since 1970.
+    pub fn look(&mut self, settings: &Settings, now: i64, found: &mut Findings) {
+        self.server.look(&settings.server, now, found);
+        self.internal.look(&settings.internal, now, found);
+        self.client.look(&settings.client, now, found);
+    }
+
+    /// Returns when each certificate in use expires.
+    pub fn ends(&self) -> Vec<(&'static str, i64)> {
+        let sets = [("server", &self.server), ("internal", &self.internal), ("client", &self.client)];
+        sets.into_iter().filter_map(|(name, set)| Some((name, *set.identity()?.validity.end()))).collect()
+    }
+
+    /// Returns what holds. Where a check lacks its authorities, the side is missing instead of the check.
+    pub fn policy(&self, settings: &Settings) -> Policy {
+        let Certificates { server, internal, client } = self;
+        let clients = match (settings.need, server.authorities()) {
+            (Need::Require, trusted) => trusted.map(ClientAuth::Required),
+            (Need::Optional, Some(trusted)) => Some(ClientAuth::Optional(trusted)),
+            (Need::Optional | Need::None, _) => Some(ClientAuth::None),
+        };
+        let trust = match settings.verifies_servers {
+            true => client.authorities().cloned().map(Trust::Only),
+            false => Some(Trust::Anybody),
+        };
+        Policy {
+            mode: settings.mode,
+            listener_modes: settings.listener_modes.clone(),
+            server: server.identity().zip(clients).map(|(own, clients)| ServerSide::new(own, clients)),
+            internal: settings.internal_mode,
+            members: internal
+                .identity()
+                .zip(internal.authorities())
+                .map(|(own, trusted)| MemberSides::new(own, trusted)),
+            encrypts_calls: settings.encrypts_calls,
+            client: trust.and_then(|trust| {
+                ClientSide::new(trust, client.identity(), settings.server_name.as_deref()).ok()
+            }),
+            handshake_timeout: settings.handshake_timeout,
+        }
+    }
+}
+
+/// The two change independently: a broken certificate must not keep a removed authority trusted.
+#[derive(Default)]
+struct Set {
+    identity: Option<Loaded<Identity>>,
+    authorities: Option<Loaded<Authorities>>,
+}
+
+struct Loaded<T> {
+    contents: Vec<Vec<u8>>,
+    value: T,
+}
+
+impl Set {
+    fn identity(&self) -> Option<&Identity> {
+        self.identity.as_ref().map(|loaded| &loaded.value)
+    }
+
+    fn authorities(&self) -> Option<&Authorities> {
+        self.authorities.as_ref().map(|loaded| &loaded.value)
+    }
+
+    fn look(&mut self, paths: &Paths, now: i64, found: &mut Findings) {
+        const INVALID: &str = "the certificate has expired or is not valid yet";
+        let has_one = self.identity.is_some();
+        reload(&mut self.identity, paths.identity.as_ref(), found, |pem| {
+            match Identity::from_pem(&pem[0], &pem[1]).map_err(|e| e.to_string())? {
+                new if has_one && !new.validity.contains(&now) => Err(INVALID.to_owned()),
+                // With nothing better, as after a restart, clients that do not verify it are still served.
+                new => Ok(new),
+            }
+        });
+        if let Some((own, [path, _])) = self.identity().zip(paths.identity.as_ref())
+            && !own.validity.contains(&now)
+        {
+            found.problems.push(format!("{}: {INVALID}, and is in use; replace it", path.display()));
+        }
+        reload(&mut self.authorities, paths.authorities.as_ref(), found, |pem| {
+            Authorities::from_pem(&pem[0]).map_err(|e| e.to_string())
+        });
+    }
+}
+
+fn reload<T, const N: usize>(
+    slot: &mut Option<Loaded<T>>,
+    paths: Option<&[PathBuf; N]>,
+    found: &mut Findings,
+    parse: impl FnOnce(&[Vec<u8>]) -> Result<T, String>,
+) {
+    let Some(paths) = paths else {
+        found.changed |= slot.take().is_some();
+        return;
+    };
+    let names = || paths.each_ref().map(|path| path.display().to_string()).join(" and ");
+    let loaded = match paths.iter().map(|path| read(path)).collect::<Result<Vec<_>, _>>() {
+        Ok(contents) if slot.as_ref().is_some_and(|last| last.contents == contents) => return,
+        Ok(contents) => parse(&contents)
+            .map(|value| Loaded { contents, value })
+            .map_err(|why| format!("{}: {why}", names())),
+        Err(why) => Err(why),
+    };
+    match loaded {
+        Ok(loaded) => (*slot, found.changed) = (Some(loaded), true),
+        Err(why) if slot.is_some() => {
+            found.problems.push(format!("{why}; what was read before stays in use"))
+        }
+        Err(why) => found.problems.push(format!("{why}; handshakes that need it fail")),
+    }
+}
+
+fn read(path: &Path) -> Result<Vec<u8>, String> {
+    let mut bytes = Vec::new();
+    match File::open(path).and_then(|file| file.take(MAX_FILE + 1).read_to_end(&mut bytes)) {
+        Ok(length) if length as u64 <= MAX_FILE => Ok(bytes),
+        Ok(_) => Err(format!("read {}: longer than {MAX_FILE} bytes", path.display())),
+        Err(e) => Err(format!("read {}: {e}", path.display())),
+    }
+}

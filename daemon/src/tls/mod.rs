@@ -1,0 +1,184 @@
+//! Keeps the [`Tls`] of a server as its settings and files say, and shows it in metrics. What cannot be used changes
+//! nothing.
+
+mod certificates;
+mod settings;
+
+use std::path::Path;
+use std::sync::Arc;
+use std::thread;
+use std::time::{Duration, UNIX_EPOCH};
+
+use parking_lot::Mutex;
+use tracing::{info, warn};
+
+pub use ::tls::*;
+pub use settings::{Config, is_key};
+
+use crate::config::{self, Reader};
+use crate::metrics::Metrics;
+use certificates::{Certificates, Findings};
+use settings::Settings;
+
+/// How often the files are read.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// Changed settings must stay so for this long: a file that is written in place is empty for a moment, which says "off".
+const SETTLE: Duration = Duration::from_millis(100);
+
+/// The settings cannot be used. The server must not start: it would serve without the TLS that was meant.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct StartError(String);
+
+/// Reads the files, and goes on doing so as long as the result is in use. Certificates may come later.
+///
+/// # Errors
+/// `tls.config.file` is missing or wrong.
+pub fn start(config: &Config, metrics: &Metrics) -> Result<Tls, StartError> {
+    let (settings, problems) = load(config).map_err(StartError)?;
+    let (tls, report) = (Tls::default(), Arc::<Mutex<Report>>::default());
+    register(metrics, &tls, &report);
+    if *config == Config::default() {
+        return Ok(tls);
+    }
+    let mut watch = Watch {
+        config: config.clone(),
+        settings,
+        certificates: Certificates::default(),
+        tls: tls.clone(),
+        report,
+    };
+    watch.look_at_certificates(Findings { changed: true, problems });
+    let watching = thread::Builder::new().name("tls-files".to_owned()).spawn(|| watch.run());
+    watching.map(|_| tls).map_err(|e| StartError(format!("start the thread that rereads certificates: {e}")))
+}
+
+/// Returns the settings of the start with those of the file laid over them, and the keys that nobody knows.
+fn load(config: &Config) -> Result<(Settings, Vec<String>), String> {
+    let in_file = |why: &dyn std::fmt::Display| format!("tls.config.file: {why}");
+    let folder = config.file.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
+    let mut pairs = config.to_properties();
+    for (key, mut value) in config::load(config.file.as_deref(), [], &[]).map_err(|e| in_file(&e))? {
+        if key.ends_with("Path") && !value.is_empty() {
+            value = folder.join(value).display().to_string();
+        }
+        pairs.extend(is_key(&key).then_some((key, value)));
+    }
+    let mut read = Reader::new(&pairs);
+    let settings = Settings::read(&mut read);
+    settings.check_complete(&mut read);
+    let unknown = read.finish().map_err(|e| in_file(&e))?;
+    Ok((settings, unknown.iter().map(|key| in_file(key)).collect()))
+}
+
+/// What the last look has left.
+#[derive(Default)]
+struct Report {
+    revision: u64,
+    ends: Vec<(&'static str, i64)>,
+    problems: Vec<String>,
+}
+
+struct Watch {
+    config: Config,
+    settings: Settings,
+    certificates: Certificates,
+    tls: Tls,
+    report: Arc<Mutex<Report>>,
+}
+
+impl Watch {
+    fn run(mut self) {
+        while self.tls.is_shared() {
+            thread::sleep(LOOK_EVERY);
+            let found = self.look_at_settings();
+            self.look_at_certificates(found);
+        }
+    }
+
+    fn look_at_settings(&mut self) -> Findings {
+        match load(&self.config) {
+            Ok((settings, problems)) => {
+                let changed = settings != self.settings && self.have_settled(&settings);
+                if changed {
+                    self.settings = settings;
+                }
+                Findings { changed, problems }
+            }
+            Err(why) => {
+                Findings { changed: false, problems: vec![format!("{why}; the settings stay as they are")] }
+            }
+        }
+    }
+
+    fn have_settled(&self, settings: &Settings) -> bool {
+        thread::sleep(SETTLE);
+        load(&self.config).is_ok_and(|(again, _)| again == *settings)
+    }
+
+    fn look_at_certificates(&mut self, mut found: Findings) {
+        let now = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs() as i64;
+        self.certificates.look(&self.settings, now, &mut found);
+        let ends = self.certificates.ends();
+        if found.changed {
+            self.tls.set(self.certificates.policy(&self.settings));
+            info!(clients = ?self.settings.mode, members = ?self.settings.internal_mode, not_after = ?ends, "TLS settings loaded");
+        }
+        let last = std::mem::replace(
+            &mut *self.report.lock(),
+            Report { revision: self.settings.revision, ends, problems: found.problems.clone() },
+        );
+        found
+            .problems
+            .iter()
+            .filter(|problem| !last.problems.contains(problem))
+            .for_each(|problem| warn!("{problem}"));
+    }
+}
+
+fn register(metrics: &Metrics, tls: &Tls, report: &Arc<Mutex<Report>>) {
+    let of = report.clone();
+    metrics.gauges(
+        "gantry_certificate_not_after_seconds",
+        "When a certificate in use expires, since 1970.",
+        move |emit| {
+            of.lock().ends.iter().for_each(|(name, end)| emit(&[("certificate", name)], *end as f64));
+        },
+    );
+    let of = report.clone();
+    metrics.gauge(
+        "gantry_tls_files_usable",
+        "1 if TLS settings and certificates are in force as their files have them.",
+        move || f64::from(of.lock().problems.is_empty()),
+    );
+    let of = report.clone();
+    metrics.gauge("gantry_tls_revision", "tls.revision of the settings in force.", move || {
+        of.lock().revision as f64
+    });
+    let of = tls.clone();
+    metrics.gauges("gantry_tls_mode", "0 disabled, 1 permissive, 2 enforcing.", move |emit| {
+        emit(&[("peers", "clients")], f64::from(of.policy().mode as u8));
+        emit(&[("peers", "members")], f64::from(of.policy().internal as u8));
+    });
+    let of = tls.clone();
+    metrics.gauges("gantry_connections", "Admitted connections that are open.", move |emit| {
+        for (port, for_members) in [("clients", false), ("members", true)] {
+            for encrypted in [false, true] {
+                emit(
+                    &[("port", port), ("tls", &encrypted.to_string())],
+                    of.connections(for_members, encrypted) as f64,
+                );
+            }
+        }
+    });
+    let of = tls.clone();
+    metrics.counters(
+        "gantry_tls_refused_connections",
+        "Connections refused by a TLS mode or in the handshake.",
+        move |emit| {
+            Reason::ALL
+                .iter()
+                .for_each(|(reason, label)| emit(&[("reason", label)], of.refused(*reason) as f64));
+        },
+    );
+}

@@ -1,0 +1,188 @@
+//! The TLS settings of all servers, under Java's names where it has them; their comments are the manual.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use tls::{ClientSide, Mode, Trust};
+
+use crate::config::{Reader, Unit};
+
+const FILE: &str = "tls.config.file";
+const SERVER: [&str; 3] = ["tls.server.certPath", "tls.server.keyPath", "tls.server.trustCertPath"];
+const INTERNAL: [&str; 3] = ["tls.internal.certPath", "tls.internal.keyPath", "tls.internal.trustCertPath"];
+const CLIENT: [&str; 3] = ["tls.client.certPath", "tls.client.keyPath", "tls.client.trustCertPath"];
+const OTHERS: [&str; 10] = [
+    FILE,
+    "tls.revision",
+    "tls.server.mode",
+    "tls.server.listenerModes",
+    "tls.server.need.client.auth",
+    "tls.internal.mode",
+    "tls.enable",
+    "tls.client.authServer",
+    "tls.client.serverName",
+    "tlsHandshakeTimeoutMillis",
+];
+/// Found in Java's files. Certificates of clients are always verified, and an encrypted key is refused when it is read.
+const IGNORED: [&str; 3] = ["tls.server.authClient", "tls.server.keyPassword", "tls.client.keyPassword"];
+
+const MODES: &[(&str, Mode)] =
+    &[("disabled", Mode::Disabled), ("permissive", Mode::Permissive), ("enforcing", Mode::Enforcing)];
+const NEEDS: &[(&str, Need)] =
+    &[("none", Need::None), ("optional", Need::Optional), ("require", Need::Require)];
+
+/// Says whether a key is about TLS.
+pub fn is_key(key: &str) -> bool {
+    key.starts_with("tls")
+}
+
+/// The TLS settings that a server was started with.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Config {
+    /// `tls.config.file`: a properties file that is reread every second and overrides the other settings. Default none.
+    pub(super) file: Option<PathBuf>,
+    given: Vec<(String, String)>,
+}
+
+impl Config {
+    /// Reads them, among a server's other settings.
+    pub fn read(read: &mut Reader<'_>) -> Config {
+        let settings = Settings::read(read);
+        let file = read.optional(FILE).map(PathBuf::from);
+        if file.is_none() {
+            settings.check_complete(read);
+        }
+        let keys = OTHERS.into_iter().chain(SERVER).chain(INTERNAL).chain(CLIENT);
+        Config { file, given: keys.filter_map(|key| Some((key.to_owned(), read.optional(key)?))).collect() }
+    }
+
+    /// Returns those that were given.
+    pub fn to_properties(&self) -> Vec<(String, String)> {
+        self.given.clone()
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Need {
+    None,
+    Optional,
+    Require,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Settings {
+    /// `tls.revision`: any number. It is shown as a metric, so that whoever writes the file sees it arrive. Default 0.
+    pub revision: u64,
+    /// `tls.server.mode`: whether clients use TLS: `disabled` (default), `permissive` or `enforcing`.
+    pub mode: Mode,
+    /// `tls.server.listenerModes`: `name=mode` separated by `,`, for a name server's `listenerPorts`. Default none.
+    pub listener_modes: BTreeMap<String, Mode>,
+    /// `tls.server.need.client.auth`: whether clients present a certificate: `none` (default), `optional` or `require`.
+    pub need: Need,
+    /// `tls.internal.mode`: whether members use TLS with each other: `disabled` (default), `permissive` or `enforcing`.
+    pub internal_mode: Mode,
+    /// `tls.enable`: call other servers as a TLS client, where not as a member. Default false.
+    pub encrypts_calls: bool,
+    /// `tls.client.authServer`: verify their certificates. Default true.
+    pub verifies_servers: bool,
+    /// `tls.client.serverName`: a name that their certificates must carry. Default none.
+    pub server_name: Option<String>,
+    /// `tlsHandshakeTimeoutMillis`: how long a handshake may take. Default 10000, 100 to 600000.
+    pub handshake_timeout: Duration,
+    pub server: Paths,
+    pub internal: Paths,
+    pub client: Paths,
+}
+
+/// The files below one prefix, as far as they are in use.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Paths {
+    /// `certPath` and `keyPath`.
+    pub identity: Option<[PathBuf; 2]>,
+    /// `trustCertPath`.
+    pub authorities: Option<[PathBuf; 1]>,
+}
+
+impl Paths {
+    fn read(read: &mut Reader<'_>, keys: [&'static str; 3], presents: bool, verifies: bool) -> Paths {
+        let [certificate, key, authorities] = keys.map(|key| read.optional(key).map(PathBuf::from));
+        Paths {
+            identity: certificate.zip(key).map(Into::into).filter(|_| presents),
+            authorities: authorities.map(|path| [path]).filter(|_| verifies),
+        }
+    }
+}
+
+impl Settings {
+    pub fn read(read: &mut Reader<'_>) -> Settings {
+        if read.boolean("tls.test.mode.enable", false) {
+            read.refuse(
+                "tls.test.mode.enable",
+                "false, with a certificate in tls.server.certPath and tls.server.keyPath",
+            );
+        }
+        IGNORED.into_iter().chain([FILE]).for_each(|key| _ = read.optional(key));
+        let need = read.choice("tls.server.need.client.auth", Need::None, NEEDS);
+        let internal_mode = read.choice("tls.internal.mode", Mode::Disabled, MODES);
+        let is_member = internal_mode != Mode::Disabled;
+        let encrypts_calls = read.boolean("tls.enable", false);
+        let verifies_servers = read.boolean("tls.client.authServer", true);
+        let modes = "name=mode separated by commas; a mode is disabled, permissive or enforcing";
+        let name = |text: &str| {
+            ClientSide::new(Trust::Anybody, None, Some(text)).ok().map(|_| Some(text.to_owned()))
+        };
+        Settings {
+            revision: read.number("tls.revision", 0, 0..=u64::MAX),
+            mode: read.choice("tls.server.mode", Mode::Disabled, MODES),
+            listener_modes: read.parsed("tls.server.listenerModes", BTreeMap::new(), modes, listener_modes),
+            need,
+            internal_mode,
+            encrypts_calls,
+            verifies_servers,
+            server_name: read.parsed("tls.client.serverName", None, "a DNS name or an IP address", name),
+            handshake_timeout: read.duration(
+                "tlsHandshakeTimeoutMillis",
+                Unit::Milliseconds,
+                10_000,
+                100..=600_000,
+            ),
+            // In every mode, because of `secureListenPort`.
+            server: Paths::read(read, SERVER, true, need != Need::None),
+            internal: Paths::read(read, INTERNAL, is_member, is_member),
+            client: Paths::read(read, CLIENT, encrypts_calls, encrypts_calls && verifies_servers),
+        }
+    }
+
+    /// Refuses what is switched on without the paths that it needs.
+    pub fn check_complete(&self, read: &mut Reader<'_>) {
+        let serves = self.listener_modes.values().chain([&self.mode]).any(|mode| *mode != Mode::Disabled);
+        let presents = self.encrypts_calls && CLIENT[..2].iter().any(|key| read.optional(key).is_some());
+        for (is_needed, keys, because) in [
+            (serves, &SERVER[..2], "clients may use TLS"),
+            (self.need != Need::None, &SERVER[2..], "tls.server.need.client.auth is set"),
+            (self.internal_mode != Mode::Disabled, &INTERNAL[..], "tls.internal.mode is set"),
+            (presents, &CLIENT[..2], "certificate and key go together"),
+            (
+                self.encrypts_calls && self.verifies_servers,
+                &CLIENT[2..],
+                "tls.enable and tls.client.authServer are true",
+            ),
+        ] {
+            for key in keys {
+                if is_needed && read.optional(key).is_none() {
+                    read.refuse(key, &format!("the path of a PEM file, since {because}"));
+                }
+            }
+        }
+    }
+}
+
+fn listener_modes(text: &str) -> Option<BTreeMap<String, Mode>> {
+    let one = |entry: &str| {
+        let (name, given) = entry.split_once('=')?;
+        let (_, mode) = MODES.iter().find(|(word, _)| word.eq_ignore_ascii_case(given.trim()))?;
+        Some((name.trim().to_owned(), *mode))
+    };
+    text.split(',').map(one).collect()
+}

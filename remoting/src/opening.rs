@@ -1,0 +1,97 @@
+//! What comes before the first frame of a connection: a load balancer's PROXY header, then a TLS handshake, each optional.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Instant;
+
+use protocol::proxy_header::{self, ProxyHeader};
+use tls::Socket;
+use tokio::io::AsyncReadExt;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+use tracing::warn;
+
+use crate::Shutdown;
+use crate::connection::{Ended, Peer};
+use crate::limits::Reserved;
+use crate::server::{Shared, canonical};
+
+/// Bytes of a PROXY header that are read at once, so that it takes no more memory than what came of it.
+const HEADER_STEP: usize = 256;
+
+/// Returns the socket from which frames are read, and notes in `peer` who is there.
+pub(crate) async fn open(
+    tcp: TcpStream,
+    peer: &mut Peer,
+    shared: &Shared,
+    shutdown: &mut Shutdown,
+) -> Result<Socket, Ended> {
+    let mailbox = Arc::clone(&peer.mailbox);
+    tokio::select! {
+        biased;
+        opened = admit(tcp, peer, shared) => opened,
+        // Without a session, all that can come is the order to close.
+        () = mailbox.filled() => Err(Ended::Asked),
+        _ = shutdown.wait_for(|stop| *stop) => Err(Ended::Stopping),
+    }
+}
+
+async fn admit(mut tcp: TcpStream, peer: &mut Peer, shared: &Shared) -> Result<Socket, Ended> {
+    let mut first = peek(&tcp, shared).await?;
+    if proxy_header::decode(&[first]) != ProxyHeader::None {
+        let header = timeout(shared.limits.frame_timeout, read_proxy_header(&mut tcp, shared));
+        let client = header.await.map_err(|_| Ended::SlowFrame)??;
+        check_claim(peer, shared)?;
+        peer.addr = client.map_or(peer.addr, canonical);
+        first = peek(&tcp, shared).await?;
+    }
+    let socket = shared
+        .acceptor
+        .admit(tcp, first)
+        .await
+        .inspect_err(|refused| {
+            if let Some(times) = shared.refusals.lock()[refused.reason as usize].note(1, Instant::now()) {
+                warn!(from = %peer.addr, port = peer.local.port(), times, "connection refused: {refused}");
+            }
+        })
+        .map_err(Box::new)?;
+    peer.tls = shared.acceptor.admission(&socket);
+    Ok(socket)
+}
+
+async fn peek(tcp: &TcpStream, shared: &Shared) -> Result<u8, Ended> {
+    let mut first = [0];
+    match timeout(shared.limits.idle_timeout, tcp.peek(&mut first)).await.map_err(|_| Ended::Idle)?? {
+        0 => Err(Ended::Eof),
+        _ => Ok(first[0]),
+    }
+}
+
+/// Reads no byte beyond the header, and returns the client that it names.
+async fn read_proxy_header(tcp: &mut TcpStream, shared: &Shared) -> Result<Option<SocketAddr>, Ended> {
+    let (mut header, mut step) = (Vec::new(), [0; HEADER_STEP]);
+    loop {
+        let missing = match proxy_header::decode(&header) {
+            ProxyHeader::Of { client, .. } => return Ok(client),
+            ProxyHeader::NeedMore(wanted) => wanted - header.len(),
+            ProxyHeader::None => return Err(Ended::Unknown),
+        };
+        let large = (header.len() > HEADER_STEP).then_some(header.len());
+        let _held =
+            large.map(|bytes| Reserved::take(shared, bytes).ok_or(Ended::Budget(bytes))).transpose()?;
+        match tcp.read(&mut step[..missing.min(HEADER_STEP)]).await? {
+            0 => return Err(Ended::Eof),
+            bytes => header.extend_from_slice(&step[..bytes]),
+        }
+    }
+}
+
+fn check_claim(peer: &Peer, shared: &Shared) -> Result<(), Ended> {
+    if shared.limits.proxy_protocol_from.contain(peer.socket_ip) {
+        return Ok(());
+    }
+    if let Some(times) = shared.claims.lock().note(1, Instant::now()) {
+        warn!(from = %peer.socket_ip, times, "{}: add the load balancer there, or let it send none", Ended::Claim);
+    }
+    Err(Ended::Claim)
+}

@@ -1,0 +1,173 @@
+//! How a connection goes out: as a member where that works or is enforced, else as a client, else in plain text.
+
+use std::sync::Arc;
+use std::time::Duration;
+use std::{fmt, io};
+
+use tokio::net::TcpStream;
+use tokio::time::{sleep, timeout};
+
+use crate::session::Session;
+use crate::{Authorities, ClientSide, Error, Identity, Kind, MemberSides, Mode, Policy, Socket, Tls, Trust};
+
+/// How often a peer that did not take the members' certificate is tried again,
+const PROBE: Duration = Duration::from_secs(1);
+/// and one that presented another: it is probably a Java server, which logs each attempt.
+const PROBE_STRANGER: Duration = Duration::from_secs(30);
+
+/// Makes connections; the default makes plain ones. Two are equal when they share their policy.
+#[derive(Clone, Default)]
+pub struct Connector(pub(crate) Option<Tls>);
+
+impl Connector {
+    /// Returns one that presents the members' certificate. With `fall_back` it uses plain text where a handshake fails.
+    ///
+    /// # Errors
+    /// One of the PEM texts cannot be used.
+    pub fn member(
+        certificate: &[u8],
+        key: &[u8],
+        authorities: &[u8],
+        fall_back: bool,
+    ) -> Result<Connector, Error> {
+        let sides =
+            MemberSides::new(&Identity::from_pem(certificate, key)?, &Authorities::from_pem(authorities)?);
+        let internal = if fall_back { Mode::Permissive } else { Mode::Enforcing };
+        Ok(Tls::new(Policy { internal, members: Some(sides), ..Policy::default() }).connector())
+    }
+
+    /// Returns one for a client, which may have a certificate and key; see [`ClientSide::new`] for the name.
+    ///
+    /// # Errors
+    /// The name or one of the PEM texts cannot be used.
+    pub fn client(
+        authorities: &[u8],
+        identity: Option<(&[u8], &[u8])>,
+        server_name: Option<&str>,
+    ) -> Result<Connector, Error> {
+        let identity = identity.map(|(certificate, key)| Identity::from_pem(certificate, key)).transpose()?;
+        let trust = Trust::Only(Authorities::from_pem(authorities)?);
+        Ok(ClientSide::new(trust, identity.as_ref(), server_name)?.into())
+    }
+
+    /// Connects to `host:port`. The caller bounds the time.
+    ///
+    /// # Errors
+    /// There is no connection, or none as well protected as the policy demands.
+    pub async fn connect(&self, addr: &str) -> io::Result<Socket> {
+        let (mut tcp, policy) = (dial(addr).await?, self.policy());
+        if policy.internal == Mode::Enforcing || policy.member_sides().is_some() {
+            match shake_hands(&policy, Kind::Member, tcp, addr).await {
+                Err(_) if policy.internal == Mode::Permissive => tcp = dial(addr).await?,
+                outcome => return outcome,
+            }
+        }
+        shake_hands(&policy, if policy.encrypts_calls { Kind::Client } else { Kind::Plain }, tcp, addr).await
+    }
+
+    /// Connects to a port for members, of a peer whose main port took a connection of the kind `known`. Never tries a
+    /// handshake on the off chance: a Java master would take its first bytes for an acknowledged offset.
+    ///
+    /// # Errors
+    /// As [`Connector::connect`].
+    pub async fn connect_like(&self, addr: &str, known: Kind) -> io::Result<Socket> {
+        let policy = self.policy();
+        let kind = match known {
+            Kind::Member if policy.member_sides().is_some() => Kind::Member,
+            _ if policy.internal == Mode::Enforcing => {
+                return Err(io::Error::other(crate::Reason::NotMember));
+            }
+            _ => Kind::Plain,
+        };
+        shake_hands(&policy, kind, dial(addr).await?, addr).await
+    }
+
+    /// Says whether a handshake between members succeeds at `host:port`.
+    pub async fn reaches(&self, addr: &str) -> bool {
+        self.probe(addr).await.is_ok()
+    }
+
+    /// Resolves when a connection of this kind to `host:port` should make way for a better protected one. Safe to cancel.
+    pub async fn outdates(&self, addr: &str, kind: Kind) {
+        let Some(tls) = self.0.as_ref().filter(|_| kind != Kind::Member) else {
+            return std::future::pending().await;
+        };
+        let must = |policy: &Policy| {
+            policy.internal == Mode::Enforcing || (policy.encrypts_calls && kind == Kind::Plain)
+        };
+        tls.until(|policy| must(policy) || policy.member_sides().is_some()).await;
+        let can = async {
+            while let Err(e) = self.probe(addr).await {
+                sleep(if e.kind() == io::ErrorKind::InvalidData { PROBE_STRANGER } else { PROBE }).await;
+                tls.until(|policy| policy.member_sides().is_some()).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            () = tls.until(must) => {}
+            () = Box::pin(can) => {}
+        }
+    }
+
+    async fn probe(&self, addr: &str) -> io::Result<Socket> {
+        let policy = self.policy();
+        let attempt = async { shake_hands(&policy, Kind::Member, dial(addr).await?, addr).await };
+        timeout(policy.handshake_timeout, attempt).await?
+    }
+
+    fn policy(&self) -> Arc<Policy> {
+        self.0.as_ref().map(Tls::policy).unwrap_or_default()
+    }
+}
+
+async fn dial(addr: &str) -> io::Result<TcpStream> {
+    let tcp = TcpStream::connect(addr).await?;
+    tcp.set_nodelay(true)?;
+    Ok(tcp)
+}
+
+async fn shake_hands(policy: &Policy, kind: Kind, tcp: TcpStream, addr: &str) -> io::Result<Socket> {
+    let (side, settings, hint) = match kind {
+        Kind::Plain => return Ok(tcp.into()),
+        Kind::Client => (
+            policy.client.as_ref(),
+            "tls.client",
+            "check that the server has TLS, and who issued its certificate",
+        ),
+        Kind::Member => (
+            policy.member_sides().map(|sides| &sides.client),
+            "tls.internal",
+            "the peer needs tls.internal.mode and the members' certificate, which Java servers cannot use",
+        ),
+    };
+    let side = side.ok_or_else(|| io::Error::other(format!("the files of {settings}.* are not usable")))?;
+    match Box::pin(Session::connect(&tcp, side, addr, kind)).await {
+        Ok(session) => Ok(Socket::new(tcp, Some(session), None)),
+        Err(e) => Err(io::Error::new(e.kind(), format!("TLS handshake: {e}; {hint}"))),
+    }
+}
+
+impl From<ClientSide> for Connector {
+    fn from(side: ClientSide) -> Connector {
+        Tls::new(Policy { encrypts_calls: true, client: Some(side), ..Policy::default() }).connector()
+    }
+}
+
+impl PartialEq for Connector {
+    fn eq(&self, other: &Connector) -> bool {
+        let shared = |connector: &Connector| connector.0.as_ref().map(|tls| Arc::as_ptr(&tls.0));
+        shared(self) == shared(other)
+    }
+}
+
+impl Eq for Connector {}
+
+impl fmt::Debug for Connector {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Policy { internal, encrypts_calls, .. } = &*self.policy();
+        f.debug_struct("Connector")
+            .field("internal", internal)
+            .field("encrypts_calls", encrypts_calls)
+            .finish()
+    }
+}

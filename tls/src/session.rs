@@ -1,0 +1,218 @@
+//! Moves bytes between rustls, which does no I/O of its own, and a socket that never blocks.
+
+use std::cell::RefCell;
+use std::io::{self, ErrorKind, IoSlice, Read, Write};
+use std::sync::Arc;
+
+use rustls::pki_types::CertificateDer;
+use rustls::server::{Accepted, AcceptedAlert};
+use rustls::{Connection, ServerConfig};
+use tokio::net::TcpStream;
+
+use crate::{ClientSide, Kind};
+
+/// Bytes that one system call reads or writes at most,
+const MOST: usize = 64 * 1024;
+/// and that a read asks for at least.
+const LEAST: usize = 4 * 1024;
+
+thread_local! {
+    /// rustls would read 4 KiB per system call. This buffer belongs to the thread, so idle connections do not pay for it.
+    static CIPHERTEXT: RefCell<Vec<u8>> = RefCell::new(vec![0; MOST]);
+}
+
+/// The TLS state of one connection.
+pub(crate) struct Session {
+    pub kind: Kind,
+    connection: Connection,
+    /// Ciphertext for which the reader had no room yet.
+    unread: Vec<u8>,
+    /// Bytes that [`Session::try_write`] has encrypted and not yet reported as written.
+    unreported: usize,
+}
+
+/// Bytes that a handshake may still read.
+pub(crate) struct Budget(pub usize);
+
+impl Budget {
+    async fn read(
+        &mut self,
+        tcp: &TcpStream,
+        mut read: impl FnMut(&mut dyn Read) -> io::Result<usize>,
+    ) -> io::Result<()> {
+        if self.0 == 0 {
+            return Err(invalid("it is too long"));
+        }
+        tcp.readable().await?;
+        match read(&mut Wire(tcp).take(self.0 as u64)) {
+            Ok(0) => return Err(io::Error::new(ErrorKind::UnexpectedEof, "closed by the peer")),
+            Ok(bytes) => self.0 -= bytes,
+            Err(e) if e.kind() == ErrorKind::WouldBlock => {}
+            Err(e) => return Err(e),
+        }
+        Ok(())
+    }
+}
+
+/// Reads what a client says first.
+pub(crate) async fn read_hello(tcp: &TcpStream, budget: &mut Budget) -> io::Result<Accepted> {
+    let mut acceptor = rustls::server::Acceptor::default();
+    loop {
+        budget.read(tcp, |wire| acceptor.read_tls(wire)).await?;
+        if let Some(hello) = acceptor.accept().map_err(|refusal| alert(tcp, refusal))? {
+            return Ok(hello);
+        }
+    }
+}
+
+fn alert(tcp: &TcpStream, (error, mut alert): (rustls::Error, AcceptedAlert)) -> io::Error {
+    let _ = alert.write_all(&mut Wire(tcp));
+    invalid(error)
+}
+
+fn invalid(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Error {
+    io::Error::new(ErrorKind::InvalidData, error)
+}
+
+impl Session {
+    pub async fn accept(
+        tcp: &TcpStream,
+        hello: Accepted,
+        config: Arc<ServerConfig>,
+        kind: Kind,
+        budget: Budget,
+    ) -> io::Result<Box<Session>> {
+        let connection = hello.into_connection(config).map_err(|refusal| alert(tcp, refusal))?;
+        Session::new(connection.into(), kind).shake_hands(tcp, budget).await
+    }
+
+    pub async fn connect(
+        tcp: &TcpStream,
+        side: &ClientSide,
+        addr: &str,
+        kind: Kind,
+    ) -> io::Result<Box<Session>> {
+        let connection = side.begin(addr).map_err(io::Error::other)?;
+        Session::new(connection.into(), kind).shake_hands(tcp, Budget(2 * MOST)).await
+    }
+
+    fn new(mut connection: Connection, kind: Kind) -> Box<Session> {
+        connection.set_buffer_limit(Some(MOST));
+        Box::new(Session { kind, connection, unread: Vec::new(), unreported: 0 })
+    }
+
+    async fn shake_hands(
+        mut self: Box<Self>,
+        tcp: &TcpStream,
+        mut budget: Budget,
+    ) -> io::Result<Box<Session>> {
+        loop {
+            if let Err(e) = self.connection.process_new_packets() {
+                // The alert tells the peer why.
+                let _ = self.flush(tcp);
+                return Err(invalid(e));
+            }
+            match self.flush(tcp) {
+                Err(e) if e.kind() == ErrorKind::WouldBlock => tcp.writable().await?,
+                Err(e) => return Err(e),
+                Ok(()) if !self.connection.is_handshaking() => return Ok(self),
+                Ok(()) => budget.read(tcp, |wire| self.connection.read_tls(wire)).await?,
+            }
+        }
+    }
+
+    pub fn peer_certificate(&self) -> Option<&CertificateDer<'static>> {
+        self.connection.peer_certificates()?.first()
+    }
+
+    /// Says whether a read may have something though the socket has not.
+    pub fn has_input(&self) -> bool {
+        !self.connection.wants_read() || !self.unread.is_empty()
+    }
+
+    /// An end without `close_notify` is an end like any other: all that is spoken here has lengths of its own.
+    #[inline(never)]
+    pub fn try_read(&mut self, tcp: &TcpStream, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.has_input() {
+            let unread = std::mem::take(&mut self.unread);
+            return self.decrypt(&unread, buffer);
+        }
+        CIPHERTEXT.with_borrow_mut(|ciphertext| {
+            match tcp.try_read(&mut ciphertext[..buffer.len().clamp(LEAST, MOST)])? {
+                0 => Ok(0),
+                bytes => self.decrypt(&ciphertext[..bytes], buffer),
+            }
+        })
+    }
+
+    fn decrypt(&mut self, mut ciphertext: &[u8], buffer: &mut [u8]) -> io::Result<usize> {
+        let mut filled = 0;
+        while filled < buffer.len() {
+            if !self.connection.wants_read() {
+                match self.connection.reader().read(&mut buffer[filled..])? {
+                    0 => return Ok(filled),
+                    bytes => filled += bytes,
+                }
+            } else if !ciphertext.is_empty() {
+                self.connection.read_tls(&mut ciphertext)?;
+                self.connection.process_new_packets().map_err(invalid)?;
+            } else if filled == 0 {
+                return Err(ErrorKind::WouldBlock.into());
+            } else {
+                break;
+            }
+        }
+        self.unread = ciphertext.to_vec();
+        Ok(filled)
+    }
+
+    /// Reports bytes as written only once the socket has them, so the caller needs no flush.
+    #[inline(never)]
+    pub fn try_write(&mut self, tcp: &TcpStream, bytes: &[u8]) -> io::Result<usize> {
+        if self.unreported == 0 {
+            self.unreported = self.encrypt(bytes)?;
+        }
+        self.flush(tcp)?;
+        Ok(std::mem::take(&mut self.unreported))
+    }
+
+    pub fn encrypt(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.connection.writer().write(bytes)
+    }
+
+    pub fn flush(&mut self, tcp: &TcpStream) -> io::Result<()> {
+        while self.connection.wants_write() {
+            if self.connection.write_tls(&mut Wire(tcp))? == 0 {
+                return Err(ErrorKind::WriteZero.into());
+            }
+        }
+        Ok(())
+    }
+
+    /// Queues `close_notify`, once.
+    pub fn close(&mut self) {
+        self.connection.send_close_notify();
+    }
+}
+
+struct Wire<'a>(&'a TcpStream);
+
+impl Read for Wire<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.0.try_read(buffer)
+    }
+}
+
+impl Write for Wire<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.try_write(bytes)
+    }
+
+    fn write_vectored(&mut self, records: &[IoSlice<'_>]) -> io::Result<usize> {
+        self.0.try_write_vectored(records)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

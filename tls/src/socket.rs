@@ -1,0 +1,150 @@
+//! The bytes of one connection, encrypted or not. A plain one pays one branch per read and write.
+
+use std::io::{self, ErrorKind};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::task::{Context, Poll, ready};
+
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::TcpStream;
+
+use crate::Kind;
+use crate::session::Session;
+
+/// Both directions of a connection, for one task. Use either its own methods, which are those of a socket that never
+/// blocks, or [`AsyncRead`] and [`AsyncWrite`].
+pub struct Socket {
+    tcp: TcpStream,
+    session: Option<Box<Session>>,
+    /// The gauge that counts it.
+    open: Option<Arc<AtomicU64>>,
+}
+
+impl Socket {
+    pub(crate) fn new(tcp: TcpStream, session: Option<Box<Session>>, open: Option<Arc<AtomicU64>>) -> Socket {
+        if let Some(open) = &open {
+            open.fetch_add(1, Relaxed);
+        }
+        Socket { tcp, session, open }
+    }
+
+    /// Returns the socket below, for its addresses and options.
+    pub fn tcp(&self) -> &TcpStream {
+        &self.tcp
+    }
+
+    /// Returns how the connection is protected.
+    pub fn kind(&self) -> Kind {
+        self.session.as_ref().map_or(Kind::Plain, |session| session.kind)
+    }
+
+    /// Resolves when [`Socket::try_read`] may have something. Safe to cancel.
+    #[inline]
+    pub async fn readable(&self) -> io::Result<()> {
+        match &self.session {
+            Some(session) if session.has_input() => Ok(()),
+            _ => self.tcp.readable().await,
+        }
+    }
+
+    /// Reads what is there; 0 is the end, [`ErrorKind::WouldBlock`] means that nothing is.
+    #[inline]
+    pub fn try_read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        match &mut self.session {
+            None => self.tcp.try_read(buffer),
+            Some(session) => session.try_read(&self.tcp, buffer),
+        }
+    }
+
+    /// Resolves when [`Socket::try_write`] may take something. Safe to cancel.
+    pub async fn writable(&self) -> io::Result<()> {
+        self.tcp.writable().await
+    }
+
+    /// Writes what fits. After [`ErrorKind::WouldBlock`] the next call must begin with the same bytes: some of them may
+    /// be encrypted already.
+    #[inline]
+    pub fn try_write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        match &mut self.session {
+            None => self.tcp.try_write(bytes),
+            Some(session) => session.try_write(&self.tcp, bytes),
+        }
+    }
+}
+
+impl From<TcpStream> for Socket {
+    fn from(tcp: TcpStream) -> Socket {
+        Socket::new(tcp, None, None)
+    }
+}
+
+impl Drop for Socket {
+    fn drop(&mut self) {
+        if let Some(session) = &mut self.session {
+            session.close();
+            let _ = session.flush(&self.tcp);
+        }
+        if let Some(open) = &self.open {
+            open.fetch_sub(1, Relaxed);
+        }
+    }
+}
+
+fn poll_sent(session: &mut Session, tcp: &TcpStream, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+    loop {
+        match session.flush(tcp) {
+            Err(e) if e.kind() == ErrorKind::WouldBlock => ready!(tcp.poll_write_ready(cx))?,
+            sent => return Poll::Ready(sent),
+        }
+    }
+}
+
+impl AsyncRead for Socket {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let Socket { tcp, session, .. } = self.get_mut();
+        let Some(session) = session else { return Pin::new(tcp).poll_read(cx, buffer) };
+        // Whoever waits for an answer need not flush first, as with TCP. A failure shows in the read or the next write.
+        let _ = poll_sent(session, tcp, cx);
+        loop {
+            if !session.has_input() {
+                ready!(tcp.poll_read_ready(cx))?;
+            }
+            match session.try_read(tcp, buffer.initialize_unfilled()) {
+                Err(e) if e.kind() == ErrorKind::WouldBlock => {}
+                read => return Poll::Ready(read.map(|bytes| buffer.advance(bytes))),
+            }
+        }
+    }
+}
+
+impl AsyncWrite for Socket {
+    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        let Socket { tcp, session, .. } = self.get_mut();
+        let Some(session) = session else { return Pin::new(tcp).poll_write(cx, bytes) };
+        ready!(poll_sent(session, tcp, cx))?;
+        // Also makes a task that only writes yield now and then.
+        ready!(tcp.poll_write_ready(cx))?;
+        let taken = session.encrypt(bytes)?;
+        let _pending = poll_sent(session, tcp, cx)?;
+        Poll::Ready(Ok(taken))
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let Socket { tcp, session, .. } = self.get_mut();
+        session.as_mut().map_or(Poll::Ready(Ok(())), |session| poll_sent(session, tcp, cx))
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let Socket { tcp, session, .. } = self.get_mut();
+        if let Some(session) = session {
+            session.close();
+            ready!(poll_sent(session, tcp, cx))?;
+        }
+        Pin::new(tcp).poll_shutdown(cx)
+    }
+}
