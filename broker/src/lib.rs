@@ -47,6 +47,7 @@ pub mod session;
 pub mod settings;
 pub mod stats;
 pub mod tables;
+mod takeover;
 #[cfg(test)]
 mod test_broker;
 #[cfg(test)]

@@ -59,6 +59,9 @@ pub enum RunError {
     /// The changes in the log cannot be taken over into the tables.
     #[error("take over the changes of topics, groups and offsets that are in the log: {0}")]
     Recover(io::Error),
+    /// What waited on a Java master cannot be taken over.
+    #[error("take over from the Java master: {0}")]
+    Takeover(io::Error),
     /// The store cannot be put to use.
     #[error("start the store: {0}")]
     Start(io::Error),
@@ -266,6 +269,7 @@ impl Process {
         broker.tls = self.tls.clone();
         let broker = Arc::new(broker);
         tokio::task::block_in_place(|| metadata::apply::recover(&broker)).map_err(RunError::Recover)?;
+        tokio::task::block_in_place(|| crate::takeover::run(&broker)).map_err(RunError::Takeover)?;
         tokio::task::block_in_place(|| elected::prepare(&broker)).map_err(RunError::Start)?;
         if broker.terms.leads() {
             restore_topics(&broker);

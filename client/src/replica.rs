@@ -8,8 +8,9 @@ use bytes::Bytes;
 use protocol::bodies::assignment::MessageRequestModes;
 use protocol::bodies::join::{ElectedLog, JoinReply};
 use protocol::bodies::kv_table::KvTable;
-use protocol::bodies::offsets::ConsumerOffsetSerializeWrapper;
+use protocol::bodies::offsets::{ConsumerOffsetSerializeWrapper, DelayOffsetSerializeWrapper};
 use protocol::bodies::subscription_group::SubscriptionGroupWrapper;
+use protocol::bodies::timer::TimerCheckpoint;
 use protocol::bodies::topic_config::TopicConfigAndMappingSerializeWrapper;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
@@ -149,6 +150,32 @@ pub async fn offsets(client: &Client) -> Result<BTreeMap<String, BTreeMap<i32, i
     let all: ConsumerOffsetSerializeWrapper =
         body(&asked(client, RequestCode::GET_ALL_CONSUMER_OFFSET)).await?;
     Ok(all.offset_table)
+}
+
+/// Returns the next offset of each delay level (45).
+pub async fn delay_offsets(client: &Client) -> Result<BTreeMap<i32, i64>, RequestError> {
+    let all: DelayOffsetSerializeWrapper = body(&asked(client, RequestCode::GET_ALL_DELAY_OFFSET)).await?;
+    Ok(all.offset_table)
+}
+
+/// Returns how far timers are delivered (60).
+pub async fn timers(client: &Client) -> Result<TimerCheckpoint, RequestError> {
+    let asked = asked(client, RequestCode::GET_TIMER_CHECK_POINT);
+    let response = asked.success(&NoFields, &[]).await?;
+    TimerCheckpoint::decode(&response.body).ok_or_else(|| asked.unreadable("the checkpoint is too short"))
+}
+
+/// Returns all settings (26).
+pub async fn settings(client: &Client) -> Result<BTreeMap<String, String>, RequestError> {
+    let response = asked(client, RequestCode::GET_BROKER_CONFIG).success(&NoFields, &[]).await?;
+    let text = String::from_utf8_lossy(&response.body);
+    let pairs = text.lines().filter_map(|line| line.split_once('='));
+    Ok(pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect())
+}
+
+/// Has a Java master move the pops that it keeps in RocksDB into its log (200056).
+pub async fn pops_to_log(client: &Client) -> Result<(), RequestError> {
+    asked(client, RequestCode::POP_ROLLBACK).success(&NoFields, &[]).await.map(drop)
 }
 
 /// Hands the master an offset that a group committed elsewhere (15).

@@ -106,7 +106,20 @@ pub fn resolve(validated: &Validated) -> Effective {
 /// Returns the broker name of the group of that number.
 pub fn group_name(validated: &Validated, group: u32) -> String {
     let template = &validated.cluster.spec.brokers.group_name_template;
-    template.replace("{cluster}", validated.name()).replace("{group}", &group.to_string())
+    fill_group_name(template, validated.name(), group)
+}
+
+pub(crate) fn fill_group_name(template: &str, cluster: &str, group: u32) -> String {
+    template
+        .replace("{cluster}", cluster)
+        .replace("{group}", &group.to_string())
+        .replace("{letter}", &letters(group))
+}
+
+/// Counts as the columns of a spreadsheet do.
+fn letters(number: u32) -> String {
+    let before = (number / 26).checked_sub(1).map(letters).unwrap_or_default();
+    format!("{before}{}", char::from(b'a' + (number % 26) as u8))
 }
 
 fn resolve_controllers(validated: &Validated) -> Option<EffectiveControllers> {

@@ -233,7 +233,7 @@ pub(crate) fn rules() -> Vec<Rule> {
         rule(
             "spec.brokers",
             ".groupNameTemplate",
-            "self.groupNameTemplate.contains('{group}')",
+            "self.groupNameTemplate.contains('{group}') || self.groupNameTemplate.contains('{letter}')",
             "must contain {group}, so that each group has its own name",
         ),
         rule(

@@ -307,13 +307,13 @@ fn check_catch_up(replication: &Replication, found: &mut Found) -> Option<ByteSi
 fn check_group_names(cluster: &str, brokers: &Brokers, found: &mut Found) {
     let path = "spec.brokers.groupNameTemplate";
     let template = brokers.group_name_template.as_str();
-    if !template.contains("{group}") {
+    if !template.contains("{group}") && !template.contains("{letter}") {
         found.refuse(path, template, "must contain {group}, so that each group has its own name");
         return;
     }
     // The longest name a group of this template can get. A cluster's name that is none has its own refusal.
     let cluster = if is_member_name(cluster) { cluster } else { "c" };
-    let name = template.replace("{cluster}", cluster).replace("{group}", "63");
+    let name = crate::resolve::fill_group_name(template, cluster, 63);
     if !is_rocketmq_name(&name, 127) {
         found.refuse(
             path,

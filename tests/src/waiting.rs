@@ -222,11 +222,12 @@ pub fn end(talk: &mut Talk, offset: &str, physical: &str, id: u64) -> Result<()>
     talk.tell(RequestCode::END_TRANSACTION, &Fields(&fields), b"")
 }
 
-fn put(talk: &mut Talk, topic: &str, id: u64, properties: &str) -> Result<Answer> {
+/// Sends a message whose body is its id.
+pub fn put(talk: &mut Talk, topic: &str, id: u64, properties: &str) -> Result<Answer> {
     let queue = (id / 4 % QUEUES as u64).to_string();
     talk.call(
         RequestCode::SEND_MESSAGE_V2,
-        &Fields(&message(topic, &queue, "1700000000000", properties)),
+        &Fields(&message(topic, &queue, &now_ms().to_string(), properties)),
         &id.to_be_bytes(),
     )
 }
@@ -255,14 +256,14 @@ pub fn message<'a>(
 }
 
 /// Returns where the message of an answer is in the log.
-fn physical(answer: &Answer) -> String {
+pub fn physical(answer: &Answer) -> String {
     let id = answer.field("msgId");
     let digits = &id[id.len().saturating_sub(16)..];
     u64::from_str_radix(digits, 16).unwrap_or_else(|_| panic!("{id:?} is no offset id")).to_string()
 }
 
 /// Returns when the broker stored each message of a topic, as often as it is there.
-fn read(talk: &mut Talk, topic: &str) -> Result<BTreeMap<u64, Vec<i64>>> {
+pub fn read(talk: &mut Talk, topic: &str) -> Result<BTreeMap<u64, Vec<i64>>> {
     let mut came: BTreeMap<u64, Vec<i64>> = BTreeMap::new();
     for queue in 0..QUEUES {
         let (mut next, end) = (0, bound(talk, RequestCode::GET_MAX_OFFSET, topic, queue)?);

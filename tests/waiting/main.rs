@@ -8,6 +8,7 @@ mod kills;
 mod many;
 mod parked_pops;
 mod pop_kills;
+mod takeover;
 mod timers;
 
 use std::time::Duration;

@@ -11,8 +11,9 @@
 //!   broker leads; [`late`]: how late that was
 //! - [`timers`]: messages for a time of their own
 //! - [`progress`]: where a maker is, read off the log after a start or a change of roles; no table lives beside it
-//! - [`hold`]: what retention must leave
+//! - [`hold`]: what retention must leave; `adopt`: what a Java master has left
 
+pub(crate) mod adopt;
 pub mod delays;
 pub mod hold;
 pub mod late;

@@ -1,4 +1,4 @@
-//! Whose messages a folder holds: `store.json`, written once, before anything else. It keeps a broker from serving or
+//! Whose messages a folder holds: `store.json`, written before anything else. It keeps a broker from serving or
 //! following with another broker's data, on a volume that was attached to the wrong member say.
 
 use std::fs;
@@ -12,6 +12,7 @@ use store::format::{self, FORMAT, Later};
 use crate::clock::now_ms;
 use crate::settings::config::Config;
 use crate::tables::persist;
+use crate::takeover::position::Position;
 
 /// The owner of a folder.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -113,10 +114,11 @@ impl Identity {
     /// [`IdentityError`]; the broker must not open its store.
     pub fn open(config: &Config) -> Result<Identity, IdentityError> {
         let (path, found) = (path(config), Identity::find(config)?);
-        if let Some(identity) = check(&path, found, config)? {
-            return Ok(identity);
-        }
-        let identity = Identity::new(config);
+        let identity = match check(&path, found, config)? {
+            Some(identity) if identity.broker_id == config.id => return Ok(identity),
+            Some(identity) => Identity { broker_id: config.id, ..identity },
+            None => Identity::new(config),
+        };
         fs::create_dir_all(&config.store_dir)
             .and_then(|()| persist::sync_folder(&config.store_dir))
             .and_then(|()| {
@@ -143,9 +145,12 @@ impl Identity {
         }
     }
 
-    /// Says whether it is the identity of the member that is configured.
+    /// Says whether it is the identity of the member that is configured. The slave of a Java master may change its
+    /// number: that is how it takes over.
     pub fn is_of(&self, config: &Config) -> bool {
-        self.cluster == config.cluster && self.broker_name == config.name && self.broker_id == config.id
+        self.cluster == config.cluster
+            && self.broker_name == config.name
+            && (self.broker_id == config.id || Position::exists(config))
     }
 
     fn new(config: &Config) -> Identity {

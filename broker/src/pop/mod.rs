@@ -7,11 +7,12 @@
 //!   [`polling`]: how they wait
 //! - [`ack`]: what consumers do with a handle; [`revive`]: what happens when they do nothing
 //! - [`modes`]: which groups pop; [`assignment`]: which queues each consumer gets; [`priority`]: a sender's side of
-//!   priorities; [`config`]
+//!   priorities; [`config`]; `adopt`: what a Java master has left
 //!
 //! Locks are taken in this order: the journal of checkpoints, one subscription, anything outside this module.
 
 pub mod ack;
+pub(crate) mod adopt;
 pub mod assignment;
 mod checkpoint;
 mod choose;

@@ -103,6 +103,11 @@ impl Share {
         Share { next, saved_next: next, ..Share::default() }
     }
 
+    /// Starts with messages in flight, all below `next`.
+    pub fn with_leases(next: u64, leases: BTreeMap<u64, Lease>) -> Share {
+        Share { leases, ..Share::new(next) }
+    }
+
     /// Returns the first offset that was never handed out.
     pub fn next(&self) -> u64 {
         self.next

@@ -2,8 +2,10 @@
 //! until more is appended, woken as a parked pull is.
 
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 
+use protocol::message::{self, Decoded, Record};
 use store::{Entry, Queue, Store};
 use tokio::sync::Notify;
 
@@ -106,6 +108,43 @@ impl Drop for Parked<'_> {
     fn drop(&mut self) {
         self.broker.waiting.unpark(&self.queue, &self.ticket);
     }
+}
+
+/// Gives `each` the records that a queue has in a range of offsets, in order. May wait for the disk.
+pub fn each_record(
+    store: &Store,
+    queue: &Queue,
+    mut offsets: Range<u64>,
+    mut each: impl FnMut(&Record<'_>) -> io::Result<()>,
+) -> io::Result<()> {
+    let (mut entries, mut bytes) = (Vec::new(), Vec::new());
+    while !offsets.is_empty() {
+        entries.clear();
+        bytes.clear();
+        queue.entries(offsets.start, BLOCK, true, &mut entries)?;
+        entries.retain(|entry| entry.queue_offset < offsets.end);
+        let Some(last) = entries.last() else { break };
+        offsets.start = last.queue_offset + 1;
+        store.read_entries(&entries, true, &mut bytes).map_err(io::Error::other)?;
+        let mut rest = &bytes[..];
+        while let Decoded::Record(record) = message::decode(rest, rest.len()) {
+            each(&record)?;
+            rest = &rest[record.total_size..];
+        }
+    }
+    Ok(())
+}
+
+/// Looks at the record at an offset, if there is one. May wait for the disk.
+pub fn with_record<T>(
+    store: &Store,
+    queue: &Queue,
+    offset: u64,
+    mut look: impl FnMut(&Record<'_>) -> io::Result<T>,
+) -> io::Result<Option<T>> {
+    let mut seen = None;
+    each_record(store, queue, offset..offset + 1, |record| look(record).map(|result| seen = Some(result)))?;
+    Ok(seen)
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ use protocol::names::{CHECK_MAX_TIME_TOPIC, HALF_READER, HALF_TOPIC, OP_HALF_TOP
 use protocol::properties::{self, names};
 use protocol::requests::EndTransaction;
 use serde::{Deserialize, Serialize};
-use store::{Batch, Queue, Store, Term};
+use store::{Batch, Store, Term};
 
 use super::half;
 use super::open::{Half, Open, Patience, Round};
@@ -23,15 +23,13 @@ use crate::broker::Broker;
 use crate::clock::now_ms;
 use crate::later::made;
 use crate::later::progress::{self, Progress};
-use crate::reads::cursor::Cursor;
+use crate::reads::cursor::{Cursor, each_record};
 use crate::refusal::Refusal;
 use crate::writes::acks::Promise;
 use crate::writes::append::{self, Appended, append};
 
 /// Halves without a verdict at most; further ones are refused for a while.
 const MAX_OPEN: usize = 1_000_000;
-/// Records read together.
-const BLOCK: usize = 512;
 /// How long after a change it is written down where this is, ms,
 const NOTE_AFTER: u64 = 1_000;
 /// and after how many bytes of log while a half is open, so that the next start reads no more than that.
@@ -286,7 +284,7 @@ impl Halves {
         let Some(queue) = broker.store.queue(HALF_TOPIC, 0) else { return Ok(()) };
         let usual = broker.config.transactions.timeout.as_millis() as i64;
         let mut last: Option<Arc<str>> = None;
-        each_record(&broker.store, &queue, self.next, |record| {
+        each_record(&broker.store, &queue, self.next..queue.next(), |record| {
             let name = properties::get(record.properties, names::PRODUCER_GROUP).unwrap_or("");
             // Mostly the same one as before.
             let group = last.take().filter(|group| **group == *name).unwrap_or_else(|| name.into());
@@ -295,6 +293,7 @@ impl Halves {
             let due = stored_at.saturating_add(half::patience_ms(record.properties, usual));
             self.open.insert(record.physical_offset as u64, Half { offset, stored_at, due, group });
             self.next = offset + 1;
+            Ok(())
         })
     }
 
@@ -341,36 +340,15 @@ impl Halves {
     }
 }
 
-/// Gives the records of a queue from an offset on, in order.
-fn each_record(
-    store: &Store,
-    queue: &Queue,
-    mut next: u64,
-    mut each: impl FnMut(&Record<'_>),
-) -> io::Result<()> {
-    let (mut entries, mut bytes) = (Vec::new(), Vec::new());
-    while next < queue.next() {
-        entries.clear();
-        bytes.clear();
-        queue.entries(next, BLOCK, true, &mut entries)?;
-        let Some(last) = entries.last() else { return Ok(()) };
-        next = last.queue_offset + 1;
-        store.read_entries(&entries, true, &mut bytes).map_err(io::Error::other)?;
-        let mut rest = &bytes[..];
-        while let Decoded::Record(record) = message::decode(rest, rest.len()) {
-            each(&record);
-            rest = &rest[record.total_size..];
-        }
-    }
-    Ok(())
-}
-
 /// Returns the queue offsets of halves that have been listed as settled since a time.
-fn listed_since(store: &Store, ms: i64) -> io::Result<HashSet<u64>> {
+pub(super) fn listed_since(store: &Store, ms: i64) -> io::Result<HashSet<u64>> {
     let mut listed = HashSet::new();
     if let Some(queue) = store.queue(OP_HALF_TOPIC, 0) {
         let from = store.offset_at_or_after(&queue, ms).map_err(io::Error::other)?;
-        each_record(store, &queue, from, |record| listed.extend(half::read_settled(record.body)))?;
+        each_record(store, &queue, from..queue.next(), |record| {
+            listed.extend(half::read_settled(record.body));
+            Ok(())
+        })?;
     }
     Ok(listed)
 }
@@ -411,7 +389,7 @@ fn write(broker: &Broker, term: Term, physical: u64, offset: u64, verdict: Verdi
 }
 
 /// Puts into the batch that halves have a verdict, as Java writes it.
-fn list(broker: &Broker, batch: &mut Batch, offsets: &[u64]) -> io::Result<()> {
+pub(super) fn list(broker: &Broker, batch: &mut Batch, offsets: &[u64]) -> io::Result<()> {
     let queue = broker.store.queue_or_create(OP_HALF_TOPIC, 0);
     let queue = queue.ok_or_else(|| io::Error::other("no queue for verdicts"))?;
     let (body, address) = (half::settled(offsets), broker.address());

@@ -24,8 +24,8 @@ pub struct Brokers {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(range(min = 0, max = 999)), extend("x-kubernetes-list-type" = "set"))]
     pub remove: Vec<i32>,
-    /// The broker name of a group, with `{cluster}` (`metadata.name`) and `{group}` (its number). Default:
-    /// `{cluster}-broker-{group}`. Fixed.
+    /// The broker name of a group, with `{cluster}` (`metadata.name`) and `{group}` (its number) or `{letter}` (`a` for
+    /// group 0, `aa` for group 26). Default: `{cluster}-broker-{group}`. Fixed.
     #[schemars(length(max = 127))]
     pub group_name_template: String,
     /// Whether consumers read from a slave while the master is down or too far ahead of them. Default: true. Live.

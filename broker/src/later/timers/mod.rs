@@ -4,9 +4,10 @@
 //! - [`record`] (pure): the properties of parked, copied, delivered and recalling records
 //! - `queue`: the timers in the order of the log; `index`: the pending ones in the order of time, most of them in the
 //!   sorted files of `run`
-//! - `frontier` (pure): which timers are done; `recover` reads it off the log
+//! - `frontier` (pure): which timers are done; `recover` reads it off the log, `adopt` off a Java master's
 //! - `scheduler`: delivers what is due, and carries forward what retention is about to reach; `tally` counts what waits
 
+pub(crate) mod adopt;
 mod frontier;
 mod index;
 mod queue;

@@ -1,8 +1,10 @@
 //! The properties of timer records: Java's, and a mark of our own. Pure.
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use protocol::message::{NewRecord, Record};
+use protocol::names::TIMER_TOPIC;
 use protocol::properties::{self, MAX_PROPERTIES, names};
 use protocol::timer::RecallHandle;
 
@@ -101,6 +103,21 @@ pub(super) fn copied(source: &Record<'_>, seen: u64) -> String {
         properties::get(source.properties, names::TIMER_ROLL_TIMES).and_then(|n| n.parse::<i32>().ok());
     let rolls = rolls.unwrap_or(0).saturating_add(1).to_string();
     marked(source, &properties::with(source.properties, names::TIMER_ROLL_TIMES, &rolls), seen)
+}
+
+/// Returns a copy with the properties of [`copied`]. It names its source.
+pub(super) fn copy<'r>(source: &Record<'r>, properties: &'r str, store_host: SocketAddr) -> NewRecord<'r> {
+    NewRecord {
+        flag: source.flag,
+        sys_flag: source.sys_flag,
+        born_timestamp: source.born_timestamp,
+        born_host: source.born_host,
+        store_host,
+        reconsume_times: source.reconsume_times,
+        prepared_transaction_offset: source.physical_offset,
+        properties,
+        ..NewRecord::of(TIMER_TOPIC, 0, source.body)
+    }
 }
 
 fn marked(source: &Record<'_>, properties: &str, seen: u64) -> String {

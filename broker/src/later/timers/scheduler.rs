@@ -227,18 +227,8 @@ impl Scheduler {
                 dropped += u64::from(!timer.is_recall());
                 continue;
             }
-            let copy = NewRecord {
-                flag: source.flag,
-                sys_flag: source.sys_flag,
-                born_timestamp: source.born_timestamp,
-                born_host: source.born_host,
-                store_host: broker.address(),
-                reconsume_times: source.reconsume_times,
-                prepared_transaction_offset: source.physical_offset,
-                properties: &record::copied(&source, self.index.seen),
-                ..NewRecord::of(TIMER_TOPIC, 0, source.body)
-            };
-            self.queue.push(&mut self.batch, &copy);
+            let properties = record::copied(&source, self.index.seen);
+            self.queue.push(&mut self.batch, &record::copy(&source, &properties, broker.address()));
         }
         broker.timers.carried.fetch_add(self.append(broker)?, Relaxed);
         broker.delays.dropped.fetch_add(dropped, Relaxed);

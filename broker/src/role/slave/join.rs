@@ -21,6 +21,7 @@ use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::member::identity::member;
 use crate::metadata::apply;
+use crate::takeover::position::Position;
 
 /// A master that was joined.
 pub(super) struct Joined {
@@ -129,6 +130,12 @@ pub(super) async fn join(
         }
         Join::Refuse { why } => return Err(JoinError::Refused { kind: "logs", why }),
     }
+    blocking(|| match kind {
+        Kind::Gantry => Position::remove(&broker.config),
+        Kind::Java if Position::exists(&broker.config) && !broker.store.is_empty_log() => Ok(()),
+        Kind::Java => Position::default().save(&broker.config),
+    })
+    .map_err(disk("note what kind of master is followed"))?;
     if kind == Kind::Java && broker.store.is_empty_log() {
         begin_like_java(broker, link, &client, bounds).await?;
     }

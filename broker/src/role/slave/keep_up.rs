@@ -1,5 +1,5 @@
 //! What a slave asks of its master while it follows: where its log ends, so that the slave knows how far it is behind;
-//! its tables, once a minute as Java's slaves do; and whether it takes offsets that clients committed here.
+//! its tables; and whether it takes offsets that clients committed here.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -12,6 +12,8 @@ use tracing::{debug, warn};
 
 use super::SlaveLink;
 use super::address::Target;
+use super::followed_log::Kind;
+use super::java::JavaMaster;
 use super::join::{JoinError, Joined, introduce};
 use super::sync_tables::{SyncError, sync_all, sync_offsets};
 use super::voice::Voice;
@@ -21,6 +23,8 @@ use crate::broker::Broker;
 const PROBE: Duration = Duration::from_secs(2);
 /// How often a master is asked for its tables.
 const TABLES: Duration = Duration::from_secs(60);
+/// A Java master's log does not tell of changes.
+const JAVA_TABLES: Duration = Duration::from_secs(10);
 /// How often offsets that clients committed here are handed to the master, if there are any.
 const PUSH: Duration = Duration::from_secs(5);
 
@@ -41,7 +45,9 @@ pub(super) async fn keep_up(
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         ticks
     };
-    let (mut probes, mut tables, mut pushes) = (every(PROBE), every(TABLES), every(PUSH));
+    let tables = if joined.kind == Kind::Java { JAVA_TABLES } else { TABLES };
+    let (mut probes, mut tables, mut pushes) = (every(PROBE), every(tables), every(PUSH));
+    let (mut positions, mut java) = (every(PROBE), JavaMaster::default());
     let mut refused = None;
     loop {
         if level == InSync::Yes {
@@ -58,6 +64,9 @@ pub(super) async fn keep_up(
             }
             _ = probes.tick() => lag.probe(connections, target).await.map(|now| level = now),
             _ = tables.tick() => ask_tables(broker, link, connections, target).await,
+            _ = positions.tick(), if joined.kind == Kind::Java => {
+                ask_position(broker, link, connections, target, &mut java).await
+            }
             _ = pushes.tick(), if !link.taken.is_empty() => {
                 ask_offsets(broker, link, connections, target).await
             }
@@ -118,6 +127,18 @@ async fn ask_tables(
     })?;
     let dropped = master.gantry.map_or_else(BTreeMap::new, |gantry| gantry.dropped);
     Ok(sync_all(broker, link, &client, &dropped, bounds.end).await?)
+}
+
+async fn ask_position(
+    broker: &Broker,
+    link: &SlaveLink,
+    connections: &Connections,
+    target: &Target,
+    java: &mut JavaMaster,
+) -> Result<(), Asking> {
+    let client = connections.to(&target.address).await.map_err(RequestError::from)?;
+    followed_log(broker, &client).await?;
+    Ok(java.ask(broker, link, &client).await?)
 }
 
 async fn ask_offsets(

@@ -4,12 +4,13 @@
 //! - `address`: where the master is; `join`: whether it may be followed; `rejoin`: cutting back to an elected one;
 //!   `followed_log`: the log as the stream fills it
 //! - `keep_up`: what is asked of a master while it is followed; `sync_tables`, `push_offsets`, [`taken`], [`applied`]:
-//!   its tables
+//!   its tables; `java`: what only a Java master is asked
 //! - `voice`: what people are told of all that
 
 mod address;
 pub mod applied;
 mod followed_log;
+mod java;
 mod join;
 mod keep_up;
 pub mod link;

@@ -574,7 +574,7 @@ spec:
                     (!has(self.groupNameTemplate) || self.groupNameTemplate == oldSelf.groupNameTemplate)
                 - fieldPath: .groupNameTemplate
                   message: must contain {group}, so that each group has its own name
-                  rule: self.groupNameTemplate.contains('{group}')
+                  rule: self.groupNameTemplate.contains('{group}') || self.groupNameTemplate.contains('{letter}')
                 - fieldPath: .flush.mode
                   message: "Sync needs storage.type PersistentVolumeClaim: what is lost with the member need not be flushed"
                   rule: self.storage.type != 'EmptyDir' || self.flush.mode == 'Async'

@@ -1,0 +1,32 @@
+//! Delay levels at a [takeover](crate::takeover): each goes on behind what the Java master has delivered.
+
+use std::io;
+
+use protocol::names::SCHEDULE_TOPIC;
+
+use super::progress::{self, Delayed};
+use crate::broker::Broker;
+use crate::reads::cursor::with_record;
+use crate::takeover::delivered::Delivered;
+use crate::takeover::position::Position;
+
+/// Writes the progress record; returns how many messages wait.
+pub fn adopt(broker: &Broker, position: &Position) -> io::Result<u64> {
+    let (store, mut progress, mut waiting) = (&broker.store, Delayed::default(), 0);
+    let mut delivered = Delivered::new(store);
+    for queue in broker.queues_of(SCHEDULE_TOPIC) {
+        let level = queue.id + 1;
+        let told = position.delay_offsets.get(&(level as i32)).map_or(0, |next| (*next).max(0) as u64);
+        let (mut next, delay_ms) =
+            (told.clamp(queue.bounds().0, queue.next()), broker.config.delay_levels.delay_ms(level));
+        while with_record(store, &queue, next, |parked| {
+            delivered.has(parked, parked.store_timestamp + delay_ms)
+        })? == Some(true)
+        {
+            next += 1;
+        }
+        waiting += queue.next() - next;
+        progress.next.insert(queue.id, next);
+    }
+    progress::write(broker, store.term(), &progress).map(|()| waiting)
+}

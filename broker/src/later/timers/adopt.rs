@@ -1,0 +1,73 @@
+//! Timers at a [takeover](crate::takeover). Some of those that the master's position leaves pending are *spent*: delivered
+//! since, rolled forward, or Java's own notes about pops. A frontier cannot leave out single timers, so the others are
+//! carried behind the last spent one. Such a copy is a roll too, which is why this can be repeated.
+
+use std::collections::HashMap;
+use std::io;
+
+use protocol::message::Record;
+use protocol::properties::{self, names};
+
+use super::frontier::Frontier;
+use super::queue::{CHUNK, Timer, TimerQueue};
+use super::record;
+use crate::broker::Broker;
+use crate::later::{park, progress};
+use crate::pop::adopt::is_revive_topic;
+use crate::takeover::delivered::{Delivered, Fingerprint};
+use crate::takeover::position::Position;
+use crate::takeover::write;
+
+/// Writes the progress record; returns how many timers wait. `on_pop` gets those for the revive topic.
+pub fn adopt(
+    broker: &Broker,
+    position: &Position,
+    on_pop: &mut dyn FnMut(&Record<'_>) -> io::Result<()>,
+) -> io::Result<usize> {
+    let (store, queue, mut frontier) = (&broker.store, TimerQueue::of(&broker.store), Frontier::default());
+    let seen = queue.first_from(position.timer_offset)?.map_or(store.written(), |timer| timer.physical);
+    let last_done = Timer { code: position.timer_read_ms * 2 - 1, physical: u64::MAX, ..Timer::default() };
+    frontier.pass(&last_done, seen);
+
+    let (mut delivered, mut rolls, mut pending) = (Delivered::new(store), Rolls::default(), Vec::new());
+    let mut last_spent = None;
+    // Backwards, so that a roll is known before its source.
+    for from in Vec::from_iter(queue.offsets().step_by(CHUNK as usize)).into_iter().rev() {
+        for timer in
+            queue.read(from..from + CHUNK)?.into_iter().rev().filter(|timer| frontier.is_pending(timer))
+        {
+            let is_spent = queue.with_record(timer, |parked| match park::target(parked) {
+                Some((topic, _)) if is_revive_topic(topic) => on_pop(parked).map(|()| true),
+                _ => Ok(rolls.supersede(parked) || delivered.has(parked, timer.due_ms())?),
+            })??;
+            match is_spent {
+                true => last_spent = last_spent.or(Some(timer.physical)),
+                false => pending.push(timer),
+            }
+        }
+    }
+    frontier.from = last_spent.map_or(0, |physical| physical + 1);
+    for timer in pending.iter().rev().take_while(|timer| timer.physical < frontier.from) {
+        write(broker, |batch| {
+            queue.with_record(*timer, |source| {
+                queue.push(batch, &record::copy(source, &record::copied(source, seen), broker.address()));
+            })
+        })?;
+    }
+    progress::write(broker, store.term(), &frontier).map(|()| pending.len())
+}
+
+/// How often each timer was rolled, as of its newest record.
+#[derive(Default)]
+struct Rolls(HashMap<Fingerprint, u32>);
+
+impl Rolls {
+    /// Notes a record, and says whether a later roll of it was noted before.
+    fn supersede(&mut self, parked: &Record<'_>) -> bool {
+        let Some(timer) = Fingerprint::with_target(parked) else { return false };
+        match properties::get(parked.properties, names::TIMER_ROLL_TIMES).and_then(|n| n.parse().ok()) {
+            Some(times) => *self.0.entry(timer).or_insert(times) > times,
+            None => self.0.contains_key(&timer),
+        }
+    }
+}

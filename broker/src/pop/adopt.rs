@@ -1,0 +1,192 @@
+//! Pops at a [takeover](crate::takeover). Java moves the consumer offset when it hands messages out, and notes each pop and
+//! each acknowledgement as a timer for its revive topic (P§8.10). What has no acknowledgement becomes a lease, and its
+//! consumer's handle stays valid.
+
+use std::collections::{BTreeMap, HashSet};
+use std::io;
+
+use protocol::message::Record;
+use protocol::pop::{Source, origin};
+use protocol::properties::{self, names};
+use serde::Deserialize;
+use store::{Queue, Store};
+
+use super::checkpoint::{Change, Journal, Key};
+use super::share::{Lease, Share};
+use crate::broker::Broker;
+use crate::reads::cursor::{each_record, with_record};
+use crate::takeover::delivered::Delivered;
+use crate::takeover::position::Position;
+
+/// The group whose offsets say how far Java has worked through its revive topic.
+const REVIVE_GROUP: &str = "CID_RMQ_SYS_REVIVE_GROUP";
+
+/// Says whether Java keeps its notes about pops in this topic.
+pub fn is_revive_topic(topic: &str) -> bool {
+    topic.starts_with("rmq_sys_REVIVE_LOG_")
+}
+
+/// The body of a note: a pop (tag `ck`), or the acknowledgement of one message (`ack`) or several (`bAck`).
+#[derive(Deserialize)]
+struct Note {
+    #[serde(rename = "t")]
+    topic: String,
+    #[serde(rename = "c")]
+    group: String,
+    #[serde(rename = "q")]
+    queue: u32,
+    #[serde(rename = "so")]
+    start: u64,
+    #[serde(rename = "pt")]
+    popped_ms: i64,
+    #[serde(rename = "it", default)]
+    invisible_ms: i64,
+    #[serde(rename = "n", default)]
+    count: u8,
+    /// Of each message from `start`; without them the messages follow each other.
+    #[serde(rename = "d", default)]
+    distances: Vec<u64>,
+    /// A bit for each message that was acknowledged before the note was written.
+    #[serde(rename = "bm", default)]
+    done: i32,
+    #[serde(rename = "ao", default)]
+    acked: i64,
+    #[serde(rename = "aol", default)]
+    all_acked: Vec<u64>,
+}
+
+/// One message in one pop.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct Delivery {
+    offset: u64,
+    popped_ms: i64,
+    /// Where the pop began to read.
+    start: u64,
+}
+
+/// The notes about one group and queue.
+#[derive(Default)]
+struct Notes {
+    /// With the time at which each becomes visible again.
+    popped: BTreeMap<Delivery, i64>,
+    acked: HashSet<Delivery>,
+}
+
+/// The notes that Java had not worked through.
+#[derive(Default)]
+pub struct ReviveLog(BTreeMap<Key, Notes>);
+
+impl ReviveLog {
+    /// Takes in a note, in any order and any number of times.
+    pub fn add(&mut self, record: &Record<'_>) -> io::Result<()> {
+        let Some(tag @ ("ck" | "ack" | "bAck")) = properties::get(record.properties, names::TAGS) else {
+            return Ok(());
+        };
+        let note: Note = serde_json::from_slice(record.body).map_err(|e| {
+            io::Error::other(format!(
+                "the note about a pop at {} cannot be read: {e}",
+                record.physical_offset
+            ))
+        })?;
+        let notes = self.0.entry((note.topic, note.group, note.queue)).or_default();
+        let delivery = |offset| Delivery { offset, popped_ms: note.popped_ms, start: note.start };
+        match tag {
+            "ack" => notes.acked.extend(u64::try_from(note.acked).map(delivery)),
+            "bAck" => notes.acked.extend(note.all_acked.into_iter().map(delivery)),
+            _ => {
+                for number in 0..note.count {
+                    let one = delivery(
+                        note.start + note.distances.get(usize::from(number)).unwrap_or(&number.into()),
+                    );
+                    notes.popped.insert(one, note.popped_ms.saturating_add(note.invisible_ms.max(1)));
+                    notes.acked.extend((number < 32 && note.done >> number & 1 == 1).then_some(one));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the notes that have reached the revive topic, and writes the first checkpoint. Returns how many messages are
+    /// in flight.
+    pub fn adopt(mut self, broker: &Broker, position: &Position) -> io::Result<usize> {
+        let store = &broker.store;
+        for (topic, _) in store.topics().iter().filter(|(topic, _)| is_revive_topic(topic)) {
+            for queue in broker.queues_of(topic) {
+                // Java commits the offset of the last note that is done.
+                let from = position.offset(REVIVE_GROUP, topic, queue.id).map_or(0, |done| done + 1);
+                each_record(store, &queue, from..queue.next(), |record| self.add(record))?;
+            }
+        }
+        let (mut delivered, mut rows, mut in_flight) = (Delivered::new(store), Vec::new(), 0);
+        for (key, notes) in self.0 {
+            let (topic, group, id) = &key;
+            let next = notes.next(position.offset(group, topic, *id), position.asked_ms);
+            let Some((queue, next)) = store.queue(topic, *id).zip(next) else { continue };
+            let mut leases = BTreeMap::new();
+            for (offset, lease) in notes.leases().filter(|(offset, _)| *offset < next) {
+                if !is_revived(store, &mut delivered, &key, &queue, offset, &lease)? {
+                    leases.insert(offset, lease);
+                }
+            }
+            let mut share = Share::with_leases(next, leases);
+            in_flight += share.in_flight();
+            broker.offsets.set(group, topic, *id as i32, share.committed() as i64);
+            rows.push((key, Change::Whole(share.take_whole())));
+        }
+        Journal::default().write(broker, store.term(), &rows, true).map(|()| in_flight)
+    }
+}
+
+impl Notes {
+    /// Returns the first offset that was never handed out: the consumer offset, moved over the pops that followed it
+    /// without a gap. Earlier pops do not count, because the offset may have been reset since.
+    fn next(&self, told: Option<u64>, asked_ms: i64) -> Option<u64> {
+        let from = told.or(self.popped.keys().next().map(|first| first.start))?;
+        let since = self.popped.keys().filter(|one| one.popped_ms >= asked_ms);
+        Some(since.fold(from, |next, one| if one.start <= next { next.max(one.offset + 1) } else { next }))
+    }
+
+    /// Returns what is not acknowledged, by offset and then by age.
+    fn leases(&self) -> impl Iterator<Item = (u64, Lease)> {
+        let open = self.popped.iter().filter(|(one, _)| !self.acked.contains(one));
+        open.map(|(one, until_ms)| {
+            (one.offset, Lease { popped_ms: one.popped_ms, until_ms: *until_ms, ..Lease::default() })
+        })
+    }
+}
+
+/// Says whether Java has copied an expired message to the retry topic already, or retention has taken it.
+fn is_revived(
+    store: &Store,
+    delivered: &mut Delivered<'_>,
+    (topic, group, _): &Key,
+    queue: &Queue,
+    offset: u64,
+    lease: &Lease,
+) -> io::Result<bool> {
+    let [v1, v2] = Source::RETRIES.map(|source| source.topic(origin(topic, group).unwrap_or(topic), group));
+    let found = with_record(store, queue, offset, |record| {
+        let copy = Record { reconsume_times: record.reconsume_times.saturating_add(1), ..*record };
+        Ok(delivered.is_in((&v1, 0), &copy, lease.until_ms)?
+            || delivered.is_in((&v2, 0), &copy, lease.until_ms)?)
+    })?;
+    Ok(found.unwrap_or(true))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_offset_passes_only_messages_that_were_popped_behind_it() {
+        // Offset, pop time, where the pop began. A filter passed over 6; nothing says what became of 8.
+        let pops = [(3, 10, 3), (4, 10, 3), (5, 20, 5), (7, 20, 5), (9, 30, 9)];
+        let popped =
+            pops.map(|(offset, popped_ms, start)| (Delivery { offset, popped_ms, start }, 99)).into();
+        let notes = Notes { popped, ..Notes::default() };
+        assert_eq!(notes.next(Some(5), 15), Some(8));
+        assert_eq!(notes.next(Some(3), 40), Some(3), "reset after the pops");
+        assert_eq!(notes.next(None, 0), Some(8));
+        assert_eq!(Notes::default().next(None, 0), None);
+    }
+}

@@ -1,0 +1,62 @@
+//! What a Java master is asked every few seconds, because its log does not tell: consumer offsets, and its position for a
+//! [takeover](crate::takeover).
+
+use client::{Client, replica};
+use tracing::warn;
+
+use super::SlaveLink;
+use super::sync_tables::{SyncError, sync_offsets};
+use crate::broker::Broker;
+use crate::clock::blocking;
+use crate::takeover::position::Position;
+
+/// Keeps the saved position of a Java master recent.
+#[derive(Default)]
+pub(super) struct JavaMaster {
+    /// A position, and how much of the log must be here before it is true of this slave.
+    ahead: Option<(Position, u64)>,
+    /// The one that people were told of.
+    obstacle: Option<String>,
+}
+
+impl JavaMaster {
+    /// Asks once.
+    pub async fn ask(&mut self, broker: &Broker, link: &SlaveLink, client: &Client) -> Result<(), SyncError> {
+        self.save(broker)?;
+        let asked_ms = broker.store.last_store_time();
+        let mut settings = replica::settings(client).await?;
+        let is_on = |name: &str| settings.get(name).is_some_and(|value| value == "true");
+        if is_on("popConsumerKVServiceInit") && !is_on("popConsumerKVServiceEnable") {
+            replica::pops_to_log(client).await?;
+        }
+        sync_offsets(broker, link, client).await?;
+        let timers =
+            if is_on("timerWheelEnable") { replica::timers(client).await? } else { Default::default() };
+        settings.retain(|key, _| Position::needs_setting(key));
+        let position = Position {
+            asked_ms,
+            delay_offsets: replica::delay_offsets(client).await?,
+            timer_offset: timers.master_timer_queue_offset.max(0) as u64,
+            timer_read_ms: timers.last_read_time_ms,
+            offsets: broker.offsets.all().0,
+            settings,
+        };
+        let obstacle = position.obstacle(&broker.config);
+        if let Some(why) = obstacle.as_ref().filter(|_| obstacle != self.obstacle) {
+            warn!("this slave could not take over: {why}");
+        }
+        self.obstacle = obstacle;
+        // A slave that is behind would never reach the newest.
+        if self.ahead.is_none() {
+            self.ahead = Some((position, replica::log_bounds(client).await?.end));
+        }
+        self.save(broker)
+    }
+
+    fn save(&mut self, broker: &Broker) -> Result<(), SyncError> {
+        if let Some((position, _)) = self.ahead.take_if(|(_, end)| *end <= broker.store.flushed_offset()) {
+            blocking(|| position.save(&broker.config))?;
+        }
+        Ok(())
+    }
+}

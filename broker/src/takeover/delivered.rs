@@ -1,0 +1,80 @@
+//! Finds out whether a Java master has delivered a message. Its deliveries do not name their source, so they are recognised
+//! by what they have in common with it.
+
+use std::collections::{HashMap, HashSet};
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::io;
+
+use protocol::message::Record;
+use protocol::properties::{self, names};
+use store::Store;
+
+use crate::later::park;
+use crate::reads::cursor::each_record;
+
+/// A delivery is looked for from this long before its time: Java rounds times down, and lists verdicts seconds late.
+const SLACK_MS: i64 = 10_000;
+
+/// What all copies of one attempt to deliver a message have in common.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct Fingerprint {
+    born_ms: i64,
+    hash: u64,
+}
+
+impl Fingerprint {
+    /// Returns `None` without a unique key. Such a message cannot be told from its like, and is delivered again if in doubt.
+    pub fn of(record: &Record<'_>) -> Option<Fingerprint> {
+        let (get, mut hasher) = (|name| properties::get(record.properties, name), DefaultHasher::new());
+        (get(names::UNIQ_KEY)?, get(names::TIMER_OUT_MS), record.body_crc, record.reconsume_times)
+            .hash(&mut hasher);
+        Some(Fingerprint { born_ms: record.born_timestamp, hash: hasher.finish() })
+    }
+
+    /// As [`Fingerprint::of`], to compare parked records with each other: one message may be sent to two queues.
+    pub fn with_target(parked: &Record<'_>) -> Option<Fingerprint> {
+        let (plain, mut hasher) = (Fingerprint::of(parked)?, DefaultHasher::new());
+        (plain.hash, park::target(parked)).hash(&mut hasher);
+        Some(Fingerprint { hash: hasher.finish(), ..plain })
+    }
+}
+
+/// Reads the ends of queues as far back as it is asked about, each record once.
+pub struct Delivered<'s> {
+    store: &'s Store,
+    last_ms: i64,
+    /// By topic and queue: from which offset on it was read, and what stands there.
+    tails: HashMap<(String, u32), (u64, HashSet<Fingerprint>)>,
+}
+
+impl<'s> Delivered<'s> {
+    /// Has read nothing yet.
+    pub fn new(store: &'s Store) -> Delivered<'s> {
+        Delivered { store, last_ms: store.last_store_time(), tails: HashMap::new() }
+    }
+
+    /// Says whether a parked record that was due at `due_ms` has reached the queue that it is for.
+    pub fn has(&mut self, parked: &Record<'_>, due_ms: i64) -> io::Result<bool> {
+        park::target(parked).map_or(Ok(false), |target| self.is_in(target, parked, due_ms))
+    }
+
+    /// Says whether a queue has got a copy of a record since `due_ms`.
+    pub fn is_in(&mut self, (topic, id): (&str, u32), record: &Record<'_>, due_ms: i64) -> io::Result<bool> {
+        let since_ms = due_ms.saturating_sub(SLACK_MS);
+        if since_ms > self.last_ms {
+            return Ok(false);
+        }
+        let Some((queue, wanted)) = self.store.queue(topic, id).zip(Fingerprint::of(record)) else {
+            return Ok(false);
+        };
+        let (read_from, found) =
+            self.tails.entry((topic.to_owned(), id)).or_insert_with(|| (queue.next(), HashSet::new()));
+        let from = self.store.offset_at_or_after(&queue, since_ms).map_err(io::Error::other)?.min(*read_from);
+        each_record(self.store, &queue, from..*read_from, |record| {
+            found.extend(Fingerprint::of(record));
+            Ok(())
+        })?;
+        *read_from = from;
+        Ok(found.contains(&wanted))
+    }
+}

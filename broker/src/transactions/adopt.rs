@@ -1,0 +1,46 @@
+//! Transactions at a [takeover](crate::takeover). Java stores a half message again each time it asks about it, and a verdict
+//! may speak of any of the copies. Here each undecided transaction keeps its newest copy, and the rest are listed as settled.
+
+use std::collections::{HashMap, HashSet};
+use std::io;
+
+use protocol::names::{HALF_READER, HALF_TOPIC};
+
+use super::verdicts::{Settled, list, listed_since};
+use crate::broker::Broker;
+use crate::later::progress;
+use crate::reads::cursor::{each_record, with_record};
+use crate::takeover::delivered::{Delivered, Fingerprint};
+use crate::takeover::position::Position;
+use crate::takeover::write;
+
+/// Offsets in one record of verdicts.
+const PER_RECORD: usize = 1_000;
+
+/// Writes the progress record; returns how many transactions are open.
+pub fn adopt(broker: &Broker, position: &Position) -> io::Result<usize> {
+    let store = &broker.store;
+    let Some(queue) = store.queue(HALF_TOPIC, 0) else { return Ok(0) };
+    let from = position.offset(HALF_READER, HALF_TOPIC, 0).unwrap_or(0).clamp(queue.bounds().0, queue.next());
+    let since_ms = with_record(store, &queue, from, |half| Ok(half.store_timestamp))?.unwrap_or(i64::MAX);
+    // A listing settles only the copy that it names: ours of an interrupted takeover look like Java's. So a rollback
+    // that named an older copy is asked for again.
+    let listed = listed_since(store, since_ms)?;
+    let (mut delivered, mut newest, mut spent, mut open) =
+        (Delivered::new(store), HashMap::new(), Vec::new(), HashSet::new());
+    each_record(store, &queue, from..queue.next(), |half| {
+        let offset = half.queue_offset as u64;
+        let older = Fingerprint::with_target(half).and_then(|transaction| newest.insert(transaction, offset));
+        spent.extend(older.filter(|older| open.remove(older)));
+        if listed.contains(&offset) {
+            return Ok(());
+        }
+        match delivered.has(half, half.store_timestamp)? {
+            true => spent.push(offset),
+            false => _ = open.insert(offset),
+        }
+        Ok(())
+    })?;
+    spent.chunks(PER_RECORD).try_for_each(|offsets| write(broker, |batch| list(broker, batch, offsets)))?;
+    progress::write(broker, store.term(), &Settled { from, ..Settled::default() }).map(|()| open.len())
+}
