@@ -107,6 +107,10 @@ pub fn answer(
             let (reply, promise) = clients::heartbeat(broker, peer, &frame.header, &data)?;
             Answer::fields(reply).once(promise)
         }
+        RequestCode::PROXIED_CLIENTS => {
+            clients::proxied(broker, peer, &decode_body(text)?)?;
+            Answer::done()
+        }
         RequestCode::UNREGISTER_CLIENT => {
             clients::unregister(broker, peer, &UnregisterClient::read(&frame.header.ext, text)?);
             Answer::done()

@@ -33,6 +33,7 @@ pub mod lock;
 pub mod message_queue;
 pub mod offsets;
 pub mod open_transactions;
+pub mod proxied;
 pub mod register_broker;
 pub mod replicas_info;
 pub mod reset_offset;

@@ -1,10 +1,12 @@
 //! HEART_BEAT (34), UNREGISTER_CLIENT (35), GET_CONSUMER_LIST_BY_GROUP (38), CHECK_CLIENT_CONFIG (46): P§8.3.
+//! And PROXIED_CLIENTS (19003), a proxy's heartbeat for its clients.
 
 use std::time::{Duration, Instant};
 
 use protocol::bodies::check_client::CheckClientConfig;
 use protocol::bodies::consumer_list::ConsumerIdList;
-use protocol::bodies::heartbeat::HeartbeatData;
+use protocol::bodies::heartbeat::{ConsumerData, HeartbeatData};
+use protocol::bodies::proxied::ProxiedClients;
 use protocol::bodies::topic_config::{TopicConfig, topic_sys_flag};
 use protocol::codes::ResponseCode;
 use protocol::header::Header;
@@ -47,24 +49,41 @@ pub fn heartbeat(
 ) -> Result<(HeartbeatReply, Option<Promise>), Refusal> {
     let mut is_new = false;
     for consumer in data.consumer_data_set.iter().filter(|_| !data.without_sub) {
-        let name = &consumer.group_name;
-        is_new |= broker.groups.get(name).is_none();
-        let Some(group) = broker.group_or_create(name)? else { continue };
-        let topic_sys_flag = if consumer.unit_mode { topic_sys_flag::UNIT_SUB } else { 0 };
-        let retry = TopicConfig { topic_sys_flag, ..retry_topic_config(name, group.retry_queue_nums) };
-        if broker.topics.get(&retry.topic_name).is_none() {
-            is_new = true;
-            // A heartbeat goes on without it, on a full disk say; the next one tries again.
-            if let Err(refusal) = broker.put_topic_if_absent(retry) {
-                tracing::debug!(group = name, "retry topic not made yet: {}", refusal.remark);
-            }
-        }
+        is_new |= create_group(broker, consumer)?;
     }
     broker.requesters.note(peer, &data.client_id, Proof::Heartbeat);
     let sub_change = broker.clients.heartbeat(peer, header, data, |g| broker.notifies(g), Instant::now());
     let mut promise = if is_new && broker.terms.leads() { broker.metadata.promise(broker) } else { None };
     promise.iter_mut().for_each(|promise| promise.hurry(Instant::now() + LONGEST_WAIT));
     Ok((HeartbeatReply { heartbeat_v2: true, sub_change }, promise))
+}
+
+/// Lists the clients behind a proxy. Tools find a group's brokers by its retry topic, so that is created here too.
+pub fn proxied(broker: &Broker, peer: &Peer, changes: &ProxiedClients) -> Result<(), Refusal> {
+    broker.clients.on_proxied(peer, changes, Instant::now())?;
+    for consumer in changes.joined.iter().filter_map(|client| client.consumer.as_ref()) {
+        if let Err(refusal) = create_group(broker, consumer) {
+            tracing::debug!(group = consumer.group_name, "group not created: {}", refusal.remark);
+        }
+    }
+    Ok(())
+}
+
+/// Creates a consumer's group and retry topic; says whether either was missing.
+fn create_group(broker: &Broker, consumer: &ConsumerData) -> Result<bool, Refusal> {
+    let name = &consumer.group_name;
+    let mut is_new = broker.groups.get(name).is_none();
+    let Some(group) = broker.group_or_create(name)? else { return Ok(is_new) };
+    let topic_sys_flag = if consumer.unit_mode { topic_sys_flag::UNIT_SUB } else { 0 };
+    let retry = TopicConfig { topic_sys_flag, ..retry_topic_config(name, group.retry_queue_nums) };
+    if broker.topics.get(&retry.topic_name).is_none() {
+        is_new = true;
+        // A heartbeat goes on without it, on a full disk say; the next one tries again.
+        if let Err(refusal) = broker.put_topic_if_absent(retry) {
+            tracing::debug!(group = name, "retry topic not made yet: {}", refusal.remark);
+        }
+    }
+    Ok(is_new)
 }
 
 /// Lets a client leave its groups.

@@ -1,6 +1,8 @@
 //! Who is connected: producers and consumers by group, from their heartbeats (P§8.3). A closed connection takes its
 //! clients with it at once, silence does after a while; every change of a consumer group is told to its members.
 
+mod proxied;
+
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -22,6 +24,8 @@ use remoting::{Mailbox, Peer};
 #[derive(Default)]
 pub struct Clients {
     inner: Mutex<Inner>,
+    /// Locked before `inner`, where both are.
+    proxied: Mutex<proxied::Proxied>,
 }
 
 #[derive(Default)]
@@ -53,6 +57,8 @@ pub enum Asked {
 }
 
 struct Member {
+    /// Its own connection, or its proxy's.
+    peer: u64,
     client_id: String,
     addr: String,
     language: &'static str,
@@ -84,6 +90,7 @@ impl Clients {
         now: Instant,
     ) -> bool {
         let member = || Member {
+            peer: peer.id,
             client_id: data.client_id.clone(),
             addr: peer.addr.to_string(),
             language: language_name(header.language),
@@ -105,8 +112,7 @@ impl Clients {
             }
         }
         for producer in &data.producer_data_set {
-            inner.producers.entry(producer.group_name.clone()).or_default().insert(peer.id, member());
-            inner.of_connection.entry(peer.id).or_default().1.insert(producer.group_name.clone());
+            inner.producer(peer.id, &producer.group_name, member());
         }
         changed
     }
@@ -141,10 +147,8 @@ impl Clients {
 
     /// A connection is gone.
     pub fn closed(&self, connection: u64, notify: impl Fn(&str) -> bool) {
-        let mut inner = self.inner.lock();
-        let Some((consumers, producers)) = inner.of_connection.remove(&connection) else { return };
-        producers.iter().for_each(|g| inner.remove_producer(g, connection));
-        consumers.iter().for_each(|g| inner.remove_consumer(g, connection, &notify));
+        self.on_proxy_closed(connection);
+        self.inner.lock().remove(connection, notify);
     }
 
     /// Lets go of clients that have been silent for too long, and asks their connections to close.
@@ -164,7 +168,12 @@ impl Clients {
         }
     }
 
-    /// Returns the client ids of a consumer group.
+    /// Says whether a client is in a consumer group, directly or through a proxy.
+    pub fn has_consumer(&self, group: &str, client: &str) -> bool {
+        self.with_all(|all| all.iter().any(|table| table.member(group, client).is_some()))
+    }
+
+    /// Returns the ids of the clients that share a group's queues. Those behind proxies hold none.
     pub fn consumer_ids(&self, group: &str) -> Vec<String> {
         let inner = self.inner.lock();
         let mut ids: Vec<_> = inner
@@ -189,14 +198,24 @@ impl Clients {
 
     /// Returns everything about a consumer group; `None` when nobody of it is connected.
     pub fn consumer_connection(&self, group: &str) -> Option<ConsumerConnection> {
-        let inner = self.inner.lock();
-        let c = inner.consumers.get(group)?;
-        Some(ConsumerConnection {
-            connection_set: c.members.values().map(Member::connection).collect(),
-            consume_from_where: c.from_where,
-            consume_type: c.consume_type,
-            message_model: c.message_model,
-            subscription_table: c.subscriptions.clone(),
+        self.with_all(|all| {
+            let [direct, proxied] = all.map(|table| table.consumers.get(group));
+            let c = direct.or(proxied)?;
+            // One client may be connected to several proxies.
+            let behind = proxied.into_iter().flat_map(|c| c.members.values());
+            let behind: BTreeMap<_, _> = behind.map(|member| (&member.client_id, member)).collect();
+            let members = direct.into_iter().flat_map(|c| c.members.values()).chain(behind.into_values());
+            Some(ConsumerConnection {
+                connection_set: members.map(Member::connection).collect(),
+                consume_from_where: c.from_where,
+                consume_type: c.consume_type,
+                message_model: c.message_model,
+                subscription_table: proxied
+                    .iter()
+                    .chain(&direct)
+                    .flat_map(|c| c.subscriptions.clone())
+                    .collect(),
+            })
         })
     }
 
@@ -237,22 +256,20 @@ impl Clients {
     /// Sends a request to one member of a consumer group. Returns its connection; `None` when it is not there, or so slow
     /// that it takes nothing.
     pub fn ask_consumer(&self, group: &str, client: &str, encode: impl FnOnce(&mut Vec<u8>)) -> Option<u64> {
-        let inner = self.inner.lock();
-        let mut members = inner.consumers.get(group)?.members.iter();
-        let (connection, member) = members.find(|(_, member)| member.client_id == client)?;
-        member.mailbox.send(encode).then_some(*connection)
+        self.with_all(|all| {
+            let member = all.iter().find_map(|table| table.member(group, client))?;
+            member.mailbox.send(encode).then_some(member.peer)
+        })
     }
 
     /// Returns the connected groups that subscribe to a topic.
     pub fn groups_subscribing(&self, topic: &str) -> Vec<String> {
-        let inner = self.inner.lock();
-        let mut groups: Vec<_> = inner
-            .consumers
-            .iter()
-            .filter(|(_, c)| c.subscriptions.contains_key(topic))
-            .map(|(g, _)| g.clone())
-            .collect();
+        let mut groups: Vec<_> = self.with_all(|all| {
+            let groups = all.iter().flat_map(|table| &table.consumers);
+            groups.filter(|(_, c)| c.subscriptions.contains_key(topic)).map(|(g, _)| g.clone()).collect()
+        });
         groups.sort();
+        groups.dedup();
         groups
     }
 
@@ -265,11 +282,12 @@ impl Clients {
 
     /// Returns how many (producers, consumers) are connected.
     pub fn count(&self) -> (usize, usize) {
-        let inner = self.inner.lock();
-        (
-            inner.producers.values().map(HashMap::len).sum(),
-            inner.consumers.values().map(|c| c.members.len()).sum(),
-        )
+        self.with_all(|all| {
+            (
+                all.iter().flat_map(|table| table.producers.values()).map(HashMap::len).sum(),
+                all.iter().flat_map(|table| table.consumers.values()).map(|c| c.members.len()).sum(),
+            )
+        })
     }
 }
 
@@ -305,6 +323,21 @@ impl Inner {
         group.from_where = data.consume_from_where;
         let joined = group.members.insert(connection, member).is_none();
         (joined | group.update(&data.subscription_data_set), false)
+    }
+
+    fn remove(&mut self, connection: u64, notify: impl Fn(&str) -> bool) {
+        let Some((consumers, producers)) = self.of_connection.remove(&connection) else { return };
+        producers.iter().for_each(|g| self.remove_producer(g, connection));
+        consumers.iter().for_each(|g| self.remove_consumer(g, connection, &notify));
+    }
+
+    fn producer(&mut self, connection: u64, group: &str, member: Member) {
+        self.producers.entry(group.to_owned()).or_default().insert(connection, member);
+        self.of_connection.entry(connection).or_default().1.insert(group.to_owned());
+    }
+
+    fn member(&self, group: &str, client: &str) -> Option<&Member> {
+        self.consumers.get(group)?.members.values().find(|member| member.client_id == client)
     }
 
     fn remove_producer(&mut self, group: &str, connection: u64) {

@@ -31,7 +31,8 @@ pub fn producers(broker: &Broker, r: &ProducerGroup<'_>) -> Result<ProducerConne
 
 /// Returns a group's subscription to a topic; it has none while no member is connected.
 pub fn subscription(broker: &Broker, r: GroupOnTopic<'_>) -> GroupSubscription {
-    let subscription_data = broker.clients.subscription(&r.group, &r.topic).flatten();
+    let connected = broker.clients.consumer_connection(&r.group);
+    let subscription_data = connected.and_then(|mut group| group.subscription_table.remove(&*r.topic));
     GroupSubscription { group: r.group.into(), subscription_data, topic: r.topic.into() }
 }
 

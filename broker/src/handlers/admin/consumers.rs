@@ -80,7 +80,7 @@ struct Member<'a> {
 
 impl<'a> Member<'a> {
     fn find(broker: &Broker, group: &'a str, client: &'a str) -> Result<Self, Refusal> {
-        if !broker.clients.consumer_ids(group).iter().any(|id| id == client) {
+        if !broker.clients.has_consumer(group, client) {
             return Err(Refusal::failed(format!("The Consumer <{group}> <{client}> not online")));
         }
         Ok(Member { group, client })

@@ -1,0 +1,87 @@
+//! The clients behind proxies. Each stands in the tables under a number that no connection has. Producers stand among all
+//! others and are asked about transactions like them. Consumers stand apart: consumers that pull would leave queues to
+//! them, and would have their subscriptions replaced.
+
+use std::collections::HashMap;
+use std::time::Instant;
+
+use protocol::bodies::proxied::{ProxiedClient, ProxiedClients};
+use protocol::codes::ResponseCode;
+use protocol::header::{language_byte, language_name};
+use remoting::Peer;
+
+use super::{Clients, Inner, Member};
+use crate::refusal::Refusal;
+
+/// The highest `maxClients` of a proxy.
+const MAX_PER_PROXY: usize = 100_000;
+
+#[derive(Default)]
+pub(super) struct Proxied {
+    consumers: Inner,
+    /// Per connection of a proxy: the number of each client id.
+    numbers: HashMap<u64, HashMap<String, u64>>,
+    issued: u64,
+}
+
+impl Clients {
+    /// Applies what a proxy reports.
+    ///
+    /// # Errors
+    /// It has too many clients; those before the limit are listed.
+    pub fn on_proxied(&self, peer: &Peer, changes: &ProxiedClients, now: Instant) -> Result<(), Refusal> {
+        let (mut proxied, mut direct) = (self.proxied.lock(), self.inner.lock());
+        let Proxied { consumers, numbers, issued } = &mut *proxied;
+        let numbers = numbers.entry(peer.id).or_default();
+        if *changes == ProxiedClients::default() {
+            let producers = direct.producers.values_mut().flat_map(HashMap::values_mut);
+            producers.filter(|member| member.peer == peer.id).for_each(|member| member.seen = now);
+        }
+        for number in changes.left.iter().filter_map(|id| numbers.remove(id)) {
+            remove([consumers, &mut direct], number);
+        }
+        for ProxiedClient { connection, consumer, producer_groups } in &changes.joined {
+            if let Some(number) = numbers.remove(&connection.client_id) {
+                remove([consumers, &mut direct], number);
+            }
+            if numbers.len() >= MAX_PER_PROXY {
+                let remark = format!("a proxy may have {MAX_PER_PROXY} clients; add proxies");
+                return Err(Refusal::new(ResponseCode::SYSTEM_BUSY, remark));
+            }
+            *issued += 1;
+            let number = u64::MAX - *issued;
+            numbers.insert(connection.client_id.clone(), number);
+            let member = || Member {
+                peer: peer.id,
+                client_id: connection.client_id.clone(),
+                addr: connection.client_addr.clone(),
+                language: language_name(language_byte(&connection.language)),
+                version: connection.version,
+                mailbox: peer.mailbox.clone(),
+                seen: now,
+            };
+            producer_groups.iter().for_each(|group| direct.producer(number, group, member()));
+            if let Some(consumer) = consumer {
+                consumers.consumer(number, consumer, false, member());
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn on_proxy_closed(&self, connection: u64) {
+        let mut proxied = self.proxied.lock();
+        for (_, number) in proxied.numbers.remove(&connection).into_iter().flatten() {
+            remove([&mut proxied.consumers, &mut self.inner.lock()], number);
+        }
+    }
+
+    /// Reads both tables, that of direct connections first.
+    pub(super) fn with_all<T>(&self, read: impl FnOnce([&Inner; 2]) -> T) -> T {
+        let proxied = self.proxied.lock();
+        read([&self.inner.lock(), &proxied.consumers])
+    }
+}
+
+fn remove(tables: [&mut Inner; 2], number: u64) {
+    tables.into_iter().for_each(|table| table.remove(number, |_| false));
+}

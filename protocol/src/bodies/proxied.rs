@@ -1,0 +1,29 @@
+//! The gRPC clients behind a proxy (19003, Gantry only). A broker lists them until the proxy's connection ends.
+
+use serde::{Deserialize, Serialize};
+
+use super::connection::Connection;
+use super::heartbeat::ConsumerData;
+use crate::json::JsonBody;
+
+/// What changed since the last request on this connection. An empty one says that all are still there.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ProxiedClients {
+    /// New or changed.
+    pub joined: Vec<ProxiedClient>,
+    /// Client ids.
+    pub left: Vec<String>,
+}
+
+impl JsonBody for ProxiedClients {}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ProxiedClient {
+    /// Its connection to the proxy.
+    pub connection: Connection,
+    pub consumer: Option<ConsumerData>,
+    /// The topics it sends to; each is also its producer group.
+    pub producer_groups: Vec<String>,
+}
