@@ -66,4 +66,6 @@ generate: ## the definition of RocketMQCluster and its reference; the page on tr
 	mv target/page.md docs/manifest.md
 	cargo run --quiet --package planner --example troubleshooting > target/page.md
 	mv target/page.md docs/troubleshooting.md
+	cargo run --quiet --package proxy --example generate > target/v2.rs
+	mv target/v2.rs proxy/src/v2.rs
 	charts/generate

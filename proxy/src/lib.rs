@@ -1,1 +1,43 @@
-//! The gRPC proxy for 5.x clients.
+//! The proxy: serves RocketMQ's 5.x SDKs over gRPC by calling brokers. It keeps nothing that may not be lost.
+//!
+//! - [`run`]: start to stop; [`config`]: the settings; `metrics`; `state`: what all calls share
+//! - `server`: connections; `handshake`: PROXY header and TLS; `budget`: bounds; [`grpc`]: gRPC over HTTP/2; [`v2`]: generated
+//! - `router`: the one match from path to handler; `call`: who calls, until when; `rights`; `service`: the handlers
+//! - `message`, `receipt`, `names`, `refusal`: pure translations between the two protocols
+//! - `cluster`: masters, topics and groups, and calls that outlast a failover
+//! - `sessions`: clients by id; `announce`: telling brokers of them; `relay`: what brokers ask of them
+//! - `lease`: what is done with a delivered message; `renew`: keeping it invisible while a push consumer has it
+//!
+//! Nothing here knows how a broker works inside: the same code serves Java brokers.
+#![cfg_attr(test, allow(clippy::unwrap_used))]
+#![warn(missing_docs)]
+
+mod announce;
+mod budget;
+mod call;
+mod cluster;
+pub mod config;
+pub mod grpc;
+mod handshake;
+mod lease;
+mod message;
+mod metrics;
+mod names;
+mod receipt;
+mod refusal;
+mod relay;
+mod renew;
+mod rights;
+mod router;
+mod run;
+mod server;
+mod service;
+mod sessions;
+mod state;
+pub mod time;
+#[allow(missing_docs, clippy::large_enum_variant)]
+#[rustfmt::skip]
+pub mod v2;
+
+pub use config::Config;
+pub use run::{Listeners, RunError, run};

@@ -1,0 +1,158 @@
+//! Tells each master of the clients that use its topics, so that tools list them and transactions are checked. A Java
+//! broker hears only of producer groups: it would count the proxy among the consumers that share queues.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use futures::{StreamExt, stream};
+use protocol::bodies::heartbeat::{HeartbeatData, ProducerData};
+use protocol::bodies::proxied::ProxiedClients;
+use protocol::codes::RequestCode;
+use protocol::header::Serialization;
+use protocol::json::JsonBody;
+use protocol::requests::Fields;
+use remoting::Client;
+use tokio::time::{sleep, timeout};
+use tracing::{debug, warn};
+
+use crate::cluster::PATIENCE;
+use crate::cluster::metadata::Topic;
+use crate::cluster::server::{Failure, Server};
+use crate::refusal::{Refusal, success};
+use crate::sessions::Profile;
+use crate::state::Proxy;
+use crate::v2::Code;
+
+/// The time between two rounds, at least and at most.
+const SOONEST: Duration = Duration::from_millis(500);
+const LATEST: Duration = Duration::from_secs(10);
+/// So many clients with the largest settings fit a frame.
+const PER_REQUEST: usize = 8;
+
+/// A connection to a master, and what was said on it. The master forgets that when it ends.
+struct Link {
+    client: Client,
+    /// False once the broker has refused PROXIED_CLIENTS as unknown.
+    lists_clients: bool,
+    clients: HashMap<String, Arc<Profile>>,
+    producer_groups: BTreeSet<String>,
+}
+
+pub async fn run(proxy: Arc<Proxy>) {
+    let own_id = format!("gantry-proxy@{}", client::message::unique_key());
+    let (mut links, mut masters) = (HashMap::new(), proxy.cluster.changes.subscribe());
+    loop {
+        proxy.sessions.expire();
+        let clients = proxy.sessions.connected();
+        let topics = topics_of(&proxy, &clients).await;
+        let mut rounds = Vec::new();
+        for (broker, server) in proxy.cluster.masters() {
+            let is_here = |name: &str| topics.get(name).is_some_and(|topic| topic.is_on(&broker));
+            let here = clients.iter().filter(|client| client.topics().any(is_here)).cloned().collect();
+            rounds.push(tell(links.remove(&server.addr), server, here, &own_id));
+        }
+        links = join_all(rounds).await.into_iter().flatten().collect();
+        sleep(SOONEST).await;
+        tokio::select! {
+            () = proxy.sessions.changed.notified() => {}
+            _ = masters.changed() => {}
+            () = sleep(LATEST) => {}
+        }
+    }
+}
+
+/// Returns the topics that can be found in time.
+async fn topics_of(proxy: &Proxy, clients: &[Arc<Profile>]) -> HashMap<String, Arc<Topic>> {
+    let names: BTreeSet<String> =
+        clients.iter().flat_map(|client| client.topics()).map(str::to_owned).collect();
+    let find = |name: String| async move {
+        timeout(SOONEST * 2, proxy.cluster.topic(&name)).await.ok()?.ok().map(|topic| (name, topic))
+    };
+    stream::iter(names).map(find).buffer_unordered(256).filter_map(std::future::ready).collect().await
+}
+
+/// After any failure the next round starts anew, on a new connection.
+async fn tell(
+    link: Option<Link>,
+    server: Arc<Server>,
+    clients: Vec<Arc<Profile>>,
+    own_id: &str,
+) -> Option<(String, Link)> {
+    let mut link = match link.filter(|link| !link.client.is_lost()) {
+        _ if clients.is_empty() => return None,
+        Some(link) => link,
+        None => {
+            let client = server.connect(Serialization::Json).await.ok()?;
+            Link { client, lists_clients: true, clients: HashMap::new(), producer_groups: BTreeSet::new() }
+        }
+    };
+    match link.update(&clients, own_id).await {
+        Ok(()) => return Some((server.addr.clone(), link)),
+        Err(Refusal { code: Code::ProxyTimeout, message }) => debug!("clients not announced: {message}"),
+        Err(Refusal { message, .. }) => warn!(
+            addr = server.addr,
+            "clients not announced, so their transactions are not checked: {message}"
+        ),
+    }
+    None
+}
+
+impl Link {
+    async fn update(&mut self, clients: &[Arc<Profile>], own_id: &str) -> Result<(), Refusal> {
+        if self.lists_clients {
+            match self.list_clients(clients).await {
+                Err(refusal) if refusal.code == Code::NotImplemented => self.lists_clients = false,
+                listed => return listed,
+            }
+        }
+        self.heartbeat(clients, own_id).await
+    }
+
+    async fn list_clients(&mut self, clients: &[Arc<Profile>]) -> Result<(), Refusal> {
+        let (mut before, mut joined) = (std::mem::take(&mut self.clients), Vec::new());
+        for client in clients {
+            let id = &client.listing.connection.client_id;
+            if before.remove(id).is_none_or(|told| !Arc::ptr_eq(&told, client)) {
+                joined.push(client.listing.clone());
+            }
+            self.clients.insert(id.clone(), client.clone());
+        }
+        let left: Vec<_> = before.into_keys().collect();
+        let mut changes = vec![ProxiedClients::default()];
+        changes
+            .extend(left.chunks(1024).map(|left| ProxiedClients { left: left.to_vec(), joined: Vec::new() }));
+        changes.extend(
+            joined
+                .chunks(PER_REQUEST)
+                .map(|joined| ProxiedClients { left: Vec::new(), joined: joined.to_vec() }),
+        );
+        for change in changes {
+            self.call(RequestCode::PROXIED_CLIENTS, &[], &change.encode()).await?;
+        }
+        Ok(())
+    }
+
+    async fn heartbeat(&mut self, clients: &[Arc<Profile>], own_id: &str) -> Result<(), Refusal> {
+        let groups: BTreeSet<String> =
+            clients.iter().flat_map(|client| client.listing.producer_groups.clone()).collect();
+        // Checks that reach no producer would still count toward the broker's limit.
+        for gone in self.producer_groups.difference(&groups) {
+            self.call(RequestCode::UNREGISTER_CLIENT, &[("clientID", own_id), ("producerGroup", gone)], &[])
+                .await?;
+        }
+        let heartbeat = HeartbeatData {
+            client_id: own_id.to_owned(),
+            producer_data_set: groups.iter().cloned().map(|group_name| ProducerData { group_name }).collect(),
+            ..HeartbeatData::default()
+        };
+        self.producer_groups = groups;
+        self.call(RequestCode::HEART_BEAT, &[], &heartbeat.encode()).await
+    }
+
+    async fn call(&self, code: RequestCode, fields: &[(&str, &str)], body: &[u8]) -> Result<(), Refusal> {
+        success(self.client.call(code, &Fields(fields), body, PATIENCE).await.map_err(Failure::from)?)
+            .map(drop)
+    }
+}

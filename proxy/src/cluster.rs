@@ -1,0 +1,217 @@
+//! The cluster as the proxy sees it: who the masters are, and calls to them that outlast a failover.
+//!
+//! - `server`: the connections to one address; `cache`: answers that are kept; `metadata`: topics and groups
+
+pub mod cache;
+pub mod metadata;
+pub mod server;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use parking_lot::RwLock;
+use protocol::bodies::cluster_info::ClusterInfo;
+use protocol::bodies::route::{BrokerData, MASTER_ID};
+use protocol::bodies::subscription_group::SubscriptionGroupConfig;
+use protocol::codes::RequestCode;
+use protocol::json::JsonBody;
+use protocol::requests::NoFields;
+use remoting::{ClientOptions, Response};
+use tokio::sync::{Notify, watch};
+use tokio::time::{Instant, sleep, timeout};
+use tracing::{info, warn};
+
+use crate::Config;
+use crate::refusal::{Refusal, success};
+use crate::v2::Code;
+use cache::Cache;
+use metadata::Topic;
+use server::{Failure, Request, Server};
+
+/// How long a server may take for what no client's deadline bounds.
+pub const PATIENCE: Duration = Duration::from_secs(5);
+/// How often name servers are asked for the masters: usually, and while calls fail.
+const POLL: Duration = Duration::from_secs(1);
+const URGENT_POLL: Duration = Duration::from_millis(100);
+/// How long a server may be silent before the next one is asked as well.
+const HEDGE: Duration = Duration::from_millis(300);
+/// How long a broker group is remembered that the name servers no longer list.
+const FORGET_AFTER: Duration = Duration::from_secs(600);
+
+pub struct Cluster {
+    options: ClientOptions,
+    name_servers: Vec<Server>,
+    /// By broker name. While a group has no master its last one stays: it may come back, or forward.
+    masters: RwLock<BTreeMap<String, Master>>,
+    /// Changes with the masters; true once a name server has answered.
+    pub changes: watch::Sender<bool>,
+    doubted: Notify,
+    pub topics: Cache<Topic>,
+    groups: Cache<SubscriptionGroupConfig>,
+    pub retries: AtomicU64,
+}
+
+struct Master {
+    server: Arc<Server>,
+    listed: Instant,
+}
+
+impl Cluster {
+    pub fn new(config: &Config, options: ClientOptions) -> Cluster {
+        Cluster {
+            name_servers: config.name_servers.iter().map(|addr| Server::new(addr, &options)).collect(),
+            options,
+            masters: RwLock::default(),
+            changes: watch::Sender::new(false),
+            doubted: Notify::new(),
+            topics: Cache::new(config),
+            groups: Cache::new(config),
+            retries: AtomicU64::new(0),
+        }
+    }
+
+    pub fn master(&self, broker: &str) -> Option<Arc<Server>> {
+        self.masters.read().get(broker).map(|master| master.server.clone())
+    }
+
+    pub fn masters(&self) -> Vec<(String, Arc<Server>)> {
+        self.masters.read().iter().map(|(name, master)| (name.clone(), master.server.clone())).collect()
+    }
+
+    /// Says whether a broker group is a good choice for whoever has one.
+    pub fn is_healthy(&self, broker: &str) -> bool {
+        self.masters.read().get(broker).is_some_and(|master| !master.server.is_avoided())
+    }
+
+    /// Sends a request to a group's master, once.
+    pub async fn attempt(
+        &self,
+        broker: &str,
+        request: Request<'_>,
+        deadline: Instant,
+    ) -> Result<Response, Failure> {
+        let answer = match self.master(broker) {
+            Some(master) => master.call(request, deadline).await,
+            None => Err(Failure::Unavailable(format!("{broker} has no master"))),
+        };
+        answer.inspect_err(|_| self.doubted.notify_one())
+    }
+
+    /// Sends a request that may be carried out twice, until a master answers; only success is `Ok`.
+    pub async fn insist(
+        &self,
+        broker: &str,
+        request: Request<'_>,
+        deadline: Instant,
+    ) -> Result<Response, Refusal> {
+        let mut backoff = self.backoff(deadline);
+        loop {
+            match self.attempt(broker, request, deadline).await {
+                Ok(response) => return success(response),
+                Err(failure) => backoff.after(failure).await?,
+            }
+        }
+    }
+
+    pub fn backoff(&self, deadline: Instant) -> Backoff<'_> {
+        Backoff { cluster: self, changes: None, pause: Duration::from_millis(20), deadline }
+    }
+
+    /// Keeps the masters up to date.
+    pub async fn watch(self: Arc<Self>) {
+        let mut is_failing = false;
+        loop {
+            let answer =
+                self.ask_name_servers(Request::new(RequestCode::GET_BROKER_CLUSTER_INFO, &NoFields)).await;
+            match (&answer, is_failing) {
+                (Err(refusal), false) => {
+                    warn!("no name server answers, known routes stay: {}", refusal.message)
+                }
+                (Ok(_), true) => info!("a name server answers"),
+                _ => {}
+            }
+            is_failing = answer.is_err();
+            if let Ok(ClusterInfo { broker_addr_table, .. }) = answer {
+                broker_addr_table.values().for_each(|group| self.on_listed(group));
+                self.masters.write().retain(|_, master| master.listed.elapsed() < FORGET_AFTER);
+                self.changes.send_if_modified(|answered| !std::mem::replace(answered, true));
+            }
+            sleep(URGENT_POLL).await;
+            let _ = timeout(POLL - URGENT_POLL, self.doubted.notified()).await;
+        }
+    }
+
+    fn on_listed(&self, group: &BrokerData) {
+        let Some(addr) = group.broker_addrs.get(&MASTER_ID) else { return };
+        let mut masters = self.masters.write();
+        if let Some(same) = masters.get_mut(&group.broker_name).filter(|known| known.server.addr == *addr) {
+            same.listed = Instant::now();
+            return;
+        }
+        let master = Master { server: Arc::new(Server::new(addr, &self.options)), listed: Instant::now() };
+        if let Some(old) = masters.insert(group.broker_name.clone(), master) {
+            tokio::spawn(old.server.retire());
+        }
+        drop(masters);
+        info!(broker = group.broker_name, addr, "master found");
+        self.changes.send_replace(true);
+    }
+
+    async fn ask_name_servers<T: JsonBody>(&self, request: Request<'_>) -> Result<T, Refusal> {
+        let deadline = Instant::now() + PATIENCE;
+        let asks = self
+            .name_servers
+            .iter()
+            .map(|server| async move { success(server.call(request, deadline).await?) });
+        T::decode(&first_success(asks.collect()).await?.body).map_err(Refusal::internal)
+    }
+}
+
+/// The pauses between the attempts of one call.
+pub struct Backoff<'a> {
+    cluster: &'a Cluster,
+    changes: Option<watch::Receiver<bool>>,
+    pause: Duration,
+    deadline: Instant,
+}
+
+impl Backoff<'_> {
+    /// Waits until another attempt is due, or returns the failure if none is.
+    pub async fn after(&mut self, failure: Failure) -> Result<(), Refusal> {
+        if matches!(failure, Failure::Full(_)) || !self.pause().await {
+            return Err(failure.into());
+        }
+        self.cluster.retries.fetch_add(1, Relaxed);
+        Ok(())
+    }
+
+    /// Waits a little longer each time, or for a new master; says whether time is left.
+    pub async fn pause(&mut self) -> bool {
+        let changes = self.changes.get_or_insert_with(|| self.cluster.changes.subscribe());
+        let _ =
+            tokio::time::timeout_at(self.deadline.min(Instant::now() + self.pause), changes.changed()).await;
+        self.pause = POLL.min(self.pause * 2);
+        Instant::now() < self.deadline
+    }
+}
+
+/// Starts each attempt when the one before has failed or is slow. A server's refusal says more than another's silence.
+pub async fn first_success<T>(attempts: Vec<impl Future<Output = Result<T, Refusal>>>) -> Result<T, Refusal> {
+    let (mut waiting, mut running) = (attempts.into_iter(), FuturesUnordered::new());
+    let mut failed = Refusal::new(Code::ProxyTimeout, "no master is registered");
+    loop {
+        running.extend(waiting.next());
+        match timeout(HEDGE, running.next()).await {
+            Ok(Some(Ok(answer))) => return Ok(answer),
+            Ok(Some(Err(refusal))) if failed.code == Code::ProxyTimeout => failed = refusal,
+            Ok(Some(Err(_))) => {}
+            Err(_) if waiting.len() > 0 || failed.code == Code::ProxyTimeout => {}
+            Ok(None) | Err(_) => return Err(failed),
+        }
+    }
+}

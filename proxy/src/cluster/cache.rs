@@ -1,0 +1,161 @@
+//! Answers of the cluster by name. Callers share one fetch; a value in use is refreshed in the background, and stays while
+//! nobody answers.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout_at};
+
+use crate::Config;
+use crate::refusal::Refusal;
+use crate::v2::Code;
+
+/// How long callers wait for the successor of a value that was not used for a while.
+const STALE_WAIT: Duration = Duration::from_millis(500);
+
+type Fetched<V> = Result<Arc<V>, Refusal>;
+type Entries<V> = Mutex<HashMap<String, Entry<V>>>;
+
+pub struct Cache<V> {
+    entries: Arc<Entries<V>>,
+    refresh: Duration,
+    capacity: usize,
+}
+
+struct Entry<V> {
+    value: Option<Arc<V>>,
+    fresh_until: Instant,
+    fetch: Option<Fetch<V>>,
+}
+
+/// When it began, and its result.
+type Fetch<V> = (Instant, watch::Receiver<Option<Fetched<V>>>);
+
+impl<V: Send + Sync + 'static> Cache<V> {
+    pub fn new(config: &Config) -> Cache<V> {
+        Cache { entries: Arc::default(), refresh: config.metadata_refresh, capacity: config.max_cached_names }
+    }
+
+    /// Returns the value. `fetch` gets the old one and must end by itself; its refusals below 50000 remove the value.
+    pub async fn get(
+        &self,
+        name: &str,
+        fetch: impl FnOnce(Option<Arc<V>>) -> BoxFuture<'static, Result<V, Refusal>>,
+    ) -> Fetched<V> {
+        let now = Instant::now();
+        let (stale, (begun, mut result)) = {
+            let mut entries = self.entries.lock();
+            let entry = match entries.get_mut(name) {
+                Some(Entry { value: Some(value), fresh_until, .. }) if now < *fresh_until => {
+                    return Ok(value.clone());
+                }
+                Some(entry) => entry,
+                None => {
+                    self.make_room(&mut entries)?;
+                    entries.entry(name.to_owned()).or_insert(Entry {
+                        value: None,
+                        fresh_until: now,
+                        fetch: None,
+                    })
+                }
+            };
+            let fetch =
+                entry.fetch.get_or_insert_with(|| self.start(name.to_owned(), fetch(entry.value.clone())));
+            match entry.value.clone() {
+                Some(value) if now < entry.fresh_until + self.refresh => return Ok(value),
+                stale => (stale, fetch.clone()),
+            }
+        };
+        let fetched = async {
+            let result = result.wait_for(Option::is_some).await.ok().and_then(|result| result.clone());
+            result.unwrap_or_else(|| Err(Refusal::internal("the proxy is stopping")))
+        };
+        match stale {
+            Some(stale) => Box::pin(timeout_at(begun + STALE_WAIT, fetched)).await.unwrap_or(Ok(stale)),
+            None => fetched.await,
+        }
+    }
+
+    /// Has the next caller start a refresh.
+    pub fn doubt(&self, name: &str) {
+        if let Some(entry) = self.entries.lock().get_mut(name) {
+            entry.fresh_until = entry.fresh_until.min(Instant::now());
+        }
+    }
+
+    fn start(&self, name: String, fetch: BoxFuture<'static, Result<V, Refusal>>) -> Fetch<V> {
+        let ((done, result), entries, refresh) = (watch::channel(None), self.entries.clone(), self.refresh);
+        tokio::spawn(async move {
+            let fetched = fetch.await.map(Arc::new);
+            let mut entries = entries.lock();
+            let old = entries.remove(&name).and_then(|entry| entry.value);
+            let fetched =
+                fetched.or_else(|refusal| old.filter(|_| refusal.code >= Code::InternalError).ok_or(refusal));
+            if let Ok(value) = &fetched {
+                entries.insert(
+                    name,
+                    Entry { value: Some(value.clone()), fresh_until: Instant::now() + refresh, fetch: None },
+                );
+            }
+            done.send_replace(Some(fetched));
+        });
+        (Instant::now(), result)
+    }
+
+    fn make_room(&self, entries: &mut HashMap<String, Entry<V>>) -> Result<(), Refusal> {
+        if entries.len() >= self.capacity {
+            let idle = entries.iter().filter(|(_, entry)| entry.fetch.is_none());
+            let oldest = idle.min_by_key(|(_, entry)| entry.fresh_until).map(|(name, _)| name.clone());
+            entries.remove(&oldest.ok_or_else(|| Refusal::over("maxCachedNames", self.capacity))?);
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::sleep;
+
+    use super::*;
+    use crate::config::tests::defaults;
+
+    async fn get(cache: &Cache<u8>, name: &str, answer: Result<u8, Code>) -> Result<u8, Code> {
+        let fetch = async move {
+            sleep(Duration::from_millis(10)).await;
+            answer.map_err(|code| Refusal::new(code, ""))
+        };
+        cache.get(name, |_| Box::pin(fetch)).await.map(|value| *value).map_err(|refusal| refusal.code)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn callers_share_a_fetch_and_do_not_wait_for_a_refresh() {
+        let cache = Cache::new(&defaults());
+        assert_eq!(tokio::join!(get(&cache, "a", Ok(1)), get(&cache, "a", Ok(2))), (Ok(1), Ok(1)));
+        sleep(cache.refresh).await;
+        assert_eq!(get(&cache, "a", Ok(3)).await, Ok(1));
+        sleep(Duration::from_secs(1)).await;
+        assert_eq!(get(&cache, "a", Ok(4)).await, Ok(3));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_value_outlasts_an_outage_but_not_its_deletion() {
+        let (cache, gone) = (Cache::new(&defaults()), Err(Code::TopicNotFound));
+        for (answer, seen) in [(Ok(1), Ok(1)), (Err(Code::ProxyTimeout), Ok(1)), (gone, gone), (Ok(2), Ok(2))]
+        {
+            assert_eq!(get(&cache, "a", answer).await, seen);
+            sleep(cache.refresh * 3).await;
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_oldest_makes_room() {
+        let cache = Cache::new(&Config { max_cached_names: 2, ..defaults() });
+        for (name, answer, seen) in [("a", 1, 1), ("b", 1, 1), ("c", 1, 1), ("b", 2, 1), ("a", 2, 2)] {
+            assert_eq!(get(&cache, name, Ok(answer)).await, Ok(seen));
+        }
+    }
+}

@@ -1,0 +1,203 @@
+//! Topics and consumer groups: where they are, and their settings.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
+
+use protocol::bodies::route::{QueueData, TopicRouteData};
+use protocol::bodies::subscription_group::SubscriptionGroupConfig;
+use protocol::bodies::topic_config::{TopicConfig, perm};
+use protocol::codes::RequestCode;
+use protocol::json::JsonBody;
+use protocol::properties::java_hash;
+use protocol::requests::{Fields, ROUTES_COME_IN};
+use tokio::time::Instant;
+
+use super::server::Request;
+use super::{Cluster, PATIENCE, first_success};
+use crate::refusal::{Refusal, require};
+use crate::v2::{Code, MessageType};
+
+pub struct Topic {
+    /// In the order of their names, also those without a master.
+    pub brokers: Vec<QueueData>,
+    /// Its `message.type`; `None` is MIXED.
+    pub kind: Option<MessageType>,
+    /// Index in `brokers` and id of each queue that takes messages.
+    writable: Vec<(usize, i32)>,
+    sends: AtomicUsize,
+    receives: AtomicUsize,
+}
+
+impl Topic {
+    fn new(mut brokers: Vec<QueueData>, kind: Option<MessageType>, turn: usize) -> Topic {
+        brokers.sort_by(|a, b| a.broker_name.cmp(&b.broker_name));
+        let open = brokers.iter().enumerate().filter(|(_, broker)| perm::is_writeable(broker.perm));
+        let writable =
+            open.flat_map(|(at, broker)| (0..broker.write_queue_nums).map(move |id| (at, id))).collect();
+        Topic { brokers, kind, writable, sends: turn.into(), receives: turn.into() }
+    }
+
+    /// Returns the queue of a message group or lite topic: the one that Java's proxy chooses.
+    pub fn queue_of(&self, key: &str) -> Option<(&str, i32)> {
+        self.writable
+            .get(jump_hash(java_hash(key).into(), self.writable.len()))
+            .map(|queue| self.named(queue))
+    }
+
+    /// Returns the queues that take messages, beginning with another one each time.
+    pub fn queues_in_turn(&self) -> impl Iterator<Item = (&str, i32)> + Clone {
+        rotated(&self.writable, &self.sends).map(|queue| self.named(queue))
+    }
+
+    /// The same for the broker groups that can be read.
+    pub fn readable_in_turn(&self) -> impl Iterator<Item = &str> + Clone {
+        rotated(&self.brokers, &self.receives)
+            .filter(|broker| is_readable(broker))
+            .map(|broker| &*broker.broker_name)
+    }
+
+    pub fn is_on(&self, broker: &str) -> bool {
+        self.brokers.iter().any(|known| known.broker_name == broker)
+    }
+
+    pub fn check_type(&self, name: &str, kind: MessageType) -> Result<(), Refusal> {
+        let (own, given) = (self.kind.unwrap_or(kind).as_str_name(), kind.as_str_name());
+        require!(
+            own == given,
+            MessagePropertyConflictWithType,
+            "topic {name} has message.type={own} and takes no {given} messages"
+        );
+        Ok(())
+    }
+
+    fn named(&self, (broker, id): &(usize, i32)) -> (&str, i32) {
+        (&self.brokers[*broker].broker_name, *id)
+    }
+}
+
+pub fn is_readable(broker: &QueueData) -> bool {
+    perm::is_readable(broker.perm) && broker.read_queue_nums > 0
+}
+
+fn rotated<'a, T>(all: &'a [T], turn: &AtomicUsize) -> impl Iterator<Item = &'a T> + Clone + use<'a, T> {
+    let (behind, ahead) = all.split_at(turn.fetch_add(1, Relaxed) % all.len().max(1));
+    ahead.iter().chain(behind)
+}
+
+/// Lamping and Veach's jump consistent hash.
+fn jump_hash(key: i64, buckets: usize) -> usize {
+    let (mut state, mut bucket) = (key as u64, 0);
+    loop {
+        state = state.wrapping_mul(2_862_933_555_777_941_757).wrapping_add(1);
+        let next = ((bucket + 1) as f64 / (((state >> 33) + 1) as f64 / 2_147_483_648.0)) as usize;
+        if next >= buckets {
+            return bucket;
+        }
+        bucket = next;
+    }
+}
+
+impl Cluster {
+    pub async fn topic(self: &Arc<Self>, name: &str) -> Result<Arc<Topic>, Refusal> {
+        self.topics.get(name, |old| Box::pin(self.clone().fetch_topic(name.to_owned(), old))).await
+    }
+
+    /// Returns a group's settings, from the brokers of `topic` if one is given; the defaults if it does not exist yet.
+    pub async fn group(
+        self: &Arc<Self>,
+        name: &str,
+        topic: Option<&Topic>,
+    ) -> Result<Arc<SubscriptionGroupConfig>, Refusal> {
+        let brokers = || match topic {
+            Some(topic) => topic.brokers.iter().map(|broker| broker.broker_name.clone()).collect(),
+            None => self.broker_names(),
+        };
+        self.groups.get(name, |_| Box::pin(self.clone().fetch_group(name.to_owned(), brokers()))).await
+    }
+
+    /// Says whether a name from a handle is that of a broker group.
+    pub async fn has_broker(self: &Arc<Self>, broker: &str, topic: &str) -> Result<bool, Refusal> {
+        Ok(self.master(broker).is_some() || self.topic(topic).await?.is_on(broker))
+    }
+
+    /// Returns all broker groups, the healthy ones first.
+    pub fn broker_names(&self) -> Vec<String> {
+        let mut masters = self.masters();
+        masters.sort_by_cached_key(|(_, server)| server.is_avoided());
+        masters.into_iter().map(|(name, _)| name).collect()
+    }
+
+    async fn fetch_topic(self: Arc<Self>, name: String, old: Option<Arc<Topic>>) -> Result<Topic, Refusal> {
+        let fields = Fields(&[("topic", &name)]);
+        let asked = self.ask_name_servers(Request::new(RequestCode::GET_ROUTEINFO_BY_TOPIC, &fields)).await;
+        let route: TopicRouteData = asked.map_err(|refusal| match &old {
+            // Not a deletion: the name server has just started, or the topic's brokers are restarting.
+            Some(old)
+                if refusal.message.contains(ROUTES_COME_IN)
+                    || old.brokers.iter().any(|broker| self.is_away(&broker.broker_name)) =>
+            {
+                Refusal::internal(refusal.message)
+            }
+            _ => refusal,
+        })?;
+        let unknown = route.broker_datas.iter().filter(|group| self.master(&group.broker_name).is_none());
+        unknown.for_each(|group| self.on_listed(group));
+        let brokers: Vec<_> = route.queue_datas.iter().map(|broker| broker.broker_name.clone()).collect();
+        let kind = match self
+            .ask_any::<TopicConfig>(&brokers, Request::new(RequestCode::GET_TOPIC_CONFIG, &fields))
+            .await
+        {
+            Ok(config) => match config.attributes.get("message.type").map_or("", String::as_str) {
+                "MIXED" => None,
+                other => MessageType::from_str_name(other).or(Some(MessageType::Normal)),
+            },
+            Err(refusal) => old.as_ref().ok_or(refusal)?.kind,
+        };
+        Ok(Topic::new(route.queue_datas, kind, old.map_or(0, |old| old.sends.load(Relaxed) + 1)))
+    }
+
+    /// Says whether a known master has just failed or is no longer listed.
+    fn is_away(&self, broker: &str) -> bool {
+        self.masters
+            .read()
+            .get(broker)
+            .is_some_and(|master| master.server.is_avoided() || master.listed.elapsed() > 2 * super::POLL)
+    }
+
+    async fn fetch_group(
+        self: Arc<Self>,
+        name: String,
+        brokers: Vec<String>,
+    ) -> Result<SubscriptionGroupConfig, Refusal> {
+        let fields = Fields(&[("group", &name)]);
+        match self.ask_any(&brokers, Request::new(RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, &fields)).await {
+            // Older Java brokers say it only in words.
+            Err(refusal)
+                if refusal.code == Code::ConsumerGroupNotFound
+                    || refusal.message.contains("No group in this broker") =>
+            {
+                Ok(SubscriptionGroupConfig::default())
+            }
+            other => other,
+        }
+    }
+
+    async fn ask_any<T: JsonBody>(&self, brokers: &[String], request: Request<'_>) -> Result<T, Refusal> {
+        let deadline = Instant::now() + PATIENCE;
+        let asks = brokers.iter().map(|broker| self.insist(broker, request, deadline)).collect();
+        T::decode(&first_success(asks).await?.body).map_err(Refusal::internal)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The figures are those of Guava's `Hashing.consistentHash`.
+    #[test]
+    fn message_groups_keep_their_queues_behind_either_proxy() {
+        let bucket = |key| jump_hash(java_hash(key).into(), 100);
+        assert_eq!(["", "a", "order-4711", "größe", "customer-123456"].map(bucket), [0, 29, 20, 73, 65,]);
+    }
+}

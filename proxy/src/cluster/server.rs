@@ -1,0 +1,211 @@
+//! The connections to one broker or name server, and what became of a request to it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::frame::ExtWriter;
+use protocol::header::Serialization;
+use protocol::requests::{EncodeExt, Fields};
+use remoting::{CallError, Client, ClientOptions, Response};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout_at};
+
+use crate::refusal::Refusal;
+use crate::v2::Code;
+
+/// Half of what a broker holds per connection.
+const POPS_PER_CONNECTION: usize = 8192;
+/// How long a failure to connect stands for all callers.
+const RECONNECT_AFTER: Duration = Duration::from_millis(50);
+/// How long a former master may still answer. A frozen one would keep its callers until their deadlines.
+const LAST_ANSWERS: Duration = Duration::from_secs(1);
+/// How long other groups are preferred after a failure: ten times what it cost, within these bounds.
+const AVOID: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
+
+#[derive(Clone, Copy)]
+pub struct Request<'a> {
+    pub code: RequestCode,
+    pub fields: &'a (dyn EncodeExt + Sync),
+    /// Fields that the typed header lacks.
+    pub more: &'a [(&'a str, &'a str)],
+    pub body: &'a [u8],
+}
+
+impl<'a> Request<'a> {
+    pub fn new(code: RequestCode, fields: &'a (dyn EncodeExt + Sync)) -> Request<'a> {
+        Request { code, fields, more: &[], body: &[] }
+    }
+}
+
+impl EncodeExt for Request<'_> {
+    fn encode(&self, w: &mut ExtWriter<'_>) {
+        self.fields.encode(w);
+        Fields(self.more).encode(w);
+    }
+}
+
+/// Why a request was not served.
+#[derive(Debug, Clone)]
+pub enum Failure {
+    /// It was not sent, or the server said to try again.
+    Unavailable(String),
+    /// It may have been carried out.
+    Unanswered(String),
+    /// Too much waits to be sent.
+    Full(String),
+}
+
+impl From<Failure> for Refusal {
+    fn from(failure: Failure) -> Refusal {
+        match failure {
+            Failure::Unavailable(why) => Refusal::new(Code::ProxyTimeout, why),
+            Failure::Unanswered(why) => {
+                Refusal::new(Code::ProxyTimeout, why + "; the request may have been carried out")
+            }
+            Failure::Full(why) => Refusal::new(Code::TooManyRequests, why),
+        }
+    }
+}
+
+impl From<CallError> for Failure {
+    fn from(error: CallError) -> Failure {
+        match error {
+            CallError::Connect { .. } => Failure::Unavailable(error.to_string()),
+            CallError::Lost(_) | CallError::Timeout { .. } => Failure::Unanswered(error.to_string()),
+            CallError::Full(_) => Failure::Full(error.to_string()),
+        }
+    }
+}
+
+pub struct Server {
+    pub addr: String,
+    options: ClientOptions,
+    /// Sends have their own connection: a broker stops reading one whose writes wait for slaves.
+    sends: Arc<Lane>,
+    others: Arc<Lane>,
+    /// Each waiting pop holds a reference to its lane.
+    pops: Mutex<Vec<Arc<Lane>>>,
+    avoided_until: Mutex<Option<Instant>>,
+    retired: watch::Sender<bool>,
+}
+
+/// A connection that is made when it is needed, by one caller at a time.
+#[derive(Default)]
+struct Lane {
+    /// Java reads codes above 32,767 only in JSON headers.
+    serialization: Serialization,
+    open: Mutex<Option<Client>>,
+    failed: tokio::sync::Mutex<Option<(Instant, Failure)>>,
+}
+
+impl Lane {
+    fn open(&self) -> Option<Client> {
+        self.open.lock().clone().filter(|client| !client.is_lost())
+    }
+}
+
+impl Server {
+    pub fn new(addr: &str, options: &ClientOptions) -> Server {
+        Server {
+            addr: addr.to_owned(),
+            options: options.clone(),
+            sends: Arc::new(Lane { serialization: Serialization::Binary, ..Lane::default() }),
+            others: Arc::default(),
+            pops: Mutex::default(),
+            avoided_until: Mutex::default(),
+            retired: watch::Sender::new(false),
+        }
+    }
+
+    /// Returns the answer, unless it says to try again.
+    pub async fn call(&self, request: Request<'_>, deadline: Instant) -> Result<Response, Failure> {
+        let (begun, mut retired) = (Instant::now(), self.retired.subscribe());
+        let answer = tokio::select! {
+            biased;
+            answer = self.exchange(request, deadline) => answer,
+            _ = retired.wait_for(|retired| *retired) => Err(Failure::Unanswered(format!("{} is no longer the master", self.addr))),
+        };
+        // A pop was meant to take long.
+        let cost = || if is_pop(request.code) { Duration::ZERO } else { begun.elapsed() };
+        answer.inspect_err(|_| {
+            *self.avoided_until.lock() = Some(Instant::now() + (cost() * 10).clamp(AVOID.0, AVOID.1))
+        })
+    }
+
+    pub fn is_avoided(&self) -> bool {
+        self.avoided_until.lock().is_some_and(|until| Instant::now() < until)
+    }
+
+    /// Ends the calls that still wait here, now that another member is the master.
+    pub async fn retire(self: Arc<Self>) {
+        sleep(LAST_ANSWERS).await;
+        self.retired.send_replace(true);
+    }
+
+    /// Opens a connection of the caller's own.
+    pub async fn connect(&self, serialization: Serialization) -> Result<Client, Failure> {
+        Ok(Client::connect(&self.addr, ClientOptions { serialization, ..self.options.clone() }).await?)
+    }
+
+    async fn exchange(&self, request: Request<'_>, deadline: Instant) -> Result<Response, Failure> {
+        let lane = self.lane(request.code);
+        let client = match lane.open() {
+            Some(client) => client,
+            // Boxed, or every waiting call would be as large as a TLS handshake.
+            None => Box::pin(timeout_at(deadline, self.reconnect(&lane)))
+                .await
+                .map_err(|_| Failure::Unavailable(format!("connect to {}: timed out", self.addr)))??,
+        };
+        let patience = deadline - Instant::now();
+        let answer = client.start_call(request.code, &request, request.body, patience);
+        let response = answer.await.inspect_err(|error| {
+            // Its other end may be gone without a word. Calls that wait on it keep it open.
+            if matches!(error, CallError::Timeout { .. }) && patience > LAST_ANSWERS && !self.is_avoided() {
+                lane.open.lock().take();
+            }
+        })?;
+        let remark = response.remark.as_deref().unwrap_or("");
+        let is_temporary = match response.code {
+            ResponseCode::SERVICE_NOT_AVAILABLE => true,
+            // What a slave says to a send.
+            ResponseCode::SYSTEM_BUSY => remark.starts_with("[REJECTREQUEST]"),
+            _ => false,
+        };
+        if is_temporary {
+            Err(Failure::Unavailable(format!("{}: {remark}", self.addr)))
+        } else {
+            Ok(response)
+        }
+    }
+
+    fn lane(&self, code: RequestCode) -> Arc<Lane> {
+        match code {
+            RequestCode::SEND_MESSAGE_V2 | RequestCode::SEND_BATCH_MESSAGE => self.sends.clone(),
+            _ if is_pop(code) => {
+                let mut lanes = self.pops.lock();
+                let free = lanes.iter().find(|lane| Arc::strong_count(lane) <= POPS_PER_CONNECTION).cloned();
+                free.unwrap_or_else(|| lanes.push_mut(Arc::default()).clone())
+            }
+            _ => self.others.clone(),
+        }
+    }
+
+    async fn reconnect(&self, lane: &Lane) -> Result<Client, Failure> {
+        let mut failed = lane.failed.lock().await;
+        if let Some(client) = lane.open() {
+            return Ok(client);
+        }
+        if let Some((_, failure)) = failed.as_ref().filter(|(at, _)| at.elapsed() < RECONNECT_AFTER) {
+            return Err(failure.clone());
+        }
+        let connected = self.connect(lane.serialization).await;
+        *lane.open.lock() = connected.as_ref().ok().cloned();
+        connected.inspect_err(|failure| *failed = Some((Instant::now(), failure.clone())))
+    }
+}
+
+fn is_pop(code: RequestCode) -> bool {
+    matches!(code, RequestCode::POP_MESSAGE | RequestCode::POP_LITE_MESSAGE)
+}

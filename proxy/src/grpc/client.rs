@@ -1,0 +1,124 @@
+//! The calling side, for tests and the load program: one plaintext connection, no retries.
+
+use std::io;
+use std::time::Duration;
+
+use bytes::Bytes;
+use hyper::body::Frame;
+use hyper::client::conn::http2::{self, SendRequest};
+use hyper::{HeaderMap, Request, header};
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use prost::Message;
+use tokio::net::TcpStream;
+use tokio::sync::mpsc;
+
+use super::{Body, CONTENT_TYPE, Reader, SERVICE, encode};
+
+/// A connection to a proxy; clones share it.
+#[derive(Clone)]
+pub struct Channel {
+    sender: SendRequest<Body>,
+    origin: String,
+    /// Sent with each call.
+    pub metadata: HeaderMap,
+    /// Sent as the deadline of each call but streams; not enforced here.
+    pub timeout: Duration,
+}
+
+/// The responses to one call. Dropping it cancels the call.
+pub struct Responses(Reader);
+
+/// Further requests of a call. Dropping it ends them.
+pub struct Requests(mpsc::Sender<Frame<Bytes>>);
+
+impl Channel {
+    /// Connects to `host:port`.
+    pub async fn connect(addr: &str, client_id: &str) -> io::Result<Channel> {
+        Channel::over(TcpStream::connect(addr).await?, client_id).await
+    }
+
+    /// Starts HTTP/2 on a socket.
+    pub async fn over(socket: TcpStream, client_id: &str) -> io::Result<Channel> {
+        socket.set_nodelay(true)?;
+        let origin = format!("http://{}{SERVICE}", socket.peer_addr()?);
+        let handshake = http2::handshake(TokioExecutor::new(), TokioIo::new(socket));
+        let (sender, connection) = handshake.await.map_err(io::Error::other)?;
+        tokio::spawn(connection);
+        let mut metadata = HeaderMap::new();
+        metadata.insert(header::CONTENT_TYPE, CONTENT_TYPE);
+        let texts = [
+            ("te", "trailers"),
+            ("x-mq-language", "RUST"),
+            ("x-mq-client-version", "5.0.3"),
+            ("x-mq-client-id", client_id),
+        ];
+        for (name, value) in texts {
+            metadata.insert(name, value.parse().map_err(io::Error::other)?);
+        }
+        Ok(Channel { sender, origin, metadata, timeout: Duration::from_secs(30) })
+    }
+
+    /// Calls an RPC that has one response.
+    pub async fn call<R: Message + Default>(&self, rpc: &str, request: impl Message) -> io::Result<R> {
+        let mut responses = self.start(rpc, request).await?.all().await?;
+        responses.pop().ok_or_else(|| io::Error::other("no response"))
+    }
+
+    /// Calls an RPC that has one request.
+    pub async fn start(&self, rpc: &str, request: impl Message) -> io::Result<Responses> {
+        self.send(rpc, Body { first: Some(encode(&[request]).into()), ..Body::default() }).await
+    }
+
+    /// Calls an RPC that streams in both directions.
+    pub async fn open(&self, rpc: &str, first: impl Message) -> io::Result<(Requests, Responses)> {
+        let (requests, more) = mpsc::channel(1);
+        let body = Body { first: Some(encode(&[first]).into()), more: Some(more), ends_ok: false };
+        Ok((Requests(requests), self.send(rpc, body).await?))
+    }
+
+    async fn send(&self, rpc: &str, body: Body) -> io::Result<Responses> {
+        let mut request = Request::post(format!("{}{rpc}", self.origin));
+        if body.more.is_none() {
+            request = request.header("grpc-timeout", format!("{}m", self.timeout.as_millis()));
+        }
+        let mut request = request.body(body).map_err(io::Error::other)?;
+        request.headers_mut().extend(self.metadata.clone());
+        let response = self.sender.clone().send_request(request).await.map_err(io::Error::other)?;
+        // A call that fails at once has its status among the headers.
+        let (head, body) = response.into_parts();
+        Ok(Responses(Reader { trailers: Some(Box::new(head.headers)), ..Reader::new(body) }))
+    }
+}
+
+impl Requests {
+    /// Sends one more.
+    pub async fn send(&self, request: impl Message) -> io::Result<()> {
+        self.0.send(Frame::data(encode(&[request]).into())).await.map_err(io::Error::other)
+    }
+}
+
+impl Responses {
+    /// Returns the next one; `None` when the call has ended with OK.
+    pub async fn next<R: Message + Default>(&mut self) -> io::Result<Option<R>> {
+        if let Some(length) = self.0.length().await.map_err(io::Error::other)? {
+            return Ok(Some(R::decode(self.0.take(length).await.map_err(io::Error::other)?)?));
+        }
+        let trailer = |name| self.0.trailers.as_ref()?.get(name)?.to_str().ok();
+        match trailer("grpc-status").unwrap_or("none") {
+            "0" => Ok(None),
+            status => Err(io::Error::other(format!(
+                "gRPC status {status}: {}",
+                trailer("grpc-message").unwrap_or("")
+            ))),
+        }
+    }
+
+    /// Returns all that are left.
+    pub async fn all<R: Message + Default>(mut self) -> io::Result<Vec<R>> {
+        let mut all = Vec::new();
+        while let Some(response) = self.next().await? {
+            all.push(response);
+        }
+        Ok(all)
+    }
+}

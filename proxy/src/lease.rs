@@ -1,0 +1,125 @@
+//! A delivered message, and the requests that end or extend its invisible time.
+
+use protocol::codes::RequestCode;
+use protocol::pop::Handle;
+use protocol::requests::{AckMessage, ChangeInvisibleTimeReply, DecodeExt, Fields, SendMessageBack};
+use remoting::Response;
+use tokio::time::Instant;
+
+use crate::cluster::server::Request;
+use crate::cluster::{Cluster, PATIENCE};
+use crate::message::outbound::Stored;
+use crate::receipt::Receipt;
+use crate::refusal::{Refusal, require};
+use crate::v2::Code;
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct Lease {
+    pub topic: String,
+    pub group: String,
+    pub lite_topic: Option<String>,
+    pub handle: String,
+}
+
+impl Lease {
+    /// The code is that of Java's proxy.
+    pub fn receipt(&self) -> Result<Receipt<'_>, Refusal> {
+        Receipt::parse(&self.handle).ok_or_else(|| {
+            Refusal::internal(format_args!("\"{:.200}\" is not a receipt handle", self.handle))
+        })
+    }
+
+    pub async fn ack(&self, cluster: &Cluster, deadline: Instant) -> Result<(), Refusal> {
+        self.call(cluster, RequestCode::ACK_MESSAGE, &[], deadline).await.map(drop)
+    }
+
+    /// Returns the new handle. With `suspend`, this delivery does not count as an attempt.
+    pub async fn change(
+        &self,
+        cluster: &Cluster,
+        invisible_ms: i64,
+        suspend: bool,
+        deadline: Instant,
+    ) -> Result<String, Refusal> {
+        let (invisible, suspend) = (invisible_ms.to_string(), suspend.to_string());
+        let more = [("invisibleTime", &*invisible), ("suspend", &*suspend)];
+        let response = self.call(cluster, RequestCode::CHANGE_MESSAGE_INVISIBLETIME, &more, deadline).await?;
+        let reply = ChangeInvisibleTimeReply::decode(&response.fields()).map_err(Refusal::internal)?;
+        let old = self.receipt()?;
+        let handle = Handle {
+            start_offset: old.handle.queue_offset,
+            popped_ms: reply.pop_time,
+            invisible_ms: reply.invisible_time,
+            revive_queue: reply.revive_qid,
+            ..old.handle
+        };
+        Ok(Receipt { handle, ..old }.to_string())
+    }
+
+    /// Offers a message to the group again. If that fails, it comes again when its invisible time ends.
+    pub async fn give_back(&self, cluster: &Cluster) {
+        let _ = self.change(cluster, 1, true, Instant::now() + PATIENCE).await;
+    }
+
+    /// Acknowledges the message only once its dead letter is stored.
+    pub async fn dead_letter(&self, cluster: &Cluster, deadline: Instant) -> Result<(), Refusal> {
+        let Receipt { handle, physical } = self.receipt()?;
+        let id = self.check_position(cluster, deadline).await?;
+        let fields = SendMessageBack {
+            offset: physical,
+            group: self.group.as_str().into(),
+            delay_level: -1,
+            origin_msg_id: Some(id.into()),
+            origin_topic: Some(self.topic.as_str().into()),
+            unit_mode: false,
+            max_reconsume_times: Some(0),
+        };
+        cluster
+            .insist(handle.broker_name, Request::new(RequestCode::CONSUMER_SEND_MSG_BACK, &fields), deadline)
+            .await?;
+        // With a void handle the message comes again. On an error, clients would store another dead letter every second, for ever.
+        self.ack(cluster, deadline)
+            .await
+            .or_else(|refusal| if refusal.code == Code::ProxyTimeout { Err(refusal) } else { Ok(()) })
+    }
+
+    /// Returns the id of the record that the handle points at. Brokers trust the proxy, so without this check a client could
+    /// have any topic's messages copied to its own dead letters.
+    async fn check_position(&self, cluster: &Cluster, deadline: Instant) -> Result<String, Refusal> {
+        let Receipt { handle, physical } = self.receipt()?;
+        let (topic, offset) = (handle.source.topic(&self.topic, &self.group), physical.to_string());
+        let fields = Fields(&[("topic", &topic), ("offset", &offset)]);
+        let body = cluster
+            .insist(handle.broker_name, Request::new(RequestCode::VIEW_MESSAGE_BY_ID, &fields), deadline)
+            .await?
+            .body;
+        let record = Stored::at(&body, 0)?.record;
+        let is_in_place =
+            (record.queue_id as u32, record.queue_offset as u64) == (handle.queue_id, handle.queue_offset);
+        require!(
+            record.topic == topic && (is_in_place || self.lite_topic.is_some()),
+            InvalidReceiptHandle,
+            "the handle points at another message"
+        );
+        Ok(record.offset_msg_id())
+    }
+
+    async fn call(
+        &self,
+        cluster: &Cluster,
+        code: RequestCode,
+        more: &[(&str, &str)],
+        deadline: Instant,
+    ) -> Result<Response, Refusal> {
+        let handle = self.receipt()?.handle;
+        let fields = AckMessage {
+            consumer_group: self.group.as_str().into(),
+            topic: handle.source.topic(&self.topic, &self.group).into(),
+            queue_id: handle.queue_id as i32,
+            extra_info: handle.to_string().into(),
+            offset: handle.queue_offset as i64,
+            lite_topic: self.lite_topic.as_deref().map(Into::into),
+        };
+        cluster.insist(handle.broker_name, Request { more, ..Request::new(code, &fields) }, deadline).await
+    }
+}

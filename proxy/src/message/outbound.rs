@@ -1,0 +1,105 @@
+//! A stored record as the SDKs read it.
+
+use bytes::Bytes;
+use protocol::message::{self, Decoded, Record, SYS_COMPRESSED};
+use protocol::properties::{self, names};
+
+use super::{BORN_HOST, BORN_TIMESTAMP, TRACE_CONTEXT, is_reserved, md5, type_of};
+use crate::refusal::Refusal;
+use crate::time::timestamp;
+use crate::v2::{Digest, DigestType, Encoding, Message, Resource, SystemProperties};
+
+/// A record and its bytes.
+pub struct Stored<'a> {
+    pub record: Record<'a>,
+    bytes: Bytes,
+}
+
+impl<'a> Stored<'a> {
+    /// Reads the record at a position of a broker's answer.
+    pub fn at(body: &'a Bytes, position: usize) -> Result<Stored<'a>, Refusal> {
+        match message::decode(&body[position..], body.len()) {
+            Decoded::Record(record) => {
+                Ok(Stored { record, bytes: body.slice(position..position + record.total_size) })
+            }
+            _ => Err(Refusal::internal(format_args!("the broker sent no record at byte {position}"))),
+        }
+    }
+
+    /// Translates it as a message of `topic`, which differs from the record's for a retry.
+    pub fn message(&self, topic: &str, receipt_handle: Option<String>) -> Message {
+        let record = &self.record;
+        let (body, encoding, checksum) = match self.content() {
+            Some((body, encoding)) => (body.clone(), encoding, md5::hex(&body)),
+            // A digest that cannot match makes the SDK treat it as corrupted.
+            None => (self.bytes.slice_ref(record.body), Encoding::Identity, "0".repeat(32)),
+        };
+        let mut system = SystemProperties {
+            body_digest: Some(Digest { r#type: DigestType::Md5.into(), checksum }),
+            body_encoding: encoding.into(),
+            message_type: type_of(record.properties).into(),
+            born_timestamp: Some(timestamp(record.born_timestamp)),
+            store_timestamp: Some(timestamp(record.store_timestamp)),
+            store_host: record.store_host.to_string(),
+            receipt_handle,
+            queue_id: record.queue_id,
+            queue_offset: Some(record.queue_offset),
+            delivery_attempt: Some(record.reconsume_times.saturating_add(1)),
+            ..SystemProperties::default()
+        };
+        let mut message = Message { body, ..Message::default() };
+        for (name, value) in properties::entries(record.properties) {
+            set(&mut system, name, value);
+            if !is_reserved(name) {
+                message.user_properties.insert(name.to_owned(), value.to_owned());
+            }
+        }
+        if system.message_id.is_empty() {
+            system.message_id = record.offset_msg_id();
+        }
+        if system.born_host.is_empty() {
+            system.born_host = record.born_host.ip().to_string();
+        }
+        let topic = Resource { name: topic.to_owned(), ..Resource::default() };
+        Message { topic: Some(topic), system_properties: Some(system), ..message }
+    }
+
+    /// Returns `None` if the body is damaged. gRPC names only gzip, so what remoting producers compress is inflated here.
+    fn content(&self) -> Option<(Bytes, Encoding)> {
+        let encoding = match self.record.body {
+            _ if self.record.sys_flag & SYS_COMPRESSED == 0 => Encoding::Identity,
+            [0x1f, 0x8b, ..] => Encoding::Gzip,
+            _ => {
+                let inflated = client::message::read_records(&self.bytes, "").messages.pop()?;
+                return inflated.damage.is_none().then_some((inflated.body, Encoding::Identity));
+            }
+        };
+        // Java brokers store no checksum with the messages of a batch.
+        let is_sound = self.record.body_crc == 0 || self.record.intact();
+        is_sound.then(|| (self.bytes.slice_ref(self.record.body), encoding))
+    }
+}
+
+fn set(system: &mut SystemProperties, name: &str, value: &str) {
+    let time = || value.parse().ok().map(timestamp);
+    match name {
+        names::UNIQ_KEY => system.message_id = value.to_owned(),
+        names::TAGS => system.tag = Some(value.to_owned()),
+        names::KEYS => {
+            system.keys = value.split(' ').filter(|key| !key.is_empty()).map(str::to_owned).collect()
+        }
+        names::SHARDING_KEY => system.message_group = Some(value.to_owned()),
+        names::LITE_TOPIC => system.lite_topic = Some(value.to_owned()),
+        names::PRIORITY => system.priority = value.parse().ok(),
+        names::TIMER_DELIVER_MS => system.delivery_timestamp = time(),
+        names::TIMER_OUT_MS => system.delivery_timestamp = system.delivery_timestamp.or_else(time),
+        names::DLQ_ORIGIN_TOPIC => system.dead_letter_queue.get_or_insert_default().topic = value.to_owned(),
+        names::DLQ_ORIGIN_MESSAGE_ID => {
+            system.dead_letter_queue.get_or_insert_default().message_id = value.to_owned()
+        }
+        TRACE_CONTEXT => system.trace_context = Some(value.to_owned()),
+        BORN_HOST => system.born_host = value.to_owned(),
+        BORN_TIMESTAMP => system.born_timestamp = time().or(system.born_timestamp),
+        _ => {}
+    }
+}

@@ -1,0 +1,100 @@
+use bytes::Bytes;
+use protocol::message::NewRecord;
+
+use super::inbound::Inbound;
+use super::md5;
+use super::outbound::Stored;
+use crate::config::tests::defaults;
+use crate::time::timestamp;
+use crate::v2::{Code, Digest, DigestType, Encoding, Message, MessageType, Resource, SystemProperties};
+
+const ABC: &str = "900150983CD24FB0D6963F7D28E17F72";
+
+fn message(change: fn(&mut SystemProperties)) -> Message {
+    let mut system = SystemProperties {
+        message_id: "01AB".into(),
+        tag: Some("t".into()),
+        keys: vec!["k".into(), "l".into()],
+        born_host: "h".into(),
+        born_timestamp: Some(timestamp(1500)),
+        delivery_timestamp: Some(timestamp(9000)),
+        ..Default::default()
+    };
+    change(&mut system);
+    Message {
+        topic: Some(Resource { name: "T".into(), ..Default::default() }),
+        user_properties: [("a".into(), "b".into())].into(),
+        system_properties: Some(system),
+        body: "abc".into(),
+    }
+}
+
+fn deliver(record: NewRecord<'_>, damage: fn(&mut [u8])) -> Message {
+    let mut bytes = Vec::new();
+    record.encode(&mut bytes);
+    damage(&mut bytes);
+    Stored::at(&Bytes::from(bytes), 0).unwrap().message("T", None)
+}
+
+#[test]
+fn a_message_is_stored_in_javas_form_and_comes_back_whole() {
+    let inbound = Inbound::read(message(|_| ()), "T", &defaults(), 2000).unwrap();
+    assert_eq!(
+        inbound.properties.replace('\u{1}', "=").replace('\u{2}', ";"),
+        "a=b;UNIQ_KEY=01AB;TAGS=t;KEYS=k l;__BORNHOST=h;TIMER_DELIVER_MS=9000;PGROUP=T;BORN_TIMESTAMP=1500;"
+    );
+    let record = NewRecord {
+        properties: &inbound.properties,
+        reconsume_times: 2,
+        ..NewRecord::of("%RETRY%G_T", 3, b"abc")
+    };
+    let delivered = message(|system| {
+        system.body_digest = Some(Digest { r#type: DigestType::Md5.into(), checksum: ABC.into() });
+        system.set_body_encoding(Encoding::Identity);
+        system.set_message_type(MessageType::Delay);
+        (system.store_timestamp, system.store_host) = (Some(timestamp(0)), "0.0.0.0:0".into());
+        (system.queue_id, system.queue_offset, system.delivery_attempt) = (3, Some(0), Some(3));
+    });
+    assert_eq!(deliver(record, |_| ()), delivered);
+}
+
+#[test]
+fn no_field_can_smuggle_in_a_property() {
+    const BAD: &str = "x\u{2}WAIT\u{1}false";
+    let refused = |change| Inbound::read(message(change), "T", &defaults(), 0).unwrap_err().code;
+    assert_eq!(refused(|system| system.message_id = BAD.into()), Code::IllegalMessageId);
+    assert_eq!(refused(|system| system.tag = Some(BAD.into())), Code::IllegalMessageTag);
+    assert_eq!(refused(|system| system.keys.push(BAD.into())), Code::IllegalMessageKey);
+    assert_eq!(refused(|system| system.born_host = BAD.into()), Code::BadRequest);
+    assert_eq!(refused(|system| system.trace_context = Some(BAD.into())), Code::BadRequest);
+    assert_eq!(refused(|system| system.message_group = Some(BAD.into())), Code::IllegalMessageGroup);
+    assert_eq!(refused(|system| system.lite_topic = Some(BAD.into())), Code::IllegalLiteTopic);
+}
+
+#[test]
+fn zlib_is_inflated_and_a_damaged_body_gets_no_valid_digest() {
+    let seen =
+        |message: Message| (message.body, message.system_properties.unwrap().body_digest.unwrap().checksum);
+    let zlib = &[120, 156, 75, 76, 74, 6, 0, 2, 77, 1, 39];
+    assert_eq!(
+        seen(deliver(NewRecord { sys_flag: 1, ..NewRecord::of("T", 0, zlib) }, |_| ())),
+        ("abc".into(), ABC.into())
+    );
+    assert_eq!(
+        seen(deliver(NewRecord::of("T", 0, b"abc"), |bytes| bytes[88] = b'x')),
+        ("xbc".into(), "0".repeat(32))
+    );
+}
+
+#[test]
+fn md5_is_right_around_the_end_of_a_block() {
+    for (length, digest) in [
+        (0, "D41D8CD98F00B204E9800998ECF8427E"),
+        (55, "EF1772B6DFF9A122358552954AD0DF65"),
+        (56, "3B0C8AC703F828B04C6C197006D17218"),
+        (64, "014842D480B571495A4A0363793F7367"),
+        (200, "887F30B43B2867F4A9ACCCEEE7D16E6C"),
+    ] {
+        assert_eq!(md5::hex(&vec![b'a'; length]), digest);
+    }
+}

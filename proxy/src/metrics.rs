@@ -1,0 +1,108 @@
+//! What a proxy shows to Prometheus; the table is in `docs/proxy.md`.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use daemon::metrics::Metrics;
+use parking_lot::Mutex;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
+
+use crate::state::Proxy;
+use crate::v2::Status;
+
+const RPCS: [&str; 13] = [
+    "SendMessage",
+    "ReceiveMessage",
+    "AckMessage",
+    "ChangeInvisibleDuration",
+    "ForwardMessageToDeadLetterQueue",
+    "EndTransaction",
+    "RecallMessage",
+    "QueryRoute",
+    "QueryAssignment",
+    "Heartbeat",
+    "NotifyClientTermination",
+    "SyncLiteSubscription",
+    "Telemetry",
+];
+
+/// The label of a call.
+#[derive(Clone, Copy)]
+pub struct Rpc(&'static str);
+
+pub struct Counters {
+    calls: Mutex<BTreeMap<(i32, &'static str), u64>>,
+    durations: Family<[(&'static str, &'static str); 1], Histogram>,
+    pub refused: AtomicU64,
+    pub messages_in: AtomicU64,
+    pub messages_out: AtomicU64,
+}
+
+impl Counters {
+    pub fn new() -> Counters {
+        Counters {
+            calls: Mutex::default(),
+            durations: Family::new_with_constructor(|| {
+                Histogram::new(exponential_buckets(0.000_125, 2.0, 17))
+            }),
+            refused: 0.into(),
+            messages_in: 0.into(),
+            messages_out: 0.into(),
+        }
+    }
+
+    pub fn rpc(&self, name: &str) -> Rpc {
+        Rpc(RPCS.into_iter().find(|known| *known == name).unwrap_or("other"))
+    }
+
+    pub fn record(&self, Rpc(rpc): Rpc, status: &Option<Status>, took: Option<Duration>) {
+        *self.calls.lock().entry((status.as_ref().map_or(0, |status| status.code), rpc)).or_default() += 1;
+        if let Some(took) = took {
+            self.durations.get_or_create(&[("rpc", rpc)]).observe(took.as_secs_f64());
+        }
+    }
+}
+
+pub fn register(metrics: &Metrics, proxy: &Arc<Proxy>) {
+    let gauge = |name, help, read: fn(&Proxy) -> usize| {
+        let proxy = proxy.clone();
+        metrics.gauge(name, help, move || read(&proxy) as f64);
+    };
+    gauge("gantry_proxy_connections", "Open connections.", |p| p.connections.used());
+    gauge("gantry_proxy_waiting_receives", "Receives in progress.", |p| p.receives.used());
+    gauge("gantry_proxy_waiting_receives_limit", "maxWaitingReceives.", |p| p.config.max_waiting_receives);
+    gauge("gantry_proxy_buffered_bytes", "Requests and responses in memory.", |p| p.bytes.used());
+    gauge("gantry_proxy_renewing_messages", "Messages that push consumers hold.", |p| p.renewals.count());
+
+    let counter = |name, help, read: fn(&Proxy) -> &AtomicU64| {
+        let proxy = proxy.clone();
+        metrics.counter(name, help, move || read(&proxy).load(Relaxed) as f64);
+    };
+    counter("gantry_proxy_connections_refused", "Connections over maxConnections.", |p| &p.counters.refused);
+    counter("gantry_proxy_broker_retries", "Requests to brokers that were repeated.", |p| &p.cluster.retries);
+
+    let durations = proxy.counters.durations.clone();
+    metrics.register("gantry_proxy_request_duration_seconds", "Duration of unary calls.", durations);
+    let p = proxy.clone();
+    metrics.counters("gantry_proxy_requests", "Answered calls by RPC and status code.", move |emit| {
+        for ((code, rpc), count) in &*p.counters.calls.lock() {
+            emit(&[("rpc", rpc), ("code", &code.to_string())], *count as f64);
+        }
+    });
+    let p = proxy.clone();
+    metrics.counters("gantry_proxy_messages", "Messages stored and delivered.", move |emit| {
+        emit(&[("direction", "in")], p.counters.messages_in.load(Relaxed) as f64);
+        emit(&[("direction", "out")], p.counters.messages_out.load(Relaxed) as f64);
+    });
+    let p = proxy.clone();
+    metrics.gauges("gantry_proxy_clients", "Clients with a telemetry stream.", move |emit| {
+        let clients = p.sessions.connected();
+        for kind in ["producer", "push_consumer", "simple_consumer"] {
+            emit(&[("kind", kind)], clients.iter().filter(|client| client.kind == kind).count() as f64);
+        }
+    });
+}

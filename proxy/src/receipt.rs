@@ -1,0 +1,147 @@
+//! What clients hand back: receipt handles and transaction ids. Both say all that a broker needs, so any proxy can serve
+//! them. Pure.
+
+use std::fmt;
+
+use protocol::message::Record;
+use protocol::pop::{Handle, Source};
+use protocol::properties::{self, names};
+use protocol::requests::PopMessageReply;
+
+/// A broker's handle and the record's position in the log, written as Java's proxy does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Receipt<'a> {
+    pub handle: Handle<'a>,
+    pub physical: i64,
+}
+
+impl<'a> Receipt<'a> {
+    pub fn parse(text: &'a str) -> Option<Receipt<'a>> {
+        Some(Receipt { handle: Handle::parse(text)?, physical: text.split(' ').nth(8)?.parse().ok()? })
+    }
+
+    /// Returns the receipt of a popped record, and how often it was delivered before.
+    pub fn popped(reply: &PopMessageReply, broker_name: &'a str, record: &Record<'a>) -> (Receipt<'a>, i32) {
+        let (source, queue, offset) = (Source::of(record.topic), record.queue_id, record.queue_offset);
+        let place = format!("{} {queue} ", source as u8);
+        let start = entry(&reply.start_offset_info, &place);
+        // A retry comes under the original topic and brings its handle along. One from another pop was sent by a producer.
+        let brought = properties::get(record.properties, names::POP_HANDLE).and_then(Handle::parse);
+        let handle = brought.filter(|handle| handle.popped_ms == reply.pop_time).unwrap_or(Handle {
+            start_offset: start.unwrap_or(offset) as u64,
+            source,
+            queue_id: queue as u32,
+            ..handle(reply, broker_name, offset as u64)
+        });
+        let counts = &reply.order_count_info;
+        let count =
+            entry(counts, &format!("{} qo{queue}%{offset} ", source as u8)).or_else(|| entry(counts, &place));
+        let earlier = count.filter(|count| *count > 0).map_or(record.reconsume_times, |count| count as i32);
+        (Receipt { handle, physical: record.physical_offset }, earlier)
+    }
+
+    /// The same for the record at `index` in the answer to a pop of lite topics.
+    pub fn popped_lite(
+        reply: &PopMessageReply,
+        broker_name: &'a str,
+        record: &Record<'a>,
+        index: usize,
+    ) -> Option<(Receipt<'a>, i32)> {
+        let offset = properties::get(record.properties, names::MULTI_QUEUE_OFFSET)?.parse().ok()?;
+        let count = reply
+            .order_count_info
+            .as_ref()
+            .and_then(|counts| counts.split(';').nth(index)?.rsplit(' ').next()?.parse().ok());
+        Some((
+            Receipt { handle: handle(reply, broker_name, offset), physical: record.physical_offset },
+            count.unwrap_or(0),
+        ))
+    }
+}
+
+impl fmt::Display for Receipt<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.handle, self.physical)
+    }
+}
+
+fn handle<'a>(reply: &PopMessageReply, broker_name: &'a str, queue_offset: u64) -> Handle<'a> {
+    Handle {
+        start_offset: 0,
+        popped_ms: reply.pop_time,
+        invisible_ms: reply.invisible_time,
+        revive_queue: reply.revive_qid,
+        source: Source::Topic,
+        broker_name,
+        queue_id: 0,
+        queue_offset,
+    }
+}
+
+fn entry(list: &Option<String>, prefix: &str) -> Option<i64> {
+    list.as_ref()?.split(';').find_map(|entry| entry.strip_prefix(prefix)?.parse().ok())
+}
+
+/// Where a half message is.
+#[derive(Debug, PartialEq, Eq)]
+pub struct TransactionId<'a> {
+    pub broker_name: &'a str,
+    pub queue_offset: i64,
+    pub physical: i64,
+    pub message_id: &'a str,
+}
+
+impl<'a> TransactionId<'a> {
+    pub fn parse(text: &'a str) -> Option<TransactionId<'a>> {
+        let mut fields = text.splitn(4, ' ');
+        Some(TransactionId {
+            broker_name: fields.next()?,
+            queue_offset: fields.next()?.parse().ok()?,
+            physical: fields.next()?.parse().ok()?,
+            message_id: fields.next().filter(|id| !id.is_empty())?,
+        })
+    }
+}
+
+impl fmt::Display for TransactionId<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {} {} {}", self.broker_name, self.queue_offset, self.physical, self.message_id)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::message::{self, Decoded, NewRecord};
+
+    use super::*;
+
+    fn popped(queue: i32, properties: &str) -> (String, i32) {
+        let reply = PopMessageReply {
+            pop_time: 100,
+            invisible_time: 60,
+            revive_qid: 7,
+            start_offset_info: Some("0 11 3;1 1 2;0 1 4".into()),
+            order_count_info: Some("0 11 1;0 qo11%5 2;0 1 0".into()),
+            ..Default::default()
+        };
+        let mut bytes = Vec::new();
+        NewRecord { properties, ..NewRecord::of("T", queue, b"x") }.encode(&mut bytes);
+        message::assign(&mut bytes, 5, 900, 0);
+        let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { panic!() };
+        let (receipt, earlier) = Receipt::popped(&reply, "a", &record);
+        assert_eq!(Receipt::parse(&receipt.to_string()), Some(receipt));
+        (receipt.to_string(), earlier)
+    }
+
+    #[test]
+    fn a_receipt_names_the_batch_of_its_own_queue() {
+        assert_eq!(popped(1, ""), ("4 100 60 7 0 a 1 5 900".into(), 0));
+        assert_eq!(popped(11, ""), ("3 100 60 7 0 a 11 5 900".into(), 2));
+    }
+
+    #[test]
+    fn only_a_handle_of_this_pop_is_taken_from_the_record() {
+        assert_eq!(popped(1, "POP_CK\u{1}2 100 60 7 1 a 1 5").0, "2 100 60 7 1 a 1 5 900");
+        assert_eq!(popped(1, "POP_CK\u{1}2 99 60 7 1 a 1 8").0, "4 100 60 7 0 a 1 5 900");
+    }
+}

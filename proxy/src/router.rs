@@ -1,0 +1,90 @@
+//! From path to handler: the one match. Requests are decoded before a handler runs; responses are counted and encoded after.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::future::{BoxFuture, ready};
+use hyper::body::Incoming;
+use hyper::{Request, Response, header};
+use tokio::time::{Instant, timeout_at};
+
+use crate::call::{Call, MAX_REQUEST};
+use crate::grpc::{self, Body, Reader};
+use crate::refusal::{Refusal, ok};
+use crate::server::Connection;
+use crate::service::{ack, heartbeat, lite, recall, receive, route, send, telemetry, transaction};
+use crate::v2::Code;
+
+/// A call that waits for a broker ends by itself at its deadline, and with a better reason.
+const SLACK: Duration = Duration::from_millis(50);
+
+pub fn answer(connection: Arc<Connection>, request: Request<Incoming>) -> BoxFuture<'static, Response<Body>> {
+    let (head, body) = request.into_parts();
+    let largest_send = connection.proxy.config.max_message_size + MAX_REQUEST;
+    let (mut call, reader) = (Call::new(connection, &head.headers), Reader::new(body));
+    let name = head.uri.path().strip_prefix(grpc::SERVICE).unwrap_or("");
+    let rpc = call.proxy().counters.rpc(name);
+
+    // A macro, because responses have the field `status` in common but no trait.
+    macro_rules! unary {
+        ($handler:path, $limit:expr) => {
+            Box::pin(async move {
+                let begun = Instant::now();
+                let handled = in_time(call.deadline, async {
+                    let (request, _buffered) = call.only_request(reader, $limit).await?;
+                    $handler(&call, request).await
+                })
+                .await;
+                let refusal = handled.as_ref().err().cloned();
+                let mut response = handled.unwrap_or_default();
+                response.status = refusal.map(Into::into).or(response.status).or_else(ok);
+                call.proxy().counters.record(rpc, &response.status, Some(begun.elapsed()));
+                respond(Body { first: Some(call.encode(&[response])), more: None, ends_ok: true })
+            })
+        };
+    }
+
+    match name {
+        "SendMessage" => unary!(send::send, largest_send),
+        "ReceiveMessage" => receive::receive(call, reader, rpc).map(respond).boxed(),
+        "AckMessage" => unary!(ack::ack, MAX_REQUEST),
+        "ChangeInvisibleDuration" => unary!(ack::change, MAX_REQUEST),
+        "ForwardMessageToDeadLetterQueue" => unary!(ack::dead_letter, MAX_REQUEST),
+        "EndTransaction" => unary!(transaction::end, MAX_REQUEST),
+        "RecallMessage" => unary!(recall::recall, MAX_REQUEST),
+        "QueryRoute" => unary!(route::route, MAX_REQUEST),
+        "QueryAssignment" => unary!(route::assignment, MAX_REQUEST),
+        "Heartbeat" => unary!(heartbeat::heartbeat, MAX_REQUEST),
+        "NotifyClientTermination" => unary!(heartbeat::terminate, MAX_REQUEST),
+        "SyncLiteSubscription" => unary!(lite::sync, MAX_REQUEST),
+        "Telemetry" => ready(respond(telemetry::open(call, reader, rpc))).boxed(),
+        "PullMessage" | "UpdateOffset" | "GetOffset" | "QueryOffset" => unimplemented(&format!(
+            "{name} is not supported, nor does Apache's proxy serve it; use ReceiveMessage"
+        )),
+        _ => unimplemented(&format!("method not found: {}", head.uri.path())),
+    }
+}
+
+/// Ends work shortly after its deadline.
+pub fn in_time<T>(
+    deadline: Instant,
+    work: impl Future<Output = Result<T, Refusal>>,
+) -> impl Future<Output = Result<T, Refusal>> {
+    let late = |_| {
+        Err(Refusal::new(Code::ProxyTimeout, "the request or the cluster's answer did not arrive in time"))
+    };
+    timeout_at(deadline + SLACK, work).map(move |ended| ended.unwrap_or_else(late))
+}
+
+fn respond(body: Body) -> Response<Body> {
+    let mut response = Response::new(body);
+    response.headers_mut().insert(header::CONTENT_TYPE, grpc::CONTENT_TYPE);
+    response
+}
+
+fn unimplemented(message: &str) -> BoxFuture<'static, Response<Body>> {
+    let mut response = respond(Body::default());
+    response.headers_mut().extend(grpc::failure(grpc::Error::Unimplemented, message));
+    ready(response).boxed()
+}

@@ -1,0 +1,118 @@
+//! AckMessage, ChangeInvisibleDuration and ForwardMessageToDeadLetterQueue: what a consumer does with a receipt handle.
+
+use futures::{StreamExt, stream};
+
+use super::receive::MAX_INVISIBLE_MS;
+use crate::call::Call;
+use crate::lease::Lease;
+use crate::names;
+use crate::refusal::{Refusal, ok, overall, require};
+use crate::time::{duration_ms, now_ms};
+use crate::v2::{
+    AckMessageEntry, AckMessageRequest, AckMessageResponse, AckMessageResultEntry,
+    ChangeInvisibleDurationRequest, ChangeInvisibleDurationResponse, ForwardMessageToDeadLetterQueueRequest,
+    ForwardMessageToDeadLetterQueueResponse, Resource,
+};
+
+/// Acknowledgements of one call that are under way at once. The broker's batch request would hide which of them failed.
+const AT_ONCE: usize = 64;
+
+pub async fn ack(call: &Call, request: AckMessageRequest) -> Result<AckMessageResponse, Refusal> {
+    let consumer = Consumer::admit(call, &request.topic, &request.group)?;
+    require!(!request.entries.is_empty(), InternalServerError, "the request has no entries");
+    let entries: Vec<_> =
+        stream::iter(request.entries).map(|entry| consumer.ack(entry)).buffered(AT_ONCE).collect().await;
+    Ok(AckMessageResponse { status: overall(entries.iter().flat_map(|entry| &entry.status)), entries })
+}
+
+pub async fn change(
+    call: &Call,
+    request: ChangeInvisibleDurationRequest,
+) -> Result<ChangeInvisibleDurationResponse, Refusal> {
+    let changed = async {
+        let consumer = Consumer::admit(call, &request.topic, &request.group)?;
+        let invisible_ms = request.invisible_duration.map_or(0, duration_ms);
+        require!(
+            (0..=MAX_INVISIBLE_MS).contains(&invisible_ms),
+            IllegalInvisibleTime,
+            "the invisible time is {invisible_ms} ms; allowed are 0 to {MAX_INVISIBLE_MS}"
+        );
+        let lease = consumer.lease(&request.receipt_handle, request.lite_topic()).await?;
+        lease.change(call.cluster(), invisible_ms, request.suspend(), call.deadline).await
+    };
+    Ok(match changed.await {
+        Ok(receipt_handle) => ChangeInvisibleDurationResponse { status: None, receipt_handle },
+        // Java's client takes the handle before it looks at the status.
+        Err(refusal) => ChangeInvisibleDurationResponse {
+            status: Some(refusal.into()),
+            receipt_handle: request.receipt_handle,
+        },
+    })
+}
+
+pub async fn dead_letter(
+    call: &Call,
+    request: ForwardMessageToDeadLetterQueueRequest,
+) -> Result<ForwardMessageToDeadLetterQueueResponse, Refusal> {
+    let consumer = Consumer::admit(call, &request.topic, &request.group)?;
+    let lease = consumer.release(&request.receipt_handle, request.lite_topic()).await?;
+    lease.dead_letter(call.cluster(), call.deadline).await?;
+    Ok(Default::default())
+}
+
+struct Consumer<'a> {
+    call: &'a Call,
+    topic: &'a str,
+    group: &'a str,
+}
+
+impl<'a> Consumer<'a> {
+    fn admit(
+        call: &'a Call,
+        topic: &'a Option<Resource>,
+        group: &'a Option<Resource>,
+    ) -> Result<Self, Refusal> {
+        let (topic, group) = (names::topic(topic)?, names::group(group)?);
+        call.may_consume(topic, group)?;
+        Ok(Consumer { call, topic, group })
+    }
+
+    async fn ack(&self, entry: AckMessageEntry) -> AckMessageResultEntry {
+        let acked = match self.lease(&entry.receipt_handle, entry.lite_topic()).await {
+            Ok(lease) => lease.ack(self.call.cluster(), self.call.deadline).await,
+            Err(refusal) => Err(refusal),
+        };
+        let status = acked.err().map(Into::into).or_else(ok);
+        AckMessageResultEntry { message_id: entry.message_id, receipt_handle: entry.receipt_handle, status }
+    }
+
+    /// As [`Consumer::release`], unless it has expired; a Java broker would not say so.
+    async fn lease(&self, handle: &str, lite_topic: &str) -> Result<Lease, Refusal> {
+        let lease = self.release(handle, lite_topic).await?;
+        require!(
+            !lease.receipt()?.handle.is_expired(now_ms()),
+            InvalidReceiptHandle,
+            "the receipt handle has expired"
+        );
+        Ok(lease)
+    }
+
+    /// Returns the lease as the broker knows it, no longer renewed.
+    async fn release(&self, handle: &str, lite_topic: &str) -> Result<Lease, Refusal> {
+        let lite_topic =
+            (!lite_topic.is_empty()).then(|| names::lite_topic(lite_topic)).transpose()?.map(str::to_owned);
+        let lease = Lease {
+            topic: self.topic.to_owned(),
+            group: self.group.to_owned(),
+            lite_topic,
+            handle: handle.to_owned(),
+        };
+        let broker = lease.receipt()?.handle.broker_name;
+        require!(
+            self.call.cluster().has_broker(broker, self.topic).await?,
+            InvalidReceiptHandle,
+            "there is no broker {broker:.200}"
+        );
+        Ok(self.call.proxy().renewals.release(lease).await)
+    }
+}

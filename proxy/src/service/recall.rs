@@ -1,0 +1,28 @@
+//! RecallMessage: a delayed message is not to be delivered.
+
+use protocol::codes::RequestCode;
+use protocol::requests::RecallMessage;
+use protocol::timer::RecallHandle;
+
+use crate::call::Call;
+use crate::cluster::server::Request;
+use crate::names;
+use crate::refusal::Refusal;
+use crate::v2::{MessageType, RecallMessageRequest, RecallMessageResponse};
+
+pub async fn recall(call: &Call, request: RecallMessageRequest) -> Result<RecallMessageResponse, Refusal> {
+    let topic = names::topic(&request.topic)?;
+    call.may_publish(topic)?;
+    if call.proxy().config.check_message_type {
+        call.cluster().topic(topic).await?.check_type(topic, MessageType::Delay)?;
+    }
+    let handle = RecallHandle::decode(&request.recall_handle)
+        .filter(|handle| handle.topic == topic && request.recall_handle.len() <= 4096);
+    let handle = handle
+        .ok_or_else(|| Refusal::internal(format_args!("this is not a recall handle of topic {topic}")))?;
+    let fields = RecallMessage { topic: topic.into(), recall_handle: request.recall_handle.as_str().into() };
+    let recall =
+        Request { more: &[("producerGroup", topic)], ..Request::new(RequestCode::RECALL_MESSAGE, &fields) };
+    call.cluster().insist(&handle.broker_name, recall, call.deadline).await?;
+    Ok(RecallMessageResponse { status: None, message_id: handle.id })
+}

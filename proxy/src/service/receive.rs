@@ -1,0 +1,145 @@
+//! ReceiveMessage: the client's side. It checks the request, waits for the task in `pop.rs`, and writes the response.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use protocol::pop::MAX_MESSAGES;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep_until};
+
+use super::pop::{Delivery, Pop};
+use crate::Config;
+use crate::call::{Call, MAX_REQUEST};
+use crate::grpc::{Body, Reader};
+use crate::metrics::Rpc;
+use crate::names::{self, Filter};
+use crate::refusal::{Refusal, ok, require};
+use crate::router::in_time;
+use crate::time::{duration_ms, now_ms, timestamp};
+use crate::v2::receive_message_response::Content;
+use crate::v2::{Code, Message, ReceiveMessageRequest, ReceiveMessageResponse};
+
+pub const MAX_INVISIBLE_MS: i64 = 12 * 3_600_000;
+/// Left of a call's time for the broker's answer.
+const MARGIN: Duration = Duration::from_millis(700);
+/// Bytes of a request. Its texts go into a header, where a broker would drop the shared connection over too many.
+const LARGEST: usize = MAX_REQUEST / 16;
+
+pub async fn receive(mut call: Call, reader: Reader, rpc: Rpc) -> Body {
+    // Boxed, so that its memory is free during the wait.
+    let pop = Box::pin(in_time(call.deadline, prepare(&mut call, reader))).await;
+    let call = Arc::new(call);
+    let received = match pop {
+        Ok(pop) => wait(&call, pop).await,
+        Err(refusal) => Err(refusal),
+    };
+    let (status, messages) =
+        received.map_or_else(|refusal| (Some(refusal.into()), Vec::new()), |messages| (ok(), messages));
+    call.proxy().counters.record(rpc, &status, None);
+    call.proxy().counters.messages_out.fetch_add(messages.len() as u64, Relaxed);
+    let parts = status.map(Content::Status).into_iter().chain(messages.into_iter().map(Content::Message));
+    let parts = parts.chain([Content::DeliveryTimestamp(timestamp(now_ms()))]);
+    let responses: Vec<_> = parts.map(|part| ReceiveMessageResponse { content: Some(part) }).collect();
+    Body { first: Some(call.encode(&responses)), more: None, ends_ok: true }
+}
+
+async fn prepare(call: &mut Call, reader: Reader) -> Result<Box<Pop>, Refusal> {
+    let begun = Instant::now();
+    let (request, buffered): (ReceiveMessageRequest, _) = call.only_request(reader, LARGEST).await?;
+    let (proxy, config) = (call.proxy(), &call.proxy().config);
+    let queue = request.message_queue.unwrap_or_default();
+    let (topic_name, group_name) = (names::topic(&queue.topic)?, names::group(&request.group)?);
+    call.may_consume(topic_name, group_name)?;
+    let polling = decide_polling(request.long_polling_timeout.map(duration_ms), call.timeout, config)?;
+    let (mut invisible_ms, least) =
+        (request.invisible_duration.map_or(0, duration_ms), config.min_invisible.as_millis() as i64);
+    if !request.auto_renew {
+        require!(
+            (least..=MAX_INVISIBLE_MS).contains(&invisible_ms),
+            IllegalInvisibleTime,
+            "the invisible time is {invisible_ms} ms; allowed are {least} to {MAX_INVISIBLE_MS}"
+        );
+    } else if proxy.renewals.count() < config.max_renewing_messages {
+        invisible_ms = config.push_invisible.as_millis() as i64;
+    } else {
+        return Err(Refusal::over("maxRenewingMessages", config.max_renewing_messages));
+    }
+    let filter = Filter::read(request.filter_expression)?;
+    let permits = [buffered, proxy.receives.take(1)?];
+    let topic = proxy.cluster.topic(topic_name).await?;
+    let group = proxy.cluster.group(group_name, Some(&topic)).await?;
+    Ok(Box::new(Pop {
+        topic_name: topic_name.to_owned(),
+        group_name: group_name.to_owned(),
+        topic,
+        group,
+        broker: queue.broker.unwrap_or_default().name,
+        filter,
+        most: request.batch_size.clamp(1, MAX_MESSAGES),
+        invisible_ms,
+        is_push: request.auto_renew,
+        attempt_id: request.attempt_id,
+        until: begun + polling,
+        _permits: permits,
+    }))
+}
+
+/// Returns how long an empty receive lasts.
+fn decide_polling(wish_ms: Option<i64>, timeout: Duration, config: &Config) -> Result<Duration, Refusal> {
+    let least = config.min_polling;
+    require!(
+        timeout >= least,
+        IllegalPollingTime,
+        "the call's deadline leaves {timeout:.1?}, long polling needs {least:?}; raise the await duration"
+    );
+    // Older clients name no wish; their deadline is the wish plus a request timeout of 3 s.
+    let wish = wish_ms.map_or(timeout.saturating_sub(Duration::from_millis(1500)), |ms| {
+        Duration::from_millis(ms.max(0) as u64)
+    });
+    Ok(wish.clamp(least, config.max_polling).min(timeout.saturating_sub(MARGIN)))
+}
+
+/// The pop has a task of its own, because a broker cannot be told that the client has gone.
+async fn wait(call: &Arc<Call>, pop: Box<Pop>) -> Result<Vec<Message>, Refusal> {
+    let ((answer, answered), is_push) = (oneshot::channel(), pop.is_push);
+    tokio::spawn(pop.run(call.clone(), answer));
+    let stopped = async {
+        call.proxy().stopping.wait().await;
+        call.connection.closing.wait().await;
+    };
+    let delivery: Option<Delivery> = tokio::select! {
+        biased;
+        answer = answered => answer.ok().transpose()?,
+        () = sleep_until(call.deadline) => None,
+        () = stopped => None,
+    };
+    let (messages, leases) =
+        delivery.ok_or_else(|| Refusal::new(Code::MessageNotFound, "no new message"))?.accept();
+    if is_push {
+        call.proxy().renewals.hold(call, leases);
+    }
+    Ok(messages)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::tests::defaults;
+
+    #[test]
+    fn polling_follows_the_wish_within_the_bounds_and_the_deadline() {
+        let cases = [
+            (Some(10_000), 13, Ok(10_000)),
+            (Some(1), 13, Ok(5000)),
+            (Some(40_000), 40, Ok(20_000)),
+            (Some(10_000), 10, Ok(9300)),
+            (None, 13, Ok(11_500)),
+            (Some(1000), 4, Err(Code::IllegalPollingTime)),
+        ];
+        for (wish, seconds, want) in cases {
+            let polling = decide_polling(wish, Duration::from_secs(seconds), &defaults());
+            assert_eq!(polling.map(|time| time.as_millis()).map_err(|refusal| refusal.code), want);
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! QueryRoute and QueryAssignment. Every queue is at the endpoints that the client named, so the proxy needs no address of
+//! its own. Groups without a master stay in: a consumer would drop what it holds of them.
+
+use access::{Actions, Need};
+use prost::Message;
+use protocol::bodies::route::QueueData;
+use protocol::bodies::topic_config::perm;
+
+use crate::call::Call;
+use crate::cluster::metadata::{Topic, is_readable};
+use crate::names;
+use crate::refusal::{Refusal, require};
+use crate::v2::MessageType::{Delay, Fifo, Normal, Transaction};
+use crate::v2::{
+    Assignment, Broker, Endpoints, MessageQueue, Permission, QueryAssignmentRequest, QueryAssignmentResponse,
+    QueryRouteRequest, QueryRouteResponse, Resource,
+};
+
+/// Bytes of the topic and the endpoints, which are repeated for each queue.
+const MAX_ECHOED: usize = 4096;
+
+pub async fn route(call: &Call, request: QueryRouteRequest) -> Result<QueryRouteResponse, Refusal> {
+    let name = names::topic(&request.topic)?;
+    call.may(Need::topic(name, Actions::PUB | Actions::SUB))?;
+    let topic = call.cluster().topic(name).await?;
+    let queue = queues(&topic, &request.topic, &request.endpoints)?;
+    let mut message_queues = Vec::new();
+    for broker in &topic.brokers {
+        message_queues
+            .extend((0..broker.read_queue_nums.max(broker.write_queue_nums)).map(|id| queue(broker, id)));
+    }
+    Ok(QueryRouteResponse { status: None, message_queues })
+}
+
+pub async fn assignment(
+    call: &Call,
+    request: QueryAssignmentRequest,
+) -> Result<QueryAssignmentResponse, Refusal> {
+    let (name, group) = (names::topic(&request.topic)?, names::group(&request.group)?);
+    call.may_consume(name, group)?;
+    let topic = call.cluster().topic(name).await?;
+    let group = call.cluster().group(group, Some(&topic)).await?;
+    let queue = queues(&topic, &request.topic, &request.endpoints)?;
+    let mut assignments = Vec::new();
+    for broker in topic.brokers.iter().filter(|broker| is_readable(broker)) {
+        let ids = if group.consume_message_orderly && group.lite_parent().is_none() {
+            0..broker.read_queue_nums
+        } else {
+            -1..0
+        };
+        // Always the same permission: to a client, a queue whose broker stops taking messages would be another queue.
+        let assigned = |id| MessageQueue { permission: Permission::ReadWrite.into(), ..queue(broker, id) };
+        assignments.extend(ids.map(|id| Assignment { message_queue: Some(assigned(id)) }));
+    }
+    require!(!assignments.is_empty(), Forbidden, "topic {name} has no readable queue");
+    Ok(QueryAssignmentResponse { status: None, assignments })
+}
+
+fn queues(
+    topic: &Topic,
+    name: &Option<Resource>,
+    endpoints: &Option<Endpoints>,
+) -> Result<impl Fn(&QueueData, i32) -> MessageQueue, Refusal> {
+    let echoed =
+        name.as_ref().map_or(0, Message::encoded_len) + endpoints.as_ref().map_or(0, Message::encoded_len);
+    require!(
+        echoed <= MAX_ECHOED,
+        IllegalAccessPoint,
+        "topic and endpoints have {echoed} bytes, the limit is {MAX_ECHOED}"
+    );
+    let types = topic.kind.map_or(vec![Normal, Fifo, Delay, Transaction], |kind| vec![kind]);
+    Ok(move |broker: &QueueData, id| {
+        let reads = perm::is_readable(broker.perm) && id < broker.read_queue_nums;
+        let permission = match (reads, perm::is_writeable(broker.perm) && id < broker.write_queue_nums) {
+            (true, true) => Permission::ReadWrite,
+            (true, false) => Permission::Read,
+            (false, true) => Permission::Write,
+            (false, false) => Permission::None,
+        };
+        MessageQueue {
+            topic: name.clone(),
+            id,
+            permission: permission.into(),
+            broker: Some(Broker { name: broker.broker_name.clone(), id: 0, endpoints: endpoints.clone() }),
+            accept_message_types: types.iter().map(|kind| *kind as i32).collect(),
+        }
+    })
+}

@@ -1,0 +1,46 @@
+//! EndTransaction. OK means that the broker has stored the verdict; Java's proxy does not wait for that.
+
+use protocol::codes::RequestCode;
+use protocol::message::{SYS_COMMITTED, SYS_TRANSACTION};
+use protocol::properties::MAX_PROPERTIES;
+use protocol::requests::EndTransaction;
+
+use crate::call::Call;
+use crate::cluster::server::Request;
+use crate::names;
+use crate::receipt::TransactionId;
+use crate::refusal::{Refusal, require};
+use crate::v2::{EndTransactionRequest, EndTransactionResponse, TransactionResolution, TransactionSource};
+
+pub async fn end(call: &Call, request: EndTransactionRequest) -> Result<EndTransactionResponse, Refusal> {
+    let (topic, given) = (names::topic(&request.topic)?, &request.transaction_id);
+    call.may_publish(topic)?;
+    require!(
+        (1..=MAX_PROPERTIES).contains(&given.len()),
+        InvalidTransactionId,
+        "the transaction id is empty or too long"
+    );
+    let id = TransactionId::parse(given).ok_or_else(|| {
+        Refusal::internal(format_args!("\"{given:.200}\" is not a transaction id of this proxy"))
+    })?;
+    let commit_or_rollback = match request.resolution() {
+        TransactionResolution::Commit => SYS_COMMITTED,
+        TransactionResolution::Rollback => SYS_TRANSACTION,
+        // The broker asks again.
+        TransactionResolution::Unspecified => return Ok(Default::default()),
+    };
+    let fields = EndTransaction {
+        // The broker compares it with the half message's, so an id cannot end a transaction of another topic's producers.
+        producer_group: topic.into(),
+        tran_state_table_offset: id.queue_offset,
+        commit_log_offset: id.physical,
+        commit_or_rollback,
+        msg_id: Some(id.message_id.into()),
+        transaction_id: Some(id.message_id.into()),
+    };
+    let was_asked = (request.source() == TransactionSource::SourceServerCheck).to_string();
+    let more = &[("topic", topic), ("fromTransactionCheck", &was_asked)];
+    let end = Request { more, ..Request::new(RequestCode::END_TRANSACTION, &fields) };
+    call.cluster().insist(id.broker_name, end, call.deadline).await?;
+    Ok(Default::default())
+}

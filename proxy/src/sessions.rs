@@ -1,0 +1,178 @@
+//! Clients by id: what they said of themselves, and their telemetry streams. Sends and receives need none of this, because
+//! a client may send them to another proxy.
+
+use std::collections::HashMap;
+use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use protocol::bodies::proxied::ProxiedClient;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+use crate::call::Call;
+use crate::refusal::{Refusal, require};
+use crate::service::telemetry::Stream;
+use crate::v2::Code;
+
+/// How long a client is remembered that has no stream and sends no heartbeats.
+const LINGER: Duration = Duration::from_secs(30);
+/// Topics of one client.
+pub const MAX_TOPICS: usize = 1024;
+
+#[derive(Clone, PartialEq)]
+pub struct Profile {
+    /// Its label in metrics.
+    pub kind: &'static str,
+    pub is_lite: bool,
+    pub is_orderly: bool,
+    pub started_ms: i64,
+    /// What brokers are told.
+    pub listing: ProxiedClient,
+}
+
+impl Profile {
+    pub fn group(&self) -> Option<&str> {
+        self.listing.consumer.as_ref().map(|consumer| &*consumer.group_name)
+    }
+
+    pub fn topics(&self) -> impl Iterator<Item = &str> {
+        let subscriptions = self.listing.consumer.iter().flat_map(|consumer| &consumer.subscription_data_set);
+        subscriptions
+            .map(|subscription| &subscription.topic)
+            .chain(&self.listing.producer_groups)
+            .map(String::as_str)
+    }
+
+    fn produces(&self, topic: &str) -> bool {
+        self.listing.producer_groups.iter().any(|known| known == topic)
+    }
+}
+
+#[derive(Default)]
+pub struct Sessions {
+    by_id: Mutex<HashMap<String, Session>>,
+    pub changed: Notify,
+}
+
+struct Session {
+    profile: Arc<Profile>,
+    user: Option<String>,
+    /// The newest last. A client has one for each address under which it knows this proxy.
+    streams: Vec<Arc<Stream>>,
+    seen: Instant,
+}
+
+impl Session {
+    /// Clients choose their ids, so another user's must not be usable.
+    fn belongs_to(&self, call: &Call) -> bool {
+        let user = call.account.as_ref().map(|account| &account.name);
+        self.user.is_none() || self.user.as_ref() == user || !call.proxy().rights.are_enforced()
+    }
+}
+
+impl Sessions {
+    pub fn on_settings(
+        &self,
+        call: &Call,
+        stream: &Arc<Stream>,
+        mut profile: Profile,
+    ) -> Result<(), Refusal> {
+        let (mut by_id, limit) = (self.by_id.lock(), call.proxy().config.max_clients);
+        let mut streams = Vec::new();
+        if let Some(old) = by_id.get(&call.client_id).filter(|old| old.belongs_to(call)) {
+            streams.extend(old.streams.iter().filter(|other| !Arc::ptr_eq(other, stream)).cloned());
+            // Settings name only the topics that a producer was built with.
+            let learned = old.profile.listing.producer_groups.iter().filter(|topic| !profile.produces(topic));
+            let learned: Vec<_> = learned.filter(|topic| call.may_publish(topic).is_ok()).cloned().collect();
+            profile.listing.producer_groups.extend(learned);
+            profile.listing.producer_groups.truncate(MAX_TOPICS);
+            profile.started_ms = old.profile.started_ms;
+        } else if let Some(other) = by_id.get(&call.client_id) {
+            require!(
+                other.streams.is_empty(),
+                Unauthorized,
+                "client id {} belongs to another user",
+                call.client_id
+            );
+        } else if by_id.len() >= limit {
+            // Streams have the same limit, so this makes room.
+            by_id.retain(|_, session| !session.streams.is_empty());
+        }
+        streams.push(stream.clone());
+        let user = call.account.as_ref().map(|account| account.name.clone());
+        by_id.insert(
+            call.client_id.clone(),
+            Session { profile: Arc::new(profile), user, streams, seen: Instant::now() },
+        );
+        self.changed.notify_one();
+        Ok(())
+    }
+
+    pub fn on_stream_ended(&self, client_id: &str, stream: &Arc<Stream>) {
+        if let Some(session) = self.by_id.lock().get_mut(client_id) {
+            session.streams.retain(|other| !Arc::ptr_eq(other, stream));
+            session.seen = Instant::now();
+            self.changed.notify_one();
+        }
+    }
+
+    /// A producer has begun a transaction, so it can be asked about those of that topic.
+    pub fn on_transaction(&self, call: &Call, topic: &str) {
+        if let Some(session) = self.by_id.lock().get_mut(&call.client_id)
+            && !session.profile.produces(topic)
+            && session.profile.listing.producer_groups.len() < MAX_TOPICS
+            && session.belongs_to(call)
+        {
+            Arc::make_mut(&mut session.profile).listing.producer_groups.push(topic.to_owned());
+            self.changed.notify_one();
+        }
+    }
+
+    pub fn on_heartbeat(&self, call: &Call) -> Result<Arc<Profile>, Refusal> {
+        let mut by_id = self.by_id.lock();
+        let session = by_id.get_mut(&call.client_id).filter(|session| session.belongs_to(call));
+        let session = session.ok_or_else(|| {
+            Refusal::new(Code::UnrecognizedClientType, "this proxy has no settings of this client")
+        })?;
+        session.seen = Instant::now();
+        Ok(session.profile.clone())
+    }
+
+    pub fn remove(&self, client_id: &str) {
+        self.by_id.lock().remove(client_id);
+        self.changed.notify_one();
+    }
+
+    pub fn expire(&self) {
+        self.by_id.lock().retain(|_, session| !session.streams.is_empty() || session.seen.elapsed() < LINGER);
+    }
+
+    pub fn connected(&self) -> Vec<Arc<Profile>> {
+        let by_id = self.by_id.lock();
+        by_id
+            .values()
+            .filter(|session| !session.streams.is_empty())
+            .map(|session| session.profile.clone())
+            .collect()
+    }
+
+    /// Returns a client that has a stream.
+    pub fn find(&self, client_id: &str) -> Option<(Arc<Profile>, Arc<Stream>)> {
+        let by_id = self.by_id.lock();
+        by_id
+            .get(client_id)
+            .and_then(|session| Some((session.profile.clone(), session.streams.last()?.clone())))
+    }
+
+    /// Returns any producer of a topic. By chance and not in turn, or a transaction could always meet the one that cannot tell.
+    pub fn producer_of(&self, topic: &str) -> Option<Arc<Stream>> {
+        let (by_id, chance) = (self.by_id.lock(), RandomState::new());
+        let streams = by_id
+            .values()
+            .filter(|session| session.profile.produces(topic))
+            .filter_map(|session| session.streams.last());
+        streams.min_by_key(|stream| chance.hash_one(Arc::as_ptr(stream))).cloned()
+    }
+}

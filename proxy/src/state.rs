@@ -1,0 +1,63 @@
+//! What all calls of a proxy share.
+
+use std::sync::{Arc, Weak};
+
+use daemon::access::Access;
+use daemon::signals::Shutdown;
+use daemon::tls::Tls;
+use remoting::{ClientOptions, OnRequest};
+
+use crate::budget::Budget;
+use crate::cluster::Cluster;
+use crate::metrics::Counters;
+use crate::renew::Renewals;
+use crate::rights::Rights;
+use crate::sessions::Sessions;
+use crate::{Config, relay};
+
+pub struct Proxy {
+    pub config: Config,
+    pub cluster: Arc<Cluster>,
+    pub rights: Rights,
+    pub sessions: Sessions,
+    pub renewals: Renewals,
+    pub counters: Counters,
+    pub connections: Arc<Budget>,
+    pub bytes: Arc<Budget>,
+    pub receives: Arc<Budget>,
+    pub streams: Arc<Budget>,
+    /// Set off when clients are to leave.
+    pub stopping: Shutdown,
+}
+
+impl Proxy {
+    pub fn new(config: Config, tls: &Tls, access: Arc<Access>) -> Arc<Proxy> {
+        Arc::new_cyclic(|proxy: &Weak<Proxy>| {
+            let proxy = proxy.clone();
+            let on_request = OnRequest::new(move |request| {
+                if let Some(proxy) = proxy.upgrade() {
+                    relay::on_request(&proxy, request);
+                }
+            });
+            let options = ClientOptions {
+                on_request: Some(on_request),
+                tls: tls.connector(),
+                signer: access.signer(),
+                ..ClientOptions::default()
+            };
+            Proxy {
+                cluster: Arc::new(Cluster::new(&config, options)),
+                rights: Rights::new(&config, access),
+                sessions: Sessions::default(),
+                renewals: Renewals::default(),
+                counters: Counters::new(),
+                connections: Budget::new("maxConnections", config.max_connections),
+                bytes: Budget::new("maxBufferedBytes", config.max_buffered_bytes),
+                receives: Budget::new("maxWaitingReceives", config.max_waiting_receives),
+                streams: Budget::new("maxClients", config.max_clients),
+                stopping: Shutdown::new(),
+                config,
+            }
+        })
+    }
+}
