@@ -58,12 +58,16 @@ dist: ## packages in target/dist: the command as a tarball and for Debian, the c
 	@tests/setup dist
 	deploy/packages
 
-generate: ## the definition of RocketMQCluster and its reference; the page on troubleshooting; charts and deploy/kubernetes
+generate: ## the definitions of the kinds and their references; the page on troubleshooting; charts and deploy/kubernetes
 	@mkdir -p target
 	cargo run --quiet --package manifest --example definition > target/definition.yaml
 	mv target/definition.yaml manifest/crds/rocketmqclusters.yaml
 	cargo run --quiet --package manifest --example reference > target/page.md
 	mv target/page.md docs/manifest.md
+	cargo run --quiet --package manifest --example definition documents > target/definition.yaml
+	mv target/definition.yaml manifest/crds/documents.yaml
+	cargo run --quiet --package manifest --example reference documents > target/page.md
+	mv target/page.md docs/document-fields.md
 	cargo run --quiet --package planner --example troubleshooting > target/page.md
 	mv target/page.md docs/troubleshooting.md
 	cargo run --quiet --package proxy --example generate > target/v2.rs

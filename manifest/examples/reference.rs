@@ -1,5 +1,9 @@
 //! Prints the reference of the manifest; `make generate` keeps it in `docs/manifest.md`.
+//! With the argument `documents`: the reference of topics, groups and users.
 
 fn main() {
-    print!("{}", manifest::reference::reference());
+    match std::env::args().nth(1).as_deref() {
+        Some("documents") => print!("{}", manifest::reference::of_documents()),
+        _ => print!("{}", manifest::reference::reference()),
+    }
 }

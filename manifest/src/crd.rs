@@ -57,7 +57,7 @@ pub(crate) fn schema() -> &'static Value {
 }
 
 /// Bounds lists, maps and texts, and takes out what only JSON Schema knows.
-fn tidy(schema: &mut Value) {
+pub(crate) fn tidy(schema: &mut Value) {
     let Some(node) = schema.as_object_mut() else { return };
     for unknown in ["title", "$schema"] {
         node.remove(unknown);
@@ -116,7 +116,7 @@ fn complete_defaults(schema: &mut Value) {
 }
 
 /// Takes out `nullable`: without it the API server reads null as not given, as `gantry up` does.
-fn strip(schema: &mut Value) {
+pub(crate) fn strip(schema: &mut Value) {
     let Some(node) = schema.as_object_mut() else { return };
     node.remove("nullable");
     each_child(node, &mut strip);

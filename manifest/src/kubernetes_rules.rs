@@ -9,6 +9,7 @@ use k8s_openapi::api::networking::v1::NetworkPolicyPeer;
 use serde_json::Value;
 
 use crate::cluster::{Brokers, ClusterSpec, Controllers, Listener, ListenerType, Resources, Scheduling};
+use crate::documents::selector::Selector;
 use crate::embedded;
 use crate::pod_template;
 use crate::problem::{Problem, child};
@@ -20,7 +21,7 @@ const WORDS: [&str; 6] = ["{cluster}", "{group}", "{ordinal}", "{pod}", "{node}"
 const HIGHEST_PORT: i32 = 65_535;
 const LONGEST_WINDOW: &str = "168h";
 
-const NAME_FORM: &str =
+pub(crate) const NAME_FORM: &str =
     "must be lower-case letters, digits, dashes and dots, with a letter or digit at both ends";
 
 /// Finds everything of the kind.
@@ -28,6 +29,11 @@ pub(crate) fn check(spec: &ClusterSpec) -> Vec<Problem> {
     let mut found = Found::default();
     found.names(spec);
     found.images(spec);
+    if let Some(selector) = spec.allowed_namespaces.clone().map(Value::Object)
+        && let Err(why) = Selector::read(&selector)
+    {
+        found.refuse("spec.allowedNamespaces", selector, why);
+    }
     for (role, resources, scheduling) in [
         ("nameServers", &spec.name_servers.resources, &spec.name_servers.scheduling),
         ("brokers", &spec.brokers.resources, &spec.brokers.scheduling),
@@ -329,7 +335,7 @@ impl Found {
 }
 
 /// A DNS subdomain, the form of most names in Kubernetes.
-fn is_name(name: &str) -> bool {
+pub(crate) fn is_name(name: &str) -> bool {
     let part = |part: &str| {
         let allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
         !part.is_empty() && part.bytes().all(allowed) && !part.starts_with('-') && !part.ends_with('-')
@@ -373,7 +379,7 @@ fn is_host(text: &str) -> bool {
     }
 }
 
-fn is_range(text: &str) -> bool {
+pub(crate) fn is_range(text: &str) -> bool {
     let Some((address, bits)) = text.split_once('/') else { return false };
     match (address.parse::<IpAddr>(), bits.parse::<u8>()) {
         (Ok(IpAddr::V4(_)), Ok(bits)) => bits <= 32,

@@ -6,6 +6,7 @@
 //! | File | Idea |
 //! |---|---|
 //! | `cluster/` | the types a manifest is read into, with the static defaults; their comments are the manual |
+//! | `documents/` | topics, consumer groups and users as documents beside a cluster |
 //! | `crd.rs`, `rules.rs` | the definition for Kubernetes, made from the types; the rules it evaluates |
 //! | `spelling.rs` | amounts as people type them, in the one form that is read |
 //! | `structure.rs` | unknown, missing and mistyped fields and values out of range, by that schema, all of them |
@@ -35,6 +36,7 @@ pub mod config_keys;
 mod controller_rules;
 pub mod crd;
 mod defaults;
+pub mod documents;
 mod embedded;
 mod kubernetes_rules;
 mod listener_rules;
@@ -60,7 +62,7 @@ mod without_effect;
 pub use changes::{FieldChange, changes};
 pub use cluster::RocketMQCluster;
 pub use members::{BrokerRole, REFUSING_AFTER_FORCED, Role, broker, controller};
-pub use parse::{API_VERSION, KIND, load, read, read_for_deletion, to_yaml};
+pub use parse::{API_VERSION, Bundle, KIND, load, load_all, read, read_for_deletion, to_yaml};
 pub use problem::{Problem, Problems, Reason};
 pub use resolve::{
     Effective, EffectiveBrokers, EffectiveControllers, EffectiveNameServers, group_name, resolve,

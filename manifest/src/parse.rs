@@ -4,6 +4,7 @@ use serde_json::{Map, Value, json};
 
 use crate::cluster::RocketMQCluster;
 use crate::crd;
+use crate::documents::{self, Documents};
 use crate::problem::{Problem, Problems};
 use crate::spelling;
 use crate::structure;
@@ -15,15 +16,40 @@ pub const API_VERSION: &str = "gantry.rs/v1alpha1";
 /// The kind of the manifests understood here.
 pub const KIND: &str = "RocketMQCluster";
 
+/// How many documents a file may hold.
+const MOST_DOCUMENTS: usize = 20_000;
+
+/// All that a manifest file holds.
+#[derive(Debug, Clone)]
+pub struct Bundle {
+    pub cluster: Validated,
+    pub documents: Documents,
+}
+
 /// Reads a manifest file: YAML (or JSON) with exactly one `RocketMQCluster`, and checks everything that
 /// can be checked without looking at a running system.
 ///
 /// # Errors
 /// All problems of the manifest, ordered by field; the user has to mend them.
 pub fn load(text: &str) -> Result<Validated, Problems> {
-    let document = only_document(text)?;
-    check_kind(&document)?;
-    validate_document(document)
+    load_all(text).map(|bundle| bundle.cluster)
+}
+
+/// Reads a manifest file with the topics, groups, users and Secrets beside its cluster.
+///
+/// # Errors
+/// All problems of the cluster, then those of each other document.
+pub fn load_all(text: &str) -> Result<Bundle, Problems> {
+    let mut others = values(text)?;
+    let cluster = take_cluster(&mut others)?;
+    check_kind(&cluster)?;
+    let documents = documents::file::collect(others, cluster["metadata"]["name"].as_str());
+    match (validate_document(cluster), documents) {
+        (Ok(cluster), Ok(documents)) => Ok(Bundle { cluster, documents }),
+        (cluster, documents) => Err(Problems(
+            cluster.err().into_iter().chain(documents.err()).flat_map(|found| found.0).collect(),
+        )),
+    }
 }
 
 /// Reads a cluster as an API server returns it, and checks the same. What only the server writes is left aside.
@@ -80,23 +106,33 @@ pub fn to_yaml(value: &Value) -> String {
     serde_yaml::to_string(value).expect("plain data always has a YAML text")
 }
 
-fn only_document(text: &str) -> Result<Value, Problems> {
+/// Returns the documents of a file that are not empty.
+pub(crate) fn values(text: &str) -> Result<Vec<Value>, Problems> {
     let options = serde_yaml::options! {
         // YAML 1.1, as kubectl: 0777 is octal, yes and on are booleans, a key given twice is an error.
         legacy_octal_numbers: true,
         strict_booleans: false,
+        budget: serde_yaml::budget! { max_documents: MOST_DOCUMENTS, max_nodes: 40 * MOST_DOCUMENTS },
     };
     let documents: Vec<Value> = serde_yaml::from_multiple_with_options(text, options)
         .map_err(|error| whole(format!("read YAML: {}", one_line(&error))))?;
-    let mut documents: Vec<Value> = documents.into_iter().filter(|document| !document.is_null()).collect();
+    Ok(documents.into_iter().filter(|document| !document.is_null()).collect())
+}
+
+fn take_cluster(documents: &mut Vec<Value>) -> Result<Value, Problems> {
+    let clusters: Vec<usize> = (0..documents.len()).filter(|at| documents[*at]["kind"] == KIND).collect();
+    if let [only] = clusters[..] {
+        return Ok(documents.remove(only));
+    }
     match documents.len() {
         0 => Err(whole(format!("the file holds no manifest; expected one {KIND} of {API_VERSION}"))),
         1 => Ok(documents.remove(0)),
         _ => {
-            let kinds: Vec<String> = documents.iter().map(kind_of).collect();
+            let mut kinds: Vec<String> = documents.iter().map(kind_of).collect();
+            kinds.dedup();
             Err(whole(format!(
                 "the file holds {} documents ({}); expected exactly one {KIND} of {API_VERSION}",
-                kinds.len(),
+                documents.len(),
                 kinds.join(", ")
             )))
         }
@@ -117,11 +153,11 @@ fn check_kind(document: &Value) -> Result<(), Problems> {
     if problems.0.is_empty() { Ok(()) } else { Err(problems) }
 }
 
-fn kind_of(document: &Value) -> String {
+pub(crate) fn kind_of(document: &Value) -> String {
     document.get("kind").and_then(Value::as_str).unwrap_or("no kind").to_owned()
 }
 
-fn one_line(error: &serde_yaml::Error) -> String {
+pub(crate) fn one_line(error: &serde_yaml::Error) -> String {
     error.render_with_options(serde_yaml::render_options! {
         formatter: &serde_yaml::UserMessageFormatter,
         snippets: serde_yaml::SnippetMode::Off,

@@ -8,6 +8,8 @@ use serde_json::Value;
 use crate::cluster::schema::{DURATION_PATTERN, QUANTITY_PATTERN, is_text_or_number};
 use crate::config_keys::{BROKER_KEYS, ConfigKey, KeyClass, NAME_SERVER_KEYS, ValueForm, in_words};
 use crate::crd;
+use crate::documents::Kind;
+use crate::documents::definition::spec_schema;
 use crate::marks::{Mark, mark_of};
 use crate::support;
 
@@ -49,6 +51,45 @@ pub fn reference() -> String {
     keys("Keys of spec.nameServers.config", NAME_SERVER_KEYS, "spec.nameServers.config", &mut page);
     reserved(&mut page);
     page
+}
+
+/// Returns the page on the fields of topics, groups and users.
+pub fn of_documents() -> String {
+    let mut page =
+        "<!-- Generated from manifest/src/documents by `make generate`; a test fails when it is stale. -->
+# Fields of topics, groups and users
+
+The fields under `spec` of each kind. How to use them: [documents.md](documents.md).
+"
+        .to_owned();
+    for kind in Kind::ALL {
+        let _ = write!(
+            page,
+            "\n## {}\n\n| Field | Type | Default | Meaning |\n|---|---|---|---|\n",
+            kind.as_str()
+        );
+        flat_rows("", spec_schema(kind), &mut page);
+    }
+    page
+}
+
+fn flat_rows(prefix: &str, schema: &Value, page: &mut String) {
+    for (name, field) in schema["properties"].as_object().into_iter().flatten() {
+        let kind = match (field.get("properties"), field["items"].get("properties")) {
+            (Some(_), _) => "object".to_owned(),
+            (_, Some(_)) => "list".to_owned(),
+            _ => kind(field),
+        };
+        let required = schema["required"].as_array().is_some_and(|all| all.iter().any(|one| one == name));
+        let default = match field.get("default") {
+            Some(default) if !default.is_object() => code(default),
+            _ if required => "required".to_owned(),
+            _ => default_in_words(field),
+        };
+        let _ = writeln!(page, "| `{prefix}{name}` | {kind} | {default} | {} |", meaning(field));
+        flat_rows(&format!("{prefix}{name}."), field, page);
+        flat_rows(&format!("{prefix}{name}[]."), &field["items"], page);
+    }
 }
 
 /// Names the fields of objects that are not supported yet: the definition has them, so `kubectl explain` shows them.

@@ -37,6 +37,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("spec", "{ version: \"0.1.0\", brokers: { storage: { size: 10Gi } } }"),
     ("spec.brokers", "{ groups: 1, storage: { size: 10Gi } }"),
     ("spec.brokers.storage", "{ size: 10Gi }"),
+    ("spec.clusterRef", "{ name: dev }"),
     ("spec.version", "\"0.1.0\""),
 ];
 
@@ -46,8 +47,10 @@ const FORMS: &[(&str, &str)] = &[
     ("^[a-z][a-z0-9]{0,11}$", "must be a lower-case letter and up to 11 lower-case letters and digits"),
 ];
 
-/// The document: the spec of the definition, and around it what kubectl takes.
-static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
+static DOCUMENT: LazyLock<Value> = LazyLock::new(|| around(spec_schema()));
+
+/// Returns the schema of a document: the spec of a definition, and around it what kubectl takes.
+pub(crate) fn around(spec: &Value) -> Value {
     let text = json!({ "type": "string" });
     let texts = json!({ "type": "object", "additionalProperties": text, "maxProperties": 64 });
     let metadata = json!({
@@ -56,9 +59,9 @@ static DOCUMENT: LazyLock<Value> = LazyLock::new(|| {
     });
     json!({
         "type": "object", "required": ["apiVersion", "kind", "metadata", "spec"],
-        "properties": { "apiVersion": text, "kind": text, "metadata": metadata, "spec": spec_schema() },
+        "properties": { "apiVersion": text, "kind": text, "metadata": metadata, "spec": spec },
     })
-});
+}
 
 /// Finds what is wrong with a document and mends it.
 pub(crate) fn check_and_mend(document: &mut Value) -> Problems {
@@ -79,7 +82,7 @@ fn spec_schema() -> &'static Value {
 }
 
 /// Checks a value; what is wrong with itself makes it a placeholder, what is wrong inside is mended inside.
-fn check_value(schema: &Value, path: &str, value: &mut Value, problems: &mut Problems) {
+pub(crate) fn check_value(schema: &Value, path: &str, value: &mut Value, problems: &mut Problems) {
     let wrong = match (kind(schema), &mut *value) {
         ("object", Value::Object(object)) => return check_object(schema, path, object, problems),
         ("array", Value::Array(list)) => return check_list(schema, path, list, problems),

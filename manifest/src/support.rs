@@ -14,10 +14,6 @@ use crate::validate::{Validated, validate};
 /// Fields whose feature does not exist, and why. `[]` is every entry of a list.
 const LATER: &[(&str, &str)] = &[
     ("spec.acl", "there is no access control yet"),
-    (
-        "spec.allowedNamespaces",
-        "there are no kinds yet for topics, groups and users that could refer to a cluster",
-    ),
     ("spec.brokers.fenced", "members cannot be fenced yet"),
     ("spec.brokers.rollout.preferredMaster", "no master moves back by itself"),
     ("spec.brokers.scaleIn.migrateRemaining", "a group goes only when its consumers have read everything"),
@@ -44,6 +40,7 @@ pub(crate) const RESERVED: &[(&str, &str)] = &[
 /// Fields that only matter on Kubernetes. `paused` and `stopped` are among them: a cluster on one machine is stopped by
 /// stopping its runner.
 const KUBERNETES: &[&str] = &[
+    "spec.allowedNamespaces",
     "spec.brokers.podTemplate",
     "spec.brokers.resources",
     "spec.brokers.scheduling",

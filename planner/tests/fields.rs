@@ -69,7 +69,7 @@ fn rows() -> Vec<(&'static str, Value, Effect)> {
         ("stopped", json!(true), Nothing),
         ("deletion.policy", json!("Delete"), Nothing),
         ("deletion.protection", json!(true), Nothing),
-        ("allowedNamespaces", json!({ "matchLabels": { "a": "b" } }), Later),
+        ("allowedNamespaces", json!({ "matchLabels": { "a": "b" } }), Nothing),
         ("serviceAccountName", json!("x"), ALL),
         ("userIds", json!("Platform"), ALL),
         ("dns.clusterDomain", json!("x.local"), BROKER),

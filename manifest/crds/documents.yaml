@@ -1,0 +1,790 @@
+# Generated from manifest/src/documents by `make generate`; a test fails when it is stale.
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    helm.sh/resource-policy: keep
+  name: rocketmqtopics.gantry.rs
+spec:
+  group: gantry.rs
+  names:
+    categories:
+    - gantry
+    kind: RocketMQTopic
+    plural: rocketmqtopics
+    shortNames:
+    - rkt
+    singular: rocketmqtopic
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.clusterRef.name
+      name: CLUSTER
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: READY
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: STATUS
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: AGE
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: A topic.
+        properties:
+          spec:
+            description: A topic.
+            properties:
+              cleanupPolicy:
+                default: Delete
+                description: How old messages are removed. `Compaction` is not supported yet.
+                enum:
+                - Delete
+                - Compaction
+                type: string
+              clusterRef:
+                description: The cluster. Immutable.
+                properties:
+                  name:
+                    description: Its name.
+                    maxLength: 36
+                    minLength: 1
+                    type: string
+                  namespace:
+                    description: "Its namespace; the cluster's `spec.allowedNamespaces` must select the document's. Default: the document's."
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+              force:
+                default: false
+                description: Removes queues, or the topic, even if messages in them are unread.
+                type: boolean
+              management:
+                default: Managed
+                description: "`Managed` changes the brokers to match the document; `Observe` only reports differences."
+                enum:
+                - Managed
+                - Observe
+                type: string
+              messageType:
+                default: Normal
+                description: The attribute `message.type`. Immutable.
+                enum:
+                - Normal
+                - FIFO
+                - Delay
+                - Transaction
+                - Priority
+                - Lite
+                - Mixed
+                type: string
+              permission:
+                default: ReadWrite
+                description: What clients may do.
+                enum:
+                - ReadWrite
+                - Read
+                - Write
+                type: string
+              placement:
+                default:
+                  groups: []
+                  type: All
+                description: Which broker groups take its messages.
+                properties:
+                  groups:
+                    default: []
+                    description: Indexes of broker groups, with type `Groups`.
+                    items:
+                      format: int32
+                      maximum: 65535
+                      minimum: 0
+                      type: integer
+                    maxItems: 64
+                    type: array
+                  type:
+                    default: All
+                    description: Every group, or those in `groups`.
+                    enum:
+                    - All
+                    - Groups
+                    type: string
+                type: object
+              readQueues:
+                default: 8
+                description: >-
+                  Queues that consumers read, on each broker group. Surplus queues are drained
+                  before they are removed.
+                format: int32
+                maximum: 1024
+                minimum: 1
+                type: integer
+              reclaimPolicy:
+                default: Retain
+                description: Whether deleting the document also deletes what it declares.
+                enum:
+                - Retain
+                - Delete
+                type: string
+              topicName:
+                description: "The name in RocketMQ. Default: `metadata.name`. Immutable."
+                maxLength: 127
+                minLength: 1
+                pattern: ^[|a-zA-Z0-9_-][%|a-zA-Z0-9_-]*$
+                type: string
+              writeQueues:
+                default: 8
+                description: Queues that producers write to, on each broker group; at most `readQueues`.
+                format: int32
+                maximum: 1024
+                minimum: 1
+                type: integer
+            required:
+            - clusterRef
+            type: object
+            x-kubernetes-validations:
+            - message: clusterRef cannot change; create another document
+              rule: "has(self.clusterRef) ? has(oldSelf.clusterRef) && self.clusterRef == oldSelf.clusterRef : !has(oldSelf.clusterRef)"
+            - message: topicName cannot change; create another document
+              rule: "has(self.topicName) ? has(oldSelf.topicName) && self.topicName == oldSelf.topicName : !has(oldSelf.topicName)"
+            - message: messageType cannot change; create another document
+              rule: "has(self.messageType) ? has(oldSelf.messageType) && self.messageType == oldSelf.messageType : !has(oldSelf.messageType)"
+            - message: >-
+                writeQueues must not exceed readQueues, or messages go to queues that nobody
+                reads
+              rule: self.writeQueues <= self.readQueues
+            - message: placement.groups is required with type Groups, and not allowed with type All
+              rule: (self.placement.type == 'Groups') == (size(self.placement.groups) > 0)
+            - message: cleanupPolicy Compaction is not supported yet; remove it
+              rule: self.cleanupPolicy == 'Delete'
+          status:
+            description: How the brokers compare with the document.
+            properties:
+              conditions:
+                description: "`Ready`."
+                items:
+                  description: Something that holds or does not, as Kubernetes has it.
+                  properties:
+                    lastTransitionTime:
+                      description: Since when, RFC 3339.
+                      maxLength: 64
+                      type: string
+                    message:
+                      description: Why, in words, and what to do.
+                      maxLength: 1024
+                      type: string
+                    observedGeneration:
+                      description: The generation of the spec it is about.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: Why, in one word.
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    status:
+                      description: "`True`, `False` or `Unknown`."
+                      maxLength: 7
+                      pattern: ^(True|False|Unknown)$
+                      type: string
+                    type:
+                      description: What.
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                  required:
+                  - type
+                  - status
+                  - reason
+                  - message
+                  - lastTransitionTime
+                  type: object
+                maxItems: 64
+                type: array
+              drainingSince:
+                description: When producers were led away from a topic's surplus queues, RFC 3339.
+                maxLength: 1024
+                type: string
+              drift:
+                description: >-
+                  With `Observe`, what differs; with `Managed`, what was last changed behind the
+                  document's back and set back.
+                items:
+                  maxLength: 1024
+                  type: string
+                maxItems: 64
+                type: array
+              groups:
+                description: A topic's queues on each broker group.
+                items:
+                  description: A topic on one broker group.
+                  properties:
+                    index:
+                      description: The broker group.
+                      format: int64
+                      type: integer
+                    readQueues:
+                      description: Queues that consumers read.
+                      format: int32
+                      type: integer
+                    writeQueues:
+                      description: Queues that producers write to.
+                      format: int32
+                      type: integer
+                  required:
+                  - index
+                  - readQueues
+                  - writeQueues
+                  type: object
+                maxItems: 1024
+                type: array
+              lastRotation:
+                description: When a user's password was last set, RFC 3339.
+                maxLength: 1024
+                type: string
+              observedGeneration:
+                description: The generation of the spec that this is about.
+                format: int64
+                type: integer
+              secretName:
+                description: The Secret with a user's name, password and addresses.
+                maxLength: 1024
+                type: string
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    helm.sh/resource-policy: keep
+  name: rocketmqconsumergroups.gantry.rs
+spec:
+  group: gantry.rs
+  names:
+    categories:
+    - gantry
+    kind: RocketMQConsumerGroup
+    plural: rocketmqconsumergroups
+    shortNames:
+    - rkg
+    singular: rocketmqconsumergroup
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.clusterRef.name
+      name: CLUSTER
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: READY
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: STATUS
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: AGE
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: A consumer group.
+        properties:
+          spec:
+            description: A consumer group.
+            properties:
+              broadcast:
+                default: true
+                description: Whether consumers may use broadcasting.
+                type: boolean
+              clusterRef:
+                description: The cluster. Immutable.
+                properties:
+                  name:
+                    description: Its name.
+                    maxLength: 36
+                    minLength: 1
+                    type: string
+                  namespace:
+                    description: "Its namespace; the cluster's `spec.allowedNamespaces` must select the document's. Default: the document's."
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+              consumeMode:
+                default: Concurrent
+                description: Whether gRPC consumers receive messages in order.
+                enum:
+                - Concurrent
+                - Orderly
+                type: string
+              enabled:
+                default: true
+                description: Whether the group may consume.
+                type: boolean
+              groupName:
+                description: "The name in RocketMQ. Default: `metadata.name`. Immutable."
+                maxLength: 255
+                minLength: 1
+                pattern: ^[|a-zA-Z0-9_-][%|a-zA-Z0-9_-]*$
+                type: string
+              management:
+                default: Managed
+                description: "`Managed` changes the brokers to match the document; `Observe` only reports differences."
+                enum:
+                - Managed
+                - Observe
+                type: string
+              reclaimPolicy:
+                default: Retain
+                description: Whether deleting the document also deletes what it declares.
+                enum:
+                - Retain
+                - Delete
+                type: string
+              retry:
+                default:
+                  maxTimes: 16
+                  policy: Fixed
+                description: Redelivery of messages that failed.
+                properties:
+                  maxTimes:
+                    default: 16
+                    description: >-
+                      Retries before a message becomes a dead letter, unless the client sets its own
+                      limit.
+                    format: int32
+                    maximum: 1000000
+                    minimum: 0
+                    type: integer
+                  policy:
+                    default: Fixed
+                    description: "The backoff of gRPC consumers: RocketMQ's fixed table of delays, or doubling."
+                    enum:
+                    - Fixed
+                    - Exponential
+                    type: string
+                type: object
+            required:
+            - clusterRef
+            type: object
+            x-kubernetes-validations:
+            - message: clusterRef cannot change; create another document
+              rule: "has(self.clusterRef) ? has(oldSelf.clusterRef) && self.clusterRef == oldSelf.clusterRef : !has(oldSelf.clusterRef)"
+            - message: groupName cannot change; create another document
+              rule: "has(self.groupName) ? has(oldSelf.groupName) && self.groupName == oldSelf.groupName : !has(oldSelf.groupName)"
+          status:
+            description: How the brokers compare with the document.
+            properties:
+              conditions:
+                description: "`Ready`."
+                items:
+                  description: Something that holds or does not, as Kubernetes has it.
+                  properties:
+                    lastTransitionTime:
+                      description: Since when, RFC 3339.
+                      maxLength: 64
+                      type: string
+                    message:
+                      description: Why, in words, and what to do.
+                      maxLength: 1024
+                      type: string
+                    observedGeneration:
+                      description: The generation of the spec it is about.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: Why, in one word.
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    status:
+                      description: "`True`, `False` or `Unknown`."
+                      maxLength: 7
+                      pattern: ^(True|False|Unknown)$
+                      type: string
+                    type:
+                      description: What.
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                  required:
+                  - type
+                  - status
+                  - reason
+                  - message
+                  - lastTransitionTime
+                  type: object
+                maxItems: 64
+                type: array
+              drainingSince:
+                description: When producers were led away from a topic's surplus queues, RFC 3339.
+                maxLength: 1024
+                type: string
+              drift:
+                description: >-
+                  With `Observe`, what differs; with `Managed`, what was last changed behind the
+                  document's back and set back.
+                items:
+                  maxLength: 1024
+                  type: string
+                maxItems: 64
+                type: array
+              groups:
+                description: A topic's queues on each broker group.
+                items:
+                  description: A topic on one broker group.
+                  properties:
+                    index:
+                      description: The broker group.
+                      format: int64
+                      type: integer
+                    readQueues:
+                      description: Queues that consumers read.
+                      format: int32
+                      type: integer
+                    writeQueues:
+                      description: Queues that producers write to.
+                      format: int32
+                      type: integer
+                  required:
+                  - index
+                  - readQueues
+                  - writeQueues
+                  type: object
+                maxItems: 1024
+                type: array
+              lastRotation:
+                description: When a user's password was last set, RFC 3339.
+                maxLength: 1024
+                type: string
+              observedGeneration:
+                description: The generation of the spec that this is about.
+                format: int64
+                type: integer
+              secretName:
+                description: The Secret with a user's name, password and addresses.
+                maxLength: 1024
+                type: string
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    helm.sh/resource-policy: keep
+  name: rocketmqusers.gantry.rs
+spec:
+  group: gantry.rs
+  names:
+    categories:
+    - gantry
+    kind: RocketMQUser
+    plural: rocketmqusers
+    shortNames:
+    - rku
+    singular: rocketmquser
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.clusterRef.name
+      name: CLUSTER
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: READY
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: STATUS
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: AGE
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: A user and its rights.
+        properties:
+          spec:
+            description: A user and its rights.
+            properties:
+              clusterRef:
+                description: The cluster. Immutable.
+                properties:
+                  name:
+                    description: Its name.
+                    maxLength: 36
+                    minLength: 1
+                    type: string
+                  namespace:
+                    description: "Its namespace; the cluster's `spec.allowedNamespaces` must select the document's. Default: the document's."
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+              management:
+                default: Managed
+                description: "`Managed` changes the brokers to match the document; `Observe` only reports differences."
+                enum:
+                - Managed
+                - Observe
+                type: string
+              password:
+                default:
+                  overlap: 1h
+                description: "Where the password comes from. Default: generated."
+                properties:
+                  generate:
+                    description: How passwords are generated.
+                    properties:
+                      length:
+                        default: 32
+                        description: Letters and digits in the next password.
+                        format: int32
+                        maximum: 128
+                        minimum: 16
+                        type: integer
+                      rotateEvery:
+                        description: "How often the password is replaced: at least `1m`, and at least `overlap`. Default: never."
+                        maxLength: 32
+                        pattern: ^([0-9]+(ms|s|m|h))+$
+                        type: string
+                    type: object
+                  overlap:
+                    default: 1h
+                    description: How long the previous password stays valid after a change.
+                    maxLength: 32
+                    pattern: ^([0-9]+(ms|s|m|h))+$
+                    type: string
+                  secretRef:
+                    description: A Secret in the document's namespace; excludes `generate`.
+                    properties:
+                      key:
+                        default: password
+                        description: The key.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      name:
+                        description: The Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                type: object
+              policies:
+                default: []
+                description: All of its rights; others are removed.
+                items:
+                  description: What a user may or may not do with a resource.
+                  properties:
+                    actions:
+                      description: At least one action.
+                      items:
+                        description: What is done with a resource.
+                        enum:
+                        - All
+                        - Pub
+                        - Sub
+                        - Create
+                        - Update
+                        - Delete
+                        - Get
+                        - List
+                        type: string
+                      maxItems: 8
+                      minItems: 1
+                      type: array
+                    effect:
+                      default: Allow
+                      description: Whether the actions are allowed or denied.
+                      enum:
+                      - Allow
+                      - Deny
+                      type: string
+                    resource:
+                      description: "`Topic:`, `Group:` or `Cluster:` followed by a name, a prefix with `*`, or `*`; or `*` alone."
+                      maxLength: 300
+                      minLength: 1
+                      type: string
+                    sourceIPs:
+                      default: []
+                      description: Addresses or CIDR ranges that requests must come from; any if empty.
+                      items:
+                        maxLength: 1024
+                        type: string
+                      maxItems: 64
+                      type: array
+                    type:
+                      default: Custom
+                      description: A `Default` policy applies only if no `Custom` one matches.
+                      enum:
+                      - Custom
+                      - Default
+                      type: string
+                  required:
+                  - resource
+                  - actions
+                  type: object
+                maxItems: 1024
+                type: array
+              reclaimPolicy:
+                default: Retain
+                description: Whether deleting the document also deletes what it declares.
+                enum:
+                - Retain
+                - Delete
+                type: string
+              state:
+                default: Enabled
+                description: A disabled user is refused.
+                enum:
+                - Enabled
+                - Disabled
+                type: string
+              type:
+                default: Normal
+                description: A super user may do everything, whatever its policies say.
+                enum:
+                - Normal
+                - Super
+                type: string
+              userName:
+                description: "The name in RocketMQ, which clients call the access key. Default: `metadata.name`. Immutable."
+                maxLength: 127
+                minLength: 1
+                type: string
+            required:
+            - clusterRef
+            type: object
+            x-kubernetes-validations:
+            - message: clusterRef cannot change; create another document
+              rule: "has(self.clusterRef) ? has(oldSelf.clusterRef) && self.clusterRef == oldSelf.clusterRef : !has(oldSelf.clusterRef)"
+            - message: userName cannot change; create another document
+              rule: "has(self.userName) ? has(oldSelf.userName) && self.userName == oldSelf.userName : !has(oldSelf.userName)"
+            - message: password takes either secretRef or generate
+              rule: "!has(self.password.secretRef) || !has(self.password.generate)"
+          status:
+            description: How the brokers compare with the document.
+            properties:
+              conditions:
+                description: "`Ready`."
+                items:
+                  description: Something that holds or does not, as Kubernetes has it.
+                  properties:
+                    lastTransitionTime:
+                      description: Since when, RFC 3339.
+                      maxLength: 64
+                      type: string
+                    message:
+                      description: Why, in words, and what to do.
+                      maxLength: 1024
+                      type: string
+                    observedGeneration:
+                      description: The generation of the spec it is about.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: Why, in one word.
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    status:
+                      description: "`True`, `False` or `Unknown`."
+                      maxLength: 7
+                      pattern: ^(True|False|Unknown)$
+                      type: string
+                    type:
+                      description: What.
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                  required:
+                  - type
+                  - status
+                  - reason
+                  - message
+                  - lastTransitionTime
+                  type: object
+                maxItems: 64
+                type: array
+              drainingSince:
+                description: When producers were led away from a topic's surplus queues, RFC 3339.
+                maxLength: 1024
+                type: string
+              drift:
+                description: >-
+                  With `Observe`, what differs; with `Managed`, what was last changed behind the
+                  document's back and set back.
+                items:
+                  maxLength: 1024
+                  type: string
+                maxItems: 64
+                type: array
+              groups:
+                description: A topic's queues on each broker group.
+                items:
+                  description: A topic on one broker group.
+                  properties:
+                    index:
+                      description: The broker group.
+                      format: int64
+                      type: integer
+                    readQueues:
+                      description: Queues that consumers read.
+                      format: int32
+                      type: integer
+                    writeQueues:
+                      description: Queues that producers write to.
+                      format: int32
+                      type: integer
+                  required:
+                  - index
+                  - readQueues
+                  - writeQueues
+                  type: object
+                maxItems: 1024
+                type: array
+              lastRotation:
+                description: When a user's password was last set, RFC 3339.
+                maxLength: 1024
+                type: string
+              observedGeneration:
+                description: The generation of the spec that this is about.
+                format: int64
+                type: integer
+              secretName:
+                description: The Secret with a user's name, password and addresses.
+                maxLength: 1024
+                type: string
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}

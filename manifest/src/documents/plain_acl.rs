@@ -1,0 +1,211 @@
+//! The `plain_acl.yml` of RocketMQ's access control 1.0 as `RocketMQUser` and `Secret` documents. What has no counterpart
+//! is named; an account with a mistake is left out, never guessed at.
+
+use std::collections::BTreeSet;
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::{Action, Kind, check_resource, read};
+use crate::parse::{API_VERSION, one_line, to_yaml, values};
+
+/// Version 1.0 refuses shorter names and secrets.
+const SHORTEST: usize = 7;
+const FILE_KEYS: [&str; 3] = ["accounts", "globalWhiteRemoteAddresses", "dataVersion"];
+const ACCOUNT_KEYS: [&str; 8] = [
+    "accessKey",
+    "secretKey",
+    "whiteRemoteAddress",
+    "admin",
+    "defaultTopicPerm",
+    "defaultGroupPerm",
+    "topicPerms",
+    "groupPerms",
+];
+const NO_WHITE_LIST: &str =
+    "no address is exempt any more; give its clients a user with policies, and limit those with sourceIPs";
+
+/// What a file comes to.
+#[derive(Default)]
+pub struct Import {
+    /// The documents, with passwords.
+    pub yaml: String,
+    /// What was not carried over, each with its remedy; without passwords.
+    pub findings: Vec<String>,
+}
+
+/// Typed, so that a secret such as `00123456` stays the text that it is.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct File {
+    accounts: Option<Vec<Account>>,
+    global_white_remote_addresses: Option<Vec<Option<String>>>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Account {
+    access_key: Option<String>,
+    secret_key: Option<String>,
+    white_remote_address: Option<String>,
+    admin: Option<bool>,
+    default_topic_perm: Option<String>,
+    default_group_perm: Option<String>,
+    topic_perms: Option<Vec<String>>,
+    group_perms: Option<Vec<String>>,
+}
+
+/// Converts a file for the cluster of this name.
+///
+/// # Errors
+/// It is no `plain_acl.yml`.
+pub fn import(text: &str, cluster: &str) -> Result<Import, String> {
+    let tree = values(text).map_err(|problems| problems.to_string())?.pop().unwrap_or_default();
+    if FILE_KEYS.iter().all(|key| tree.get(key).is_none()) {
+        return Err(
+            "it has neither accounts nor globalWhiteRemoteAddresses; expected a plain_acl.yml".to_owned()
+        );
+    }
+    let file: File =
+        serde_yaml::from_str(text).map_err(|error| format!("read YAML: {}", one_line(&error)))?;
+    let mut import = Import { findings: unknown_keys(&tree, &FILE_KEYS), ..Import::default() };
+    for address in file.global_white_remote_addresses.iter().flatten().flatten() {
+        import.findings.push(format!("globalWhiteRemoteAddresses {address}: {NO_WHITE_LIST}"));
+    }
+    let (mut users, mut names) = (BTreeSet::new(), BTreeSet::new());
+    for (index, account) in file.accounts.iter().flatten().enumerate() {
+        let user = account.access_key.clone().unwrap_or_else(|| format!("number {}", index + 1));
+        let mut faults = unknown_keys(&tree["accounts"][index], &ACCOUNT_KEYS);
+        if !users.insert(user.clone()) {
+            faults.push("named twice, and only the first entry counts".to_owned());
+        }
+        let documents = account.documents(&document_name(&user, &mut names), cluster, &mut faults);
+        if faults.is_empty() {
+            import.yaml.extend(documents.iter().map(|document| format!("---\n{}", to_yaml(document))));
+            import.findings.extend(account.losses().iter().map(|loss| format!("account {user}: {loss}")));
+        }
+        import.findings.extend(faults.iter().map(|fault| format!("account {user} is left out: {fault}")));
+    }
+    Ok(import)
+}
+
+impl Account {
+    fn documents(&self, name: &str, cluster: &str, faults: &mut Vec<String>) -> [Value; 2] {
+        for (key, value) in [("accessKey", &self.access_key), ("secretKey", &self.secret_key)] {
+            match value {
+                None => faults.push(format!("it has no {key}")),
+                Some(value) if value.chars().count() < SHORTEST => {
+                    faults.push(format!("{key} is too short; it needs {SHORTEST} characters"));
+                }
+                Some(_) => {}
+            }
+        }
+        let mut all =
+            policies("Topic", self.default_topic_perm.as_deref(), self.topic_perms.as_deref(), faults);
+        all.extend(policies(
+            "Group",
+            self.default_group_perm.as_deref(),
+            self.group_perms.as_deref(),
+            faults,
+        ));
+        let secret = format!("{name}-password");
+        let user = json!({
+            "apiVersion": API_VERSION, "kind": Kind::User.as_str(), "metadata": { "name": name },
+            "spec": {
+                "clusterRef": { "name": cluster }, "userName": self.access_key,
+                "type": if self.admin == Some(true) { "Super" } else { "Normal" },
+                "password": { "secretRef": { "name": secret } }, "policies": all,
+            },
+        });
+        let (Ok((_, problems)) | Err(problems)) = read::check(Kind::User, user.clone());
+        faults.extend(problems.0.iter().map(ToString::to_string));
+        let data = json!({ "password": self.secret_key });
+        [
+            json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "name": secret }, "stringData": data }),
+            user,
+        ]
+    }
+
+    fn losses(&self) -> Vec<String> {
+        let addresses = self.white_remote_address.iter().filter(|address| !address.trim().is_empty());
+        let mut losses: Vec<String> =
+            addresses.map(|address| format!("whiteRemoteAddress {address}: {NO_WHITE_LIST}")).collect();
+        if self.admin == Some(true)
+            && self.topic_perms.iter().chain(&self.group_perms).any(|list| !list.is_empty())
+        {
+            losses.push("the permissions of an administrator no longer limit it; to keep them, change its type to Normal".to_owned());
+        }
+        losses
+    }
+}
+
+/// Returns the policies on topics or on groups.
+fn policies(
+    kind: &str,
+    default: Option<&str>,
+    named: Option<&[String]>,
+    faults: &mut Vec<String>,
+) -> Vec<Value> {
+    const WORDS: &str = "DENY, PUB, SUB or PUB|SUB";
+    let policy = |policy_type: &str, name: &str, allowed: &[Action]| {
+        let (actions, effect) =
+            if allowed.is_empty() { (&[Action::All][..], "Deny") } else { (allowed, "Allow") };
+        json!({ "type": policy_type, "resource": format!("{kind}:{name}"), "actions": actions, "effect": effect })
+    };
+    let default = default.filter(|word| !word.trim().is_empty());
+    let by_default = default.and_then(allowed);
+    if let (Some(word), None) = (default, by_default) {
+        faults.push(format!("default{kind}Perm {word}: must be {WORDS}"));
+    }
+    let mut policies = Vec::new();
+    for line in named.unwrap_or_default() {
+        let entry = line.split_once('=').and_then(|(name, word)| Some((name.trim(), allowed(word)?)));
+        // A star matched nothing in 1.0, and would match much now.
+        let is_plain = |name: &str| !name.contains('*') && check_resource(&format!("{kind}:{name}")).is_ok();
+        let Some((name, actions)) = entry.filter(|(name, _)| is_plain(name)) else {
+            faults.push(format!(
+                "{}Perms {line}: must be a name without *, then =, then {WORDS}",
+                kind.to_lowercase()
+            ));
+            continue;
+        };
+        policies.push(policy("Custom", name, actions));
+        // In 1.0 a named permission replaces the default; now the default would add the actions that it lacks.
+        if !actions.is_empty()
+            && by_default.unwrap_or_default().iter().any(|action| !actions.contains(action))
+        {
+            policies.push(policy("Default", name, &[]));
+        }
+    }
+    policies.extend(by_default.map(|actions| policy("Default", "*", actions)));
+    policies
+}
+
+fn allowed(word: &str) -> Option<&'static [Action]> {
+    match word.trim() {
+        "DENY" => Some(&[]),
+        "PUB" => Some(&[Action::Pub]),
+        "SUB" => Some(&[Action::Sub]),
+        "PUB|SUB" | "SUB|PUB" => Some(&[Action::Pub, Action::Sub]),
+        _ => None,
+    }
+}
+
+fn unknown_keys(map: &Value, known: &[&str]) -> Vec<String> {
+    let keys = map.as_object().into_iter().flatten().map(|(key, _)| key.as_str());
+    keys.filter(|key| !known.contains(key))
+        .map(|key| format!("unknown key {key}; allowed are {}", known.join(", ")))
+        .collect()
+}
+
+/// Returns a name that Kubernetes takes and no earlier account has.
+fn document_name(user: &str, taken: &mut BTreeSet<String>) -> String {
+    let plain = user.to_ascii_lowercase().replace(|letter: char| !letter.is_ascii_alphanumeric(), "-");
+    let stem = Some(plain.trim_matches('-')).filter(|stem| !stem.is_empty()).unwrap_or("user");
+    let (mut name, mut count) = (stem.to_owned(), 1);
+    while !taken.insert(name.clone()) {
+        count += 1;
+        name = format!("{stem}-{count}");
+    }
+    name
+}

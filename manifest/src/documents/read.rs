@@ -1,0 +1,230 @@
+//! One document, checked by its schema and by the rules between its fields.
+
+use std::net::IpAddr;
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::definition::{COMPACTION, ONE_PASSWORD, PLACEMENT, UNREAD_QUEUES, spec_schema};
+use super::{CleanupPolicy, Document, Kind, PlacementType, ROTATE, Spec, Status, TopicSpec, UserSpec};
+use crate::kubernetes_rules::{NAME_FORM, is_name, is_range};
+use crate::parse::API_VERSION;
+use crate::problem::{Problem, Problems};
+use crate::structure;
+use crate::units::parse_duration;
+
+/// Names that begin so belong to the brokers.
+const RESERVED: [&str; 4] = ["%", "rmq_sys_", "RMQ_SYS_", "CID_RMQ_SYS_"];
+/// A mounted Secret takes about this long to change.
+const SHORTEST_ROTATION: Duration = Duration::from_secs(60);
+
+static SCHEMAS: LazyLock<[Value; 3]> =
+    LazyLock::new(|| Kind::ALL.map(|kind| structure::around(spec_schema(kind))));
+
+impl Document {
+    /// Reads an object as an API server returns it. One that breaks a rule comes back with its `problem`.
+    ///
+    /// # Errors
+    /// It cannot be read at all.
+    pub fn read(kind: Kind, object: &Value) -> Result<Document, Problems> {
+        let metadata = &object["metadata"];
+        let text = |field: &str| metadata[field].as_str().unwrap_or_default().to_owned();
+        let written = json!({
+            "apiVersion": API_VERSION, "kind": kind.as_str(), "spec": object["spec"],
+            "metadata": { "name": metadata["name"], "annotations": { ROTATE: metadata["annotations"][ROTATE] } },
+        });
+        let (document, problems) = check(kind, written)?;
+        let problems: Vec<String> = problems.0.iter().map(ToString::to_string).collect();
+        Ok(Document {
+            namespace: text("namespace"),
+            created: text("creationTimestamp"),
+            generation: metadata["generation"].as_i64().unwrap_or(1),
+            deleting: !metadata["deletionTimestamp"].is_null(),
+            problem: (!problems.is_empty()).then(|| problems.join("; ")),
+            status: Status::deserialize(&object["status"]).unwrap_or_default(),
+            ..document
+        })
+    }
+}
+
+/// Reads what a person has written, and returns it with all of its problems.
+pub(super) fn check(kind: Kind, mut written: Value) -> Result<(Document, Problems), Problems> {
+    let mut problems = Problems::default();
+    structure::check_value(&SCHEMAS[kind as usize], "", &mut written, &mut problems);
+    for problem in &mut problems.0 {
+        // Someone may have put the password itself there.
+        if problem.path.starts_with("spec.password")
+            || (kind == Kind::User && problem.text.starts_with("unknown field"))
+        {
+            problem.value = None;
+        }
+        if problem.path == "spec" && problem.value.is_none() {
+            problem.text = "required, for example { clusterRef: { name: dev } }".to_owned();
+        }
+    }
+    let document = typed(kind, &written)
+        .map_err(|error| Problems(vec![Problem::plain("", format!("read the document: {error}"))]))?;
+    let mut found = Found::default();
+    if written["apiVersion"] != API_VERSION {
+        found.refuse("apiVersion", written["apiVersion"].clone(), &format!("must be {API_VERSION}"));
+    }
+    found.names(&document);
+    match &document.spec {
+        Spec::Topic(topic) => found.topic(topic),
+        Spec::Group(_) => {}
+        Spec::User(user) => found.user(&document, user),
+    }
+    problems.add_unrelated(Problems(found.0));
+    Ok((document, problems.sorted()))
+}
+
+fn typed(kind: Kind, written: &Value) -> serde_json::Result<Document> {
+    let (metadata, spec) = (&written["metadata"], &written["spec"]);
+    Ok(Document {
+        namespace: String::new(),
+        name: Deserialize::deserialize(&metadata["name"])?,
+        created: String::new(),
+        generation: 1,
+        deleting: false,
+        rotate: metadata["annotations"][ROTATE].as_str().map(str::to_owned),
+        common: Deserialize::deserialize(spec)?,
+        spec: match kind {
+            Kind::Topic => Spec::Topic(Deserialize::deserialize(spec)?),
+            Kind::Group => Spec::Group(Deserialize::deserialize(spec)?),
+            Kind::User => Spec::User(Deserialize::deserialize(spec)?),
+        },
+        problem: None,
+        status: Status::default(),
+    })
+}
+
+/// Checks the resource of a policy.
+///
+/// # Errors
+/// What a resource looks like.
+pub fn check_resource(resource: &str) -> Result<(), &'static str> {
+    let is_pattern = |name: &str, also: &str| {
+        let stem = name.strip_suffix('*').unwrap_or(name);
+        !name.is_empty() && stem.chars().all(|letter| is_name_character(letter) || also.contains(letter))
+    };
+    match resource.split_once(':') {
+        None if resource == "*" => Ok(()),
+        Some(("Topic" | "Group", name)) if is_pattern(name, "") => Ok(()),
+        Some(("Cluster", name)) if is_pattern(name, ".") => Ok(()),
+        _ => Err(
+            "must be Topic:, Group: or Cluster: with a name that may end in *, such as Topic:order-*; or * alone",
+        ),
+    }
+}
+
+/// Checks a source address of a policy.
+///
+/// # Errors
+/// What one looks like.
+pub fn check_source(source: &str) -> Result<(), &'static str> {
+    match source.parse::<IpAddr>().is_ok() || is_range(source) {
+        true => Ok(()),
+        false => Err("must be an IP address or a CIDR range, such as 10.0.0.0/8"),
+    }
+}
+
+fn is_name_character(letter: char) -> bool {
+    letter.is_ascii_alphanumeric() || "%|-_".contains(letter)
+}
+
+#[derive(Default)]
+struct Found(Vec<Problem>);
+
+impl Found {
+    fn refuse(&mut self, path: &str, value: impl Into<Value>, text: &str) {
+        self.0.push(Problem::with_value(path, &value.into(), text));
+    }
+
+    fn names(&mut self, document: &Document) {
+        let entity = document.entity();
+        let field = format!("spec.{}Name", entity.kind.noun());
+        if !is_name(&document.name) {
+            return self.refuse(
+                "metadata.name",
+                &*document.name,
+                &format!("{NAME_FORM}; {field} takes other names"),
+            );
+        }
+        let name = entity.name.as_str();
+        let why = match entity.kind {
+            Kind::Topic | Kind::User if name.len() > 127 => "must have at most 127 characters",
+            Kind::User if name.contains(|letter: char| letter == ':' || !letter.is_ascii_graphic()) => {
+                "must be ASCII without blanks and colons"
+            }
+            Kind::User => return,
+            _ if !name.chars().all(is_name_character) => "must be letters, digits, %, |, - and _",
+            _ if RESERVED.iter().any(|prefix| name.starts_with(prefix)) => {
+                "is reserved for the brokers; choose another"
+            }
+            _ => return,
+        };
+        match name == document.name {
+            true => self.refuse("metadata.name", name, &format!("{why}, unless {field} is set")),
+            false => self.refuse(&field, name, why),
+        }
+    }
+
+    fn topic(&mut self, topic: &TopicSpec) {
+        if topic.write_queues > topic.read_queues {
+            self.refuse("spec.writeQueues", topic.write_queues, UNREAD_QUEUES);
+        }
+        if (topic.placement.kind == PlacementType::Groups) == topic.placement.groups.is_empty() {
+            self.refuse("spec.placement", json!(topic.placement), PLACEMENT);
+        }
+        if topic.cleanup_policy == CleanupPolicy::Compaction {
+            self.refuse("spec.cleanupPolicy", "Compaction", COMPACTION);
+        }
+    }
+
+    fn user(&mut self, document: &Document, user: &UserSpec) {
+        let (password, written) = (&user.password, document.credentials_secret());
+        if is_name(&document.name) && !is_name(&written) {
+            self.refuse("metadata.name", &*document.name, "is too long to name a Secret after it");
+        }
+        if let Some(secret) = &password.secret_ref {
+            let path = "spec.password.secretRef.name";
+            if password.generate.is_some() {
+                self.0.push(Problem::plain("spec.password", ONE_PASSWORD));
+            } else if !is_name(&secret.name) {
+                self.refuse(path, &*secret.name, NAME_FORM);
+            } else if secret.name == written {
+                self.refuse(path, written, "is the Secret that Gantry writes for this user; rename yours");
+            }
+        }
+        if let Some(every) = password.generate.as_ref().and_then(|generate| generate.rotate_every.as_deref())
+            && parse_duration(every) < parse_duration(&password.overlap).max(Some(SHORTEST_ROTATION))
+        {
+            let text =
+                format!("must be at least 1m, and at least spec.password.overlap ({})", password.overlap);
+            self.refuse("spec.password.generate.rotateEvery", every, &text);
+        }
+        for (index, policy) in user.policies.iter().enumerate() {
+            let path = |field: &str| format!("spec.policies[{index}].{field}");
+            let mut earlier = user.policies[..index].iter();
+            if let Err(why) = check_resource(&policy.resource) {
+                self.refuse(&path("resource"), &*policy.resource, why);
+            } else if earlier.any(|other| other.kind == policy.kind && other.resource == policy.resource) {
+                self.refuse(
+                    &path("resource"),
+                    &*policy.resource,
+                    "appears twice; RocketMQ keeps one policy per resource and type",
+                );
+            }
+            if policy.actions.is_empty() {
+                self.refuse(&path("actions"), json!([]), "needs at least one action, such as Pub or Sub");
+            }
+            for source in &policy.source_ips {
+                if let Err(why) = check_source(source) {
+                    self.refuse(&path("sourceIPs"), source.as_str(), why);
+                }
+            }
+        }
+    }
+}

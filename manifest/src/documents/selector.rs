@@ -1,0 +1,67 @@
+//! `spec.allowedNamespaces`, a label selector. One with a mistake selects nothing: read leniently, a misspelt field
+//! would leave the empty selector, which selects everything.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+use serde_json::Value;
+
+/// A label selector.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default, deny_unknown_fields)]
+pub struct Selector {
+    match_labels: BTreeMap<String, String>,
+    match_expressions: Vec<Requirement>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Requirement {
+    key: String,
+    operator: Operator,
+    #[serde(default)]
+    values: Vec<String>,
+}
+
+#[derive(Debug, Deserialize)]
+enum Operator {
+    In,
+    NotIn,
+    Exists,
+    DoesNotExist,
+}
+
+impl Selector {
+    /// Reads one.
+    ///
+    /// # Errors
+    /// What is wrong with it.
+    pub fn read(given: &Value) -> Result<Selector, String> {
+        let selector =
+            Selector::deserialize(given).map_err(|error| format!("must be a label selector: {error}"))?;
+        let is_wrong = |one: &&Requirement| {
+            matches!(one.operator, Operator::In | Operator::NotIn) == one.values.is_empty()
+        };
+        match selector.match_expressions.iter().find(is_wrong) {
+            Some(one) => {
+                Err(format!("key {}: In and NotIn need values, Exists and DoesNotExist take none", one.key))
+            }
+            None => Ok(selector),
+        }
+    }
+
+    /// Whether it selects what has these labels.
+    pub fn selects(&self, labels: &BTreeMap<String, String>) -> bool {
+        let holds = |one: &Requirement| {
+            let value = labels.get(&one.key);
+            match one.operator {
+                Operator::In => value.is_some_and(|value| one.values.contains(value)),
+                Operator::NotIn => value.is_none_or(|value| !one.values.contains(value)),
+                Operator::Exists => value.is_some(),
+                Operator::DoesNotExist => value.is_none(),
+            }
+        };
+        self.match_labels.iter().all(|(key, value)| labels.get(key) == Some(value))
+            && self.match_expressions.iter().all(holds)
+    }
+}

@@ -1,0 +1,351 @@
+//! The fields of `RocketMQTopic`, `RocketMQConsumerGroup` and `RocketMQUser`. Defaults are those of brokers, so that a
+//! document without fields adopts what a client or `mqadmin` has created.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::cluster::schema;
+
+/// Names of topics and groups.
+const NAME_PATTERN: &str = "^[|a-zA-Z0-9_-][%|a-zA-Z0-9_-]*$";
+
+/// What all three kinds have.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct CommonSpec {
+    /// The cluster. Immutable.
+    pub cluster_ref: ClusterRef,
+    /// Whether deleting the document also deletes what it declares.
+    #[serde(default)]
+    pub reclaim_policy: ReclaimPolicy,
+    /// `Managed` changes the brokers to match the document; `Observe` only reports differences.
+    #[serde(default)]
+    pub management: Management,
+}
+
+/// A `RocketMQCluster`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ClusterRef {
+    /// Its name.
+    #[schemars(length(min = 1, max = 36))]
+    pub name: String,
+    /// Its namespace; the cluster's `spec.allowedNamespaces` must select the document's. Default: the document's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 63))]
+    pub namespace: Option<String>,
+}
+
+/// What deleting a document does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+pub enum ReclaimPolicy {
+    #[default]
+    Retain,
+    Delete,
+}
+
+/// Whether brokers are changed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+pub enum Management {
+    #[default]
+    Managed,
+    Observe,
+}
+
+/// A topic.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct TopicSpec {
+    /// The name in RocketMQ. Default: `metadata.name`. Immutable.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 127), regex(pattern = NAME_PATTERN))]
+    pub topic_name: Option<String>,
+    /// The attribute `message.type`. Immutable.
+    pub message_type: MessageType,
+    /// Queues that consumers read, on each broker group. Surplus queues are drained before they are removed.
+    #[schemars(range(min = 1, max = 1024))]
+    pub read_queues: i32,
+    /// Queues that producers write to, on each broker group; at most `readQueues`.
+    #[schemars(range(min = 1, max = 1024))]
+    pub write_queues: i32,
+    /// What clients may do.
+    pub permission: Permission,
+    /// Which broker groups take its messages.
+    pub placement: Placement,
+    /// How old messages are removed. `Compaction` is not supported yet.
+    pub cleanup_policy: CleanupPolicy,
+    /// Removes queues, or the topic, even if messages in them are unread.
+    pub force: bool,
+}
+
+impl Default for TopicSpec {
+    fn default() -> Self {
+        TopicSpec {
+            topic_name: None,
+            message_type: MessageType::Normal,
+            read_queues: 8,
+            write_queues: 8,
+            permission: Permission::ReadWrite,
+            placement: Placement::default(),
+            cleanup_policy: CleanupPolicy::Delete,
+            force: false,
+        }
+    }
+}
+
+/// The messages that a topic is for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+pub enum MessageType {
+    #[default]
+    Normal,
+    #[serde(rename = "FIFO")]
+    Fifo,
+    Delay,
+    Transaction,
+    Priority,
+    Lite,
+    Mixed,
+}
+
+/// What clients may do with a topic.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+pub enum Permission {
+    #[default]
+    ReadWrite,
+    Read,
+    Write,
+}
+
+/// Which broker groups take a topic's messages.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Placement {
+    /// Every group, or those in `groups`.
+    #[serde(rename = "type")]
+    pub kind: PlacementType,
+    /// Indexes of broker groups, with type `Groups`.
+    #[schemars(inner(range(min = 0, max = 65535)))]
+    pub groups: Vec<i32>,
+}
+
+/// How broker groups are chosen.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+pub enum PlacementType {
+    #[default]
+    All,
+    Groups,
+}
+
+/// How old messages are removed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+pub enum CleanupPolicy {
+    #[default]
+    Delete,
+    Compaction,
+}
+
+/// A consumer group.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct GroupSpec {
+    /// The name in RocketMQ. Default: `metadata.name`. Immutable.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 255), regex(pattern = NAME_PATTERN))]
+    pub group_name: Option<String>,
+    /// Whether gRPC consumers receive messages in order.
+    pub consume_mode: ConsumeMode,
+    /// Whether consumers may use broadcasting.
+    pub broadcast: bool,
+    /// Whether the group may consume.
+    pub enabled: bool,
+    /// Redelivery of messages that failed.
+    pub retry: Retry,
+}
+
+impl Default for GroupSpec {
+    fn default() -> Self {
+        GroupSpec {
+            group_name: None,
+            consume_mode: ConsumeMode::Concurrent,
+            broadcast: true,
+            enabled: true,
+            retry: Retry::default(),
+        }
+    }
+}
+
+/// Whether messages are delivered in order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+pub enum ConsumeMode {
+    #[default]
+    Concurrent,
+    Orderly,
+}
+
+/// Redelivery of messages that failed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Retry {
+    /// Retries before a message becomes a dead letter, unless the client sets its own limit.
+    #[schemars(range(min = 0, max = 1_000_000))]
+    pub max_times: i32,
+    /// The backoff of gRPC consumers: RocketMQ's fixed table of delays, or doubling.
+    pub policy: RetryPolicy,
+}
+
+impl Default for Retry {
+    fn default() -> Self {
+        Retry { max_times: 16, policy: RetryPolicy::Fixed }
+    }
+}
+
+/// The backoff between deliveries.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+pub enum RetryPolicy {
+    #[default]
+    Fixed,
+    Exponential,
+}
+
+/// A user and its rights.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct UserSpec {
+    /// The name in RocketMQ, which clients call the access key. Default: `metadata.name`. Immutable.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 127))]
+    pub user_name: Option<String>,
+    /// A super user may do everything, whatever its policies say.
+    #[serde(rename = "type")]
+    pub kind: UserType,
+    /// A disabled user is refused.
+    pub state: UserState,
+    /// Where the password comes from. Default: generated.
+    pub password: Password,
+    /// All of its rights; others are removed.
+    #[schemars(length(max = 1024))]
+    pub policies: Vec<Policy>,
+}
+
+/// Whether policies apply to a user.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+pub enum UserType {
+    #[default]
+    Normal,
+    Super,
+}
+
+/// Whether a user is admitted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+pub enum UserState {
+    #[default]
+    Enabled,
+    Disabled,
+}
+
+/// Where a password comes from.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Password {
+    /// A Secret in the document's namespace; excludes `generate`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub secret_ref: Option<SecretKeyRef>,
+    /// How passwords are generated.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub generate: Option<Generate>,
+    /// How long the previous password stays valid after a change.
+    #[schemars(schema_with = "schema::duration")]
+    pub overlap: String,
+}
+
+impl Default for Password {
+    fn default() -> Self {
+        Password { secret_ref: None, generate: None, overlap: "1h".to_owned() }
+    }
+}
+
+/// One value of a Secret.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct SecretKeyRef {
+    /// The Secret.
+    #[schemars(length(min = 1, max = 253))]
+    pub name: String,
+    /// The key.
+    #[serde(default = "usual_key")]
+    #[schemars(length(min = 1, max = 253))]
+    pub key: String,
+}
+
+fn usual_key() -> String {
+    "password".to_owned()
+}
+
+/// How passwords are generated.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Generate {
+    /// Letters and digits in the next password.
+    #[schemars(range(min = 16, max = 128))]
+    pub length: i32,
+    /// How often the password is replaced: at least `1m`, and at least `overlap`. Default: never.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::duration")]
+    pub rotate_every: Option<String>,
+}
+
+impl Default for Generate {
+    fn default() -> Self {
+        Generate { length: 32, rotate_every: None }
+    }
+}
+
+/// What a user may or may not do with a resource.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Policy {
+    /// `Topic:`, `Group:` or `Cluster:` followed by a name, a prefix with `*`, or `*`; or `*` alone.
+    #[schemars(length(min = 1, max = 300))]
+    pub resource: String,
+    /// At least one action.
+    #[schemars(length(min = 1, max = 8))]
+    pub actions: Vec<Action>,
+    /// Whether the actions are allowed or denied.
+    #[serde(default)]
+    pub effect: Effect,
+    /// Addresses or CIDR ranges that requests must come from; any if empty.
+    #[serde(default, rename = "sourceIPs")]
+    pub source_ips: Vec<String>,
+    /// A `Default` policy applies only if no `Custom` one matches.
+    #[serde(default, rename = "type")]
+    pub kind: PolicyType,
+}
+
+/// What is done with a resource.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum Action {
+    All,
+    Pub,
+    Sub,
+    Create,
+    Update,
+    Delete,
+    Get,
+    List,
+}
+
+/// What a policy decides.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+pub enum Effect {
+    #[default]
+    Allow,
+    Deny,
+}
+
+/// When a policy applies.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+pub enum PolicyType {
+    #[default]
+    Custom,
+    Default,
+}

@@ -1,0 +1,46 @@
+//! What is reported about a document. It holds nothing that changes with traffic, so an idle operator writes nothing.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::cluster::status::Condition;
+
+/// How the brokers compare with the document.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Status {
+    /// The generation of the spec that this is about.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub observed_generation: Option<i64>,
+    /// `Ready`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub conditions: Vec<Condition>,
+    /// With `Observe`, what differs; with `Managed`, what was last changed behind the document's back and set back.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub drift: Vec<String>,
+    /// A topic's queues on each broker group.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 1024))]
+    pub groups: Vec<Queues>,
+    /// When producers were led away from a topic's surplus queues, RFC 3339.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub draining_since: Option<String>,
+    /// The Secret with a user's name, password and addresses.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub secret_name: Option<String>,
+    /// When a user's password was last set, RFC 3339.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_rotation: Option<String>,
+}
+
+/// A topic on one broker group.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Queues {
+    /// The broker group.
+    pub index: i64,
+    /// Queues that consumers read.
+    pub read_queues: i32,
+    /// Queues that producers write to.
+    pub write_queues: i32,
+}
