@@ -17,6 +17,7 @@
 //! | `stuck.rs` | what does not mend by waiting |
 //! | `accepted.rs` | the last manifest that was accepted, as it is kept |
 //! | `manual.rs` | every reason of a condition in words, and what to do |
+//! | `documents/` | topics, groups and users: from documents and what masters have, to calls and status |
 //! | `world.rs`, `world/written.rs` | a Kubernetes in memory that carries out steps |
 //! | `rehearse.rs`, `rehearse/` | all that a plan comes to when everything goes well |
 //! | `report.rs`, `report/objects.rs` | what a rehearsal tells people and scripts, as `gantry plan` shows it |
@@ -30,6 +31,7 @@ mod build;
 mod check;
 pub mod conditions;
 mod desired;
+pub mod documents;
 mod elected;
 pub mod explain;
 pub mod facts;

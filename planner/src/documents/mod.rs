@@ -1,0 +1,216 @@
+//! From the documents of one cluster and what its masters have, to calls and a status for each document. Nothing is
+//! changed or deleted that no document names, but for rights that another namespace has lost.
+//!
+//! | File | Idea |
+//! |---|---|
+//! | `facts.rs` | what a plan is made from |
+//! | `claims.rs` | which document counts for a name, and what another namespace may reach |
+//! | `topics.rs`, `groups.rs`, `users.rs` | one document against every master |
+//! | `passwords.rs` | which password holds, rotation, the Secret for applications |
+//! | `outcome.rs` | what comes of one document, and its status |
+
+use std::time::Duration;
+
+use manifest::documents::Spec;
+pub use manifest::documents::{Document, Entity, Kind, SecretData};
+use serde_json::{Value, json};
+
+use crate::Timestamp;
+
+mod claims;
+mod facts;
+mod groups;
+mod outcome;
+mod passwords;
+#[cfg(test)]
+mod tests;
+mod topics;
+mod users;
+
+pub use claims::Claims;
+pub use facts::{
+    Backlog, Cluster, Facts, Group, Master, Password, Questions, Rights, Rule, Tables, Topic, User,
+};
+pub use outcome::{Outcome, Reason, SecretChange};
+
+/// Between two looks for drift.
+pub const RESYNC: Duration = Duration::from_secs(600);
+/// The file that says which document manages what, for the console.
+pub const OWNERS: &str = "owners.json";
+
+/// Returns the name of the ConfigMap, or folder, with a cluster's owners and claims.
+pub fn record_name(cluster: &str) -> String {
+    format!("{cluster}-documents")
+}
+
+/// What to do, in this order: store the claims, make the calls, then act on each outcome.
+#[derive(Debug)]
+pub struct Plan {
+    pub claims: Claims,
+    /// The content of [`OWNERS`].
+    pub owners: Value,
+    pub calls: Vec<Call>,
+    /// One for each document, in the same order.
+    pub outcomes: Vec<Outcome>,
+    /// When to look again if nothing happens before.
+    pub again: Duration,
+}
+
+/// One change on one master.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Call {
+    /// The index of the broker group.
+    pub master: u32,
+    pub entity: Entity,
+    pub change: Change,
+}
+
+/// What becomes of a topic, group or user. Settings that are not named here stay as they are.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Change {
+    Topic(Topic),
+    Group(Group),
+    User(User),
+    Delete,
+}
+
+impl Plan {
+    /// Notes that a call failed, so that nothing is done that counts on it.
+    pub fn failed(&mut self, entity: &Entity, why: &str) {
+        let concerned = self.outcomes.iter_mut().filter(|outcome| outcome.manages.as_ref() == Some(entity));
+        concerned.for_each(|outcome| outcome.fail(why));
+        self.again = self.again.min(Reason::Failed.again());
+    }
+
+    /// Returns the topics that name servers are to forget once the calls are made.
+    pub fn deleted_topics(&self) -> Vec<Entity> {
+        let deleted = self.outcomes.iter().filter(|outcome| outcome.reason == Reason::Deleted);
+        deleted
+            .filter_map(|outcome| outcome.manages.clone())
+            .filter(|entity| entity.kind == Kind::Topic)
+            .collect()
+    }
+}
+
+/// Plans. `draw` returns a random password of a length.
+pub fn plan(facts: &Facts, now: Timestamp, draw: &mut dyn FnMut(usize) -> String) -> Plan {
+    let (claims, admissions) = claims::admit(facts);
+    let owners = json!({ "topics": {}, "groups": {}, "users": {} });
+    let mut plan = Plan { claims, owners, calls: Vec::new(), outcomes: Vec::new(), again: RESYNC };
+    for (document, admission) in facts.documents.iter().zip(admissions) {
+        let mut look = Look::new(facts, document, now);
+        match admission {
+            Ok(()) => look.compare(&plan.claims, draw),
+            Err((reason, why)) => look.outcome.say(reason, why),
+        }
+        let (outcome, calls) = look.conclude();
+        if let Some(entity) = outcome.manages.as_ref().filter(|_| !outcome.release) {
+            plan.owners[format!("{}s", entity.kind.noun())][&entity.name] = json!(document.path());
+        }
+        plan.again = plan.again.min(outcome.again);
+        plan.calls.extend(calls);
+        plan.outcomes.push(outcome);
+    }
+    let revoked = claims::revoke(facts, &plan.claims, &plan.calls);
+    plan.calls.extend(revoked);
+    if facts.unreached().is_some() {
+        plan.again = plan.again.min(Reason::ClusterNotReady.again());
+    }
+    plan
+}
+
+/// One document while it is compared with the masters.
+struct Look<'a> {
+    facts: &'a Facts,
+    document: &'a Document,
+    entity: Entity,
+    now: Timestamp,
+    calls: Vec<Call>,
+    differences: Vec<String>,
+    outcome: Outcome,
+}
+
+impl<'a> Look<'a> {
+    fn new(facts: &'a Facts, document: &'a Document, now: Timestamp) -> Self {
+        let (entity, outcome) = (document.entity(), Outcome::new(document));
+        Look { facts, document, entity, now, calls: Vec::new(), differences: Vec::new(), outcome }
+    }
+
+    fn compare(&mut self, claims: &Claims, draw: &mut dyn FnMut(usize) -> String) {
+        let document = self.document;
+        self.outcome.manages = document.is_managed().then(|| self.entity.clone());
+        if let Some(problem) = &document.problem {
+            return self.outcome.say(Reason::Invalid, problem.clone());
+        }
+        if document.deleting && !document.reclaims() {
+            return;
+        }
+        // Deleted from only some masters, it would live on where no document looks any more.
+        let needs_all = document.deleting || self.facts.reached().next().is_none();
+        if needs_all && self.facts.unreached().is_some() {
+            return;
+        }
+        match &document.spec {
+            Spec::Topic(spec) => topics::compare(self, spec),
+            Spec::Group(spec) => groups::compare(self, spec),
+            Spec::User(spec) => users::compare(self, spec, claims, draw),
+        }
+    }
+
+    /// Has a master changed because of these differences, if there are any.
+    fn correct(&mut self, master: &Master, differences: Vec<String>, change: Change) {
+        if !differences.is_empty() {
+            self.differences.push(format!("{}: {}", master.name, differences.join(", ")));
+            self.calls.push(Call { master: master.index, entity: self.entity.clone(), change });
+        }
+    }
+
+    fn delete(&mut self) {
+        for (master, _) in self.facts.reached().filter(|(_, tables)| tables.has(&self.entity)) {
+            self.calls.push(Call {
+                master: master.index,
+                entity: self.entity.clone(),
+                change: Change::Delete,
+            });
+        }
+        self.outcome.say(Reason::Deleted, format!("{} is deleted", self.entity));
+    }
+
+    fn conclude(self) -> (Outcome, Vec<Call>) {
+        let Look { facts, document, mut calls, differences, mut outcome, .. } = self;
+        let before = Reason::of(document);
+        if !document.is_managed() {
+            calls.clear();
+            if let Some(first) = differences.first().filter(|_| outcome.reason.is_ready()) {
+                outcome.say(Reason::Drift, format!("{first}; set management to Managed to correct it"));
+            }
+            outcome.note_drift(differences);
+        } else if before == Some(Reason::InSync) && !differences.is_empty() {
+            outcome.note_drift(differences);
+        }
+        if let Some(why) = facts.unreached().filter(|_| outcome.reason.is_ready()) {
+            // Or each restart of a master would rewrite every status twice.
+            outcome.keeps_status =
+                before.is_some_and(Reason::is_ready) && calls.is_empty() && !document.deleting;
+            outcome.say(Reason::ClusterNotReady, why);
+        }
+        let waits = document.reclaims()
+            && !matches!(outcome.reason, Reason::Deleted | Reason::Conflict | Reason::NotAllowed);
+        outcome.release = document.deleting && !waits;
+        (outcome, calls)
+    }
+}
+
+/// Says how a field differs, if it does.
+fn difference<T: PartialEq + std::fmt::Display>(field: &str, found: T, wanted: T) -> Option<String> {
+    (found != wanted).then(|| format!("{field} is {found} instead of {wanted}"))
+}
+
+fn missing() -> Vec<String> {
+    vec!["missing".to_owned()]
+}
+
+/// Returns how long ago something was; zero if clocks disagree.
+fn age(of: Timestamp, now: Timestamp) -> Duration {
+    Duration::try_from(now.duration_since(of)).unwrap_or_default()
+}

@@ -1,0 +1,162 @@
+//! What comes of one document, and the status that says so.
+
+use std::fmt;
+use std::time::Duration;
+
+use manifest::cluster::status::Condition;
+use manifest::documents::{Document, Entity, SecretData, Status};
+
+use super::RESYNC;
+use crate::Timestamp;
+
+/// The definition's bounds on a status.
+const LONGEST_TEXT: usize = 1_024;
+const MOST_DRIFT: usize = 64;
+
+/// The reason of the condition `Ready`; `docs/documents.md` explains each.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Reason {
+    InSync,
+    Draining,
+    Deleted,
+    Drift,
+    Invalid,
+    Conflict,
+    NotAllowed,
+    Blocked,
+    Failed,
+    ClusterNotReady,
+}
+
+impl Reason {
+    /// Whether clients can rely on the document.
+    pub fn is_ready(self) -> bool {
+        matches!(self, Reason::InSync | Reason::Draining)
+    }
+
+    /// Returns why the document was ready at the last look, if it was and has not been edited since.
+    pub(super) fn of(document: &Document) -> Option<Reason> {
+        let condition = document.status.conditions.first()?;
+        let ready = [Reason::InSync, Reason::Draining]
+            .into_iter()
+            .find(|reason| reason.to_string() == condition.reason);
+        ready.filter(|_| document.status.observed_generation == Some(document.generation))
+    }
+
+    /// Returns when something that nobody watches may have ended it.
+    pub(super) fn again(self) -> Duration {
+        match self {
+            Reason::Failed | Reason::ClusterNotReady => Duration::from_secs(10),
+            Reason::Blocked | Reason::NotAllowed => Duration::from_secs(30),
+            _ => RESYNC,
+        }
+    }
+}
+
+impl fmt::Display for Reason {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Debug::fmt(self, out)
+    }
+}
+
+/// What becomes of a user's [`Document::credentials_secret`].
+#[derive(Clone, PartialEq, Eq)]
+pub enum SecretChange {
+    Write(SecretData),
+    Delete,
+}
+
+impl fmt::Debug for SecretChange {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(if *self == SecretChange::Delete { "Delete" } else { "Write(..)" })
+    }
+}
+
+/// What holds for a document once the plan's calls are made.
+#[derive(Debug)]
+pub struct Outcome {
+    pub reason: Reason,
+    pub message: String,
+    pub secret: Option<SecretChange>,
+    /// Whether a document that is being deleted may go.
+    pub release: bool,
+    pub(super) manages: Option<Entity>,
+    /// Without the condition.
+    pub(super) status: Status,
+    pub(super) keeps_status: bool,
+    pub(super) again: Duration,
+}
+
+impl Outcome {
+    pub(super) fn new(document: &Document) -> Outcome {
+        let mut status = document.status.clone();
+        if status.observed_generation.replace(document.generation) != Some(document.generation) {
+            status.drift.clear();
+            status.draining_since = None;
+        }
+        let message = "the brokers match this document".to_owned();
+        Outcome {
+            reason: Reason::InSync,
+            message,
+            secret: None,
+            release: false,
+            manages: None,
+            status,
+            keeps_status: false,
+            again: RESYNC,
+        }
+    }
+
+    /// Returns the outcome of a document whose cluster does not exist, so that nothing is left to delete.
+    pub fn without_cluster(document: &Document, cluster: &str) -> Outcome {
+        let mut outcome = Outcome { release: document.deleting, ..Outcome::new(document) };
+        outcome.say(Reason::ClusterNotReady, format!("there is no RocketMQCluster {cluster}; create it"));
+        outcome
+    }
+
+    pub(super) fn say(&mut self, reason: Reason, message: String) {
+        (self.reason, self.message) = (reason, message);
+        self.again = self.again.min(reason.again());
+    }
+
+    pub(super) fn note_drift(&mut self, differences: Vec<String>) {
+        self.status.drift = differences.iter().take(MOST_DRIFT).map(|text| shortened(text)).collect();
+    }
+
+    /// Notes that something it counts on was not done.
+    pub fn fail(&mut self, why: &str) {
+        self.say(Reason::Failed, why.to_owned());
+        (self.secret, self.release, self.keeps_status) = (None, false, false);
+    }
+
+    /// Returns the document's status; equal to the one it has unless there is news.
+    pub fn status(&self, document: &Document, now: Timestamp) -> Status {
+        if self.keeps_status {
+            return document.status.clone();
+        }
+        let holds = match self.reason {
+            reason if reason.is_ready() => "True",
+            Reason::ClusterNotReady => "Unknown",
+            _ => "False",
+        };
+        let before = document.status.conditions.first().filter(|before| before.status == holds);
+        let ready = Condition {
+            kind: "Ready".to_owned(),
+            status: holds.to_owned(),
+            reason: self.reason.to_string(),
+            message: shortened(&self.message),
+            last_transition_time: before
+                .map_or_else(|| format!("{now:.0}"), |before| before.last_transition_time.clone()),
+            observed_generation: Some(document.generation),
+        };
+        let status = match self.reason {
+            Reason::Failed => Status { draining_since: None, ..Outcome::new(document).status },
+            _ => self.status.clone(),
+        };
+        Status { conditions: vec![ready], ..status }
+    }
+}
+
+fn shortened(text: &str) -> String {
+    text.chars().take(LONGEST_TEXT).collect()
+}

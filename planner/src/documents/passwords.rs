@@ -1,0 +1,160 @@
+//! Which password holds, when it is replaced, and the Secret that tells applications.
+//!
+//! Brokers hear of a new password first, with the Secret's as the previous one; the Secret is written afterwards. So what
+//! the Secret says is valid at every moment, and a rotation that was cut short simply starts over.
+
+use std::time::Duration;
+
+use manifest::documents::{self, SecretData, SecretKeyRef};
+use manifest::units::parse_duration;
+
+use super::{Look, Password, Reason, SecretChange, age};
+use crate::Timestamp;
+
+const USERNAME: &str = "username";
+const PASSWORD: &str = "password";
+const PREVIOUS: &str = "previousPassword";
+const ROTATED_AT: &str = "rotatedAt";
+/// The value of the annotation that asked for this password.
+const ROTATED_FOR: &str = "rotatedFor";
+/// The cluster; with the user's name it tells our Secret from somebody else's of the same name.
+const WRITTEN_FOR: &str = "writtenFor";
+
+/// A user's passwords over time.
+struct History {
+    current: String,
+    previous: Option<String>,
+    rotated_at: Timestamp,
+}
+
+/// Returns the password that brokers are to have; `None` leaves theirs alone.
+pub(super) fn decide(
+    look: &mut Look<'_>,
+    spec: &documents::Password,
+    draw: &mut dyn FnMut(usize) -> String,
+) -> Option<Password> {
+    let (document, now) = (look.document, look.now);
+    if !document.is_managed() {
+        return None;
+    }
+    let given = spec.secret_ref.as_ref().map(|secret| given(look, secret)).transpose();
+    let given = given.map_err(|why| look.outcome.say(Reason::Blocked, why)).ok()?;
+    let secret = own_secret(look).map_err(|why| look.outcome.say(Reason::Conflict, why)).ok()?;
+    let overlap = parse_duration(&spec.overlap).unwrap_or_default();
+    let generate = spec.generate.clone().unwrap_or_default();
+    let every = generate.rotate_every.as_deref().and_then(parse_duration);
+    let known = secret.and_then(|secret| stored(secret, now)).or_else(|| adopted(look, overlap));
+
+    let mut rotated_for = secret.map_or(document.rotate.as_ref(), |secret| secret.get(ROTATED_FOR));
+    let is_asked = document.rotate.is_some() && document.rotate.as_ref() != rotated_for;
+    let is_due = known
+        .as_ref()
+        .is_none_or(|known| is_asked || every.is_some_and(|every| age(known.rotated_at, now) >= every));
+    let current = match given {
+        Some(given) => given,
+        // A master that is away would refuse the new one when it is back.
+        None if is_due && look.facts.unreached().is_none() => {
+            rotated_for = document.rotate.as_ref();
+            draw(generate.length.unsigned_abs() as usize)
+        }
+        None => known.as_ref()?.current.clone(),
+    };
+    let mut history = match known {
+        Some(known) if known.current == current => known,
+        known => History { current, previous: known.map(|known| known.current), rotated_at: now },
+    };
+    let age = age(history.rotated_at, now);
+    history.previous.take_if(|_| age >= overlap);
+    if let Some(left) = every.and_then(|every| every.checked_sub(age)) {
+        look.outcome.again = look.outcome.again.min(left.max(Duration::from_secs(1)));
+    }
+    let wanted = credentials(look, &history, rotated_for);
+    look.outcome.status.secret_name = Some(document.credentials_secret());
+    look.outcome.status.last_rotation = Some(history.rotated_at.to_string());
+    look.outcome.secret = (secret != Some(&wanted)).then_some(SecretChange::Write(wanted));
+    let until_ms = history.rotated_at.as_millisecond().saturating_add(millis(overlap));
+    Some(Password {
+        current: history.current,
+        previous: history.previous.map(|previous| (previous, until_ms)),
+    })
+}
+
+/// Has the Secret of a user that is deleted go with it.
+pub(super) fn forget(look: &mut Look<'_>) {
+    look.outcome.secret = own_secret(look).ok().flatten().map(|_| SecretChange::Delete);
+}
+
+fn given(look: &Look<'_>, SecretKeyRef { name, key }: &SecretKeyRef) -> Result<String, String> {
+    let secret = look.facts.secret(look.document, name);
+    let secret =
+        secret.ok_or_else(|| format!("Secret {name} does not exist; create it beside this document"))?;
+    // A Secret made from a file ends with the file's newline.
+    let password = secret
+        .get(key)
+        .map(|text| text.trim_end_matches(['\r', '\n']))
+        .filter(|text| !text.trim().is_empty());
+    password
+        .map(str::to_owned)
+        .ok_or_else(|| format!("Secret {name} has no text under the key {key}; put the password there"))
+}
+
+fn own_secret<'a>(look: &Look<'a>) -> Result<Option<&'a SecretData>, String> {
+    let name = look.document.credentials_secret();
+    let is_ours = |secret: &SecretData| {
+        secret.get(WRITTEN_FOR) == Some(&cluster(look)) && secret.get(USERNAME) == Some(&look.entity.name)
+    };
+    match look.facts.secret(look.document, &name) {
+        Some(secret) if !is_ours(secret) => Err(format!(
+            "Secret {name} exists and was not written for this user; delete it, or rename the document"
+        )),
+        secret => Ok(secret),
+    }
+}
+
+fn cluster(look: &Look<'_>) -> String {
+    format!("{}/{}", look.facts.cluster.namespace, look.facts.cluster.name)
+}
+
+fn stored(secret: &SecretData, now: Timestamp) -> Option<History> {
+    Some(History {
+        current: secret.get(PASSWORD).filter(|password| !password.is_empty())?.clone(),
+        previous: secret.get(PREVIOUS).cloned(),
+        rotated_at: secret.get(ROTATED_AT).and_then(|time| time.parse().ok()).unwrap_or(now),
+    })
+}
+
+/// Returns what brokers have, so that neither adopting a user nor losing its Secret locks its clients out.
+fn adopted(look: &Look<'_>, overlap: Duration) -> Option<History> {
+    let found = look.facts.reached().find_map(|(_, tables)| tables.users.get(&look.entity.name))?;
+    let (previous, until_ms) = found.password.previous.clone().unzip();
+    let rotated_at =
+        until_ms.and_then(|until| Timestamp::from_millisecond(until.saturating_sub(millis(overlap))).ok());
+    let rotated_at = rotated_at.map_or(look.now, |at| at.min(look.now));
+    Some(History { current: found.password.current.clone(), previous, rotated_at })
+}
+
+fn credentials(look: &Look<'_>, history: &History, rotated_for: Option<&String>) -> SecretData {
+    let mut data = look.facts.cluster.client_config.clone();
+    let properties = [
+        ("namesrvAddr", data.get("namesrvAddr")),
+        ("accessKey", Some(&look.entity.name)),
+        ("secretKey", Some(&history.current)),
+    ];
+    let properties =
+        properties.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?.clone()))).collect();
+    let own = [
+        (USERNAME, Some(look.entity.name.clone())),
+        (PASSWORD, Some(history.current.clone())),
+        ("client.properties", Some(crate::properties::text(&properties))),
+        (PREVIOUS, history.previous.clone()),
+        (ROTATED_AT, Some(history.rotated_at.to_string())),
+        (ROTATED_FOR, rotated_for.cloned()),
+        (WRITTEN_FOR, Some(cluster(look))),
+    ];
+    data.extend(own.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))));
+    data
+}
+
+fn millis(duration: Duration) -> i64 {
+    i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
+}
