@@ -10,8 +10,8 @@ use protocol::bodies::consumer_list::ConsumerIdList;
 use protocol::bodies::ha_runtime_info::HaRuntimeInfo;
 use protocol::bodies::heartbeat::HeartbeatData;
 use protocol::bodies::kv_table::KvTable;
-use protocol::bodies::subscription_group::SubscriptionGroupConfig;
-use protocol::bodies::topic_config::TopicConfig;
+use protocol::bodies::subscription_group::{SubscriptionGroupConfig, SubscriptionGroupList};
+use protocol::bodies::topic_config::{CreateTopicList, TopicConfig};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
 use protocol::requests::{
@@ -263,6 +263,26 @@ pub async fn create_topic(client: &Client, topic: &TopicConfig) -> Result<(), Re
 /// Creates a subscription group or changes its settings.
 pub async fn create_group(client: &Client, group: &SubscriptionGroupConfig) -> Result<(), RequestError> {
     plain(client, RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &NoFields, &group.encode()).await
+}
+
+/// Creates or changes several topics; their attributes are changes, `+key` or `-key`.
+pub async fn create_topics(
+    client: &Client,
+    topics: Vec<TopicConfig>,
+    timeout: Duration,
+) -> Result<(), RequestError> {
+    let asked = Asked { client, code: RequestCode::UPDATE_AND_CREATE_TOPIC_LIST, timeout };
+    asked.success(&NoFields, &CreateTopicList { topic_config_list: topics }.encode()).await.map(drop)
+}
+
+/// Creates or changes several consumer groups.
+pub async fn create_groups(
+    client: &Client,
+    groups: Vec<SubscriptionGroupConfig>,
+    timeout: Duration,
+) -> Result<(), RequestError> {
+    let asked = Asked { client, code: RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST, timeout };
+    asked.success(&NoFields, &SubscriptionGroupList { group_config_list: groups }.encode()).await.map(drop)
 }
 
 /// Sets whether a group pulls or pops a topic.

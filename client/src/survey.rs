@@ -45,6 +45,16 @@ pub async fn pending_timers(client: &Client) -> Result<u64, RequestError> {
     Ok(body::<TimerMetrics>(client, RequestCode::GET_TIMER_METRICS, &NoFields).await?.total())
 }
 
+/// Returns the same for each topic.
+pub async fn pending_timers_by_topic(client: &Client) -> Result<BTreeMap<String, u64>, RequestError> {
+    let metrics: TimerMetrics = body(client, RequestCode::GET_TIMER_METRICS, &NoFields).await?;
+    Ok(metrics
+        .timing_count
+        .into_iter()
+        .filter_map(|(topic, metric)| Some((topic, metric["count"].as_u64()?)))
+        .collect())
+}
+
 /// Returns how far the queues of delayed messages are, by delay level (45); the queue of level 1 is number 0.
 pub async fn delay_offsets(client: &Client) -> Result<BTreeMap<i32, i64>, RequestError> {
     let offsets: DelayOffsetSerializeWrapper =

@@ -9,6 +9,7 @@
 //! | `controllers` | their status and orders, between the wire's words and the planner's      |
 //! | `look`, `held`, `idle` | what a draining group holds: asked, decided, and for how long nobody reads |
 //! | `copying` | topics and subscription groups for a group that joins                      |
+//! | [`documents`] | declared topics, groups and users: read from masters, and told to them |
 //! | [`fake`] | members whose answers are set, for tests of what is made of them            |
 //!
 //! An answer that did not come is [`Answer::Unknown`], never a zero and never the answer of before.
@@ -17,6 +18,7 @@
 mod admin_port;
 mod controllers;
 mod copying;
+pub mod documents;
 pub mod fake;
 mod held;
 mod idle;

@@ -16,7 +16,7 @@ use crate::{Draining, Master};
 
 /// How many requests one look has under way.
 pub(crate) const REQUESTS_AT_ONCE: usize = 16;
-const MESSAGE_TYPE: &str = "message.type";
+pub(crate) const MESSAGE_TYPE: &str = "message.type";
 const ORDERED: &str = "FIFO";
 
 /// Why something was not found out.

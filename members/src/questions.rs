@@ -23,7 +23,7 @@ pub struct Groups {
 }
 
 /// One of them.
-#[derive(Debug)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Group {
     pub index: u32,
     pub state: GroupState,

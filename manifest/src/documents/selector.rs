@@ -6,6 +6,9 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde_json::Value;
 
+/// The label that every namespace has, with its name as the value.
+const NAME: &str = "kubernetes.io/metadata.name";
+
 /// A label selector.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
@@ -48,6 +51,12 @@ impl Selector {
             }
             None => Ok(selector),
         }
+    }
+
+    /// Whether it selects a namespace, if the name is enough to tell.
+    pub fn selects_name(&self, namespace: &str) -> Option<bool> {
+        let mut keys = self.match_labels.keys().chain(self.match_expressions.iter().map(|one| &one.key));
+        keys.all(|key| key == NAME).then(|| self.selects(&[(NAME.to_owned(), namespace.to_owned())].into()))
     }
 
     /// Whether it selects what has these labels.

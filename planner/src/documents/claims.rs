@@ -123,7 +123,8 @@ fn admit_one(
     let is_foreign = facts.is_foreign(document);
     if is_foreign && !cluster.allowed.contains(namespace) {
         let why = format!(
-            "spec.allowedNamespaces of cluster {}/{} does not select namespace {namespace}",
+            "spec.allowedNamespaces of cluster {}/{} does not select namespace {namespace}; labels other than \
+             kubernetes.io/metadata.name count only with rbac.namespaces of the operator's chart",
             cluster.namespace, cluster.name
         );
         return Err((Reason::NotAllowed, why));

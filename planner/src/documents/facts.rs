@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Range;
 
-use manifest::documents::{Document, Entity, Kind, SecretData, Spec};
+use manifest::documents::{Document, Documents, Entity, Kind, SecretData, Spec};
 
 use super::Claims;
 use crate::facts::GroupState;
@@ -83,6 +83,7 @@ pub struct User {
 /// What a user may sign with.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Password {
+    /// Empty if a broker does not tell it.
     pub current: String,
     /// With its end, in milliseconds since the epoch.
     pub previous: Option<(String, i64)>,
@@ -129,6 +130,12 @@ pub struct Questions {
 }
 
 impl Facts {
+    /// Returns the documents and Secrets of a file, which are all in the cluster's namespace.
+    pub fn of_file(Documents { declared, secrets }: Documents) -> Facts {
+        let secrets = secrets.into_iter().map(|(name, data)| ((String::new(), name), data)).collect();
+        Facts { documents: declared, secrets, ..Facts::default() }
+    }
+
     /// Returns what has to be known of masters.
     pub fn questions(&self) -> Questions {
         let mut questions = Questions { users: !self.claims.is_empty(), ..Questions::default() };

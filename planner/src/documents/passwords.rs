@@ -125,7 +125,8 @@ fn stored(secret: &SecretData, now: Timestamp) -> Option<History> {
 
 /// Returns what brokers have, so that neither adopting a user nor losing its Secret locks its clients out.
 fn adopted(look: &Look<'_>, overlap: Duration) -> Option<History> {
-    let found = look.facts.reached().find_map(|(_, tables)| tables.users.get(&look.entity.name))?;
+    let mut all = look.facts.reached().filter_map(|(_, tables)| tables.users.get(&look.entity.name));
+    let found = all.find(|user| !user.password.current.is_empty())?;
     let (previous, until_ms) = found.password.previous.clone().unzip();
     let rotated_at =
         until_ms.and_then(|until| Timestamp::from_millisecond(until.saturating_sub(millis(overlap))).ok());
@@ -140,8 +141,10 @@ fn credentials(look: &Look<'_>, history: &History, rotated_for: Option<&String>)
         ("accessKey", Some(&look.entity.name)),
         ("secretKey", Some(&history.current)),
     ];
-    let properties =
-        properties.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?.clone()))).collect();
+    let properties = properties
+        .into_iter()
+        .filter_map(|(key, value)| Some((key.to_owned(), value?.replace('\\', "\\\\"))))
+        .collect();
     let own = [
         (USERNAME, Some(look.entity.name.clone())),
         (PASSWORD, Some(history.current.clone())),

@@ -1,0 +1,315 @@
+//! Reads what masters have of topics, groups and users, and makes the calls that `planner::documents` decides on.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use client::broker::{self, TIMEOUT};
+use client::{Client, Connections, RequestError, groups, namesrv, replica, survey, users};
+use futures::{FutureExt, StreamExt, stream};
+use planner::Timestamp;
+use planner::documents::{self, Backlog, Call, Change, Entity, Facts, Kind, Plan, Questions, Tables, User};
+use planner::facts::GroupState;
+use protocol::bodies::acl::subject;
+use protocol::bodies::subscription_group::SubscriptionGroupConfig;
+use protocol::bodies::topic_config::TopicConfig;
+use protocol::names;
+use rand::distr::{Alphanumeric, SampleString};
+use tokio::time::{sleep, timeout};
+use tracing::debug;
+
+use crate::held::is_system_group;
+use crate::look::{LookError, open};
+use crate::{Group, Groups};
+
+mod wire;
+
+/// How many masters are asked or told at a time.
+const MASTERS_AT_ONCE: usize = 4;
+/// How many topics or groups go into one request, and how long a broker may take to store them.
+const BATCH: usize = 100;
+const BATCH_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long new topics are waited for at name servers, and how often these are asked.
+const ROUTED_WITHIN: Duration = Duration::from_secs(3);
+const ASK_AGAIN: Duration = Duration::from_millis(20);
+
+/// Where a cluster is reached. When it changes, documents are due for another look.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Target {
+    pub groups: Vec<Group>,
+    pub name_servers: Vec<String>,
+    /// As brokers register it; without one, name servers forget a deleted topic for all clusters.
+    pub cluster_name: Option<String>,
+}
+
+impl Target {
+    /// Returns the groups that stay.
+    pub fn of(groups: &Groups, cluster_name: &str) -> Target {
+        Target {
+            groups: groups
+                .groups
+                .iter()
+                .filter(|group| group.state != GroupState::Removing)
+                .cloned()
+                .collect(),
+            name_servers: groups.name_servers.clone(),
+            cluster_name: Some(cluster_name.to_owned()),
+        }
+    }
+}
+
+/// The masters that answered, from the look until the calls.
+pub struct Session {
+    connections: Connections,
+    target: Target,
+    masters: BTreeMap<u32, Reached>,
+}
+
+/// One master with all its settings, so that a change keeps those that no document declares.
+struct Reached {
+    client: Client,
+    name: String,
+    topics: BTreeMap<String, TopicConfig>,
+    groups: BTreeMap<String, SubscriptionGroupConfig>,
+    users: BTreeMap<String, User>,
+}
+
+/// Calls that were not made, and why.
+pub type Failures = Vec<(Entity, String)>;
+
+/// Returns a random password of letters and digits.
+pub fn draw_password(length: usize) -> String {
+    Alphanumeric.sample_string(&mut rand::rng(), length)
+}
+
+impl Session {
+    /// Adds what masters have to the facts, and plans. Changes nothing.
+    pub async fn plan(
+        connections: Connections,
+        target: Target,
+        facts: &mut Facts,
+        now: Timestamp,
+    ) -> (Session, Plan) {
+        let questions = facts.questions();
+        let asked: Vec<_> =
+            target.groups.iter().map(|group| read(&connections, group, &questions).boxed()).collect();
+        let answers: Vec<_> = stream::iter(asked).buffered(MASTERS_AT_ONCE).collect().await;
+        let mut masters = BTreeMap::new();
+        facts.masters.clear();
+        for (group, answer) in target.groups.iter().zip(answers) {
+            let name = group
+                .master
+                .as_ref()
+                .map_or_else(|| format!("group {}", group.index), |master| master.name.clone());
+            let tables = answer.inspect_err(|why| debug!(master = name, "not known what it has: {why}"));
+            let tables = tables.map(|(reached, tables)| {
+                masters.insert(group.index, reached);
+                tables
+            });
+            facts.masters.push(documents::Master { index: group.index, name, state: group.state, tables });
+        }
+        (Session { connections, target, masters }, documents::plan(facts, now, &mut draw_password))
+    }
+
+    /// Makes the plan's calls; those that fail are noted in it and returned. Safe to cancel: the next plan has the rest.
+    pub async fn carry_out(self, plan: &mut Plan) -> Failures {
+        let calls_of = |index: u32| plan.calls.iter().filter(|call| call.master == index).collect::<Vec<_>>();
+        let told: Vec<_> =
+            self.masters.iter().map(|(index, master)| self.tell(master, calls_of(*index)).boxed()).collect();
+        let mut failures: Failures = stream::iter(told).buffered(MASTERS_AT_ONCE).concat().await;
+        failures.iter().for_each(|(entity, why)| plan.failed(entity, why));
+        let deleted = plan.deleted_topics();
+        for address in &self.target.name_servers {
+            if let Err(error) = self.forget(address, &deleted).await {
+                for topic in &deleted {
+                    plan.failed(topic, &error.to_string());
+                    failures.push((topic.clone(), error.to_string()));
+                }
+            }
+        }
+        failures
+    }
+
+    async fn tell(&self, master: &Reached, mut calls: Vec<&Call>) -> Failures {
+        // Users first: a right that is withdrawn waits for nothing.
+        calls.sort_by_key(|call| (std::cmp::Reverse(call.entity.kind), call.change == Change::Delete));
+        let alike = |a: &&Call, b: &&Call| {
+            matches!(
+                (&a.change, &b.change),
+                (Change::Topic(_), Change::Topic(_)) | (Change::Group(_), Change::Group(_))
+            )
+        };
+        let mut batches: Vec<&[&Call]> =
+            calls.chunk_by(alike).flat_map(|alike| alike.chunks(BATCH)).rev().collect();
+        let mut failures = Failures::new();
+        while let Some(batch) = batches.pop() {
+            let Err(error) = master.make(batch).await else { continue };
+            let failed = match error.refusal() {
+                // One bad entry must not hold up the others.
+                Some(_) if batch.len() > 1 => {
+                    batches.extend(batch.chunks(1));
+                    continue;
+                }
+                Some(_) => batch.to_vec(),
+                // Each further call would take its whole time too.
+                None => [batch, &std::mem::take(&mut batches).concat()].concat(),
+            };
+            failures
+                .extend(failed.iter().map(|call| (call.entity.clone(), format!("{}: {error}", master.name))));
+        }
+        let is_new = |call: &&&Call| {
+            matches!(call.change, Change::Topic(_)) && !master.topics.contains_key(&call.entity.name)
+        };
+        let last = calls.iter().rfind(is_new).filter(|_| failures.is_empty());
+        if let Some(call) = last {
+            // Whoever sees Ready sends next. A name server that takes longer hears of it all the same.
+            let _ = timeout(ROUTED_WITHIN, self.routed(&call.entity.name, &master.name)).await;
+        }
+        failures
+    }
+
+    async fn routed(&self, topic: &str, master: &str) {
+        for address in &self.target.name_servers {
+            let Ok(client) = self.connections.to(address).await else { continue };
+            while !namesrv::topic_route(&client, topic)
+                .await
+                .is_ok_and(|route| route.queue_datas.iter().any(|at| at.broker_name == master))
+            {
+                sleep(ASK_AGAIN).await;
+            }
+        }
+    }
+
+    async fn forget(&self, name_server: &str, topics: &[Entity]) -> Result<(), RequestError> {
+        for topic in topics {
+            let client = self.connections.to(name_server).await?;
+            namesrv::delete_topic(&client, &topic.name, self.target.cluster_name.as_deref()).await?;
+        }
+        Ok(())
+    }
+}
+
+async fn read(
+    connections: &Connections,
+    group: &Group,
+    questions: &Questions,
+) -> Result<(Reached, Tables), String> {
+    let master = group.master.as_ref().ok_or("it has no master")?;
+    let read = async {
+        let client = open(connections, master).await?;
+        let topics = replica::topics(&client).await?.topic_config_table;
+        let groups = replica::groups(&client).await?.subscription_group_table;
+        let mut reached =
+            Reached { client, name: master.name.clone(), topics, groups, users: BTreeMap::new() };
+        let tables = reached.tables(questions).await?;
+        reached.users = tables.users.clone();
+        Ok::<_, LookError>((reached, tables))
+    };
+    read.await.map_err(|error| error.to_string())
+}
+
+impl Reached {
+    async fn tables(&self, questions: &Questions) -> Result<Tables, RequestError> {
+        let mut tables = Tables { backlogs: self.backlogs(questions).await?, ..Tables::default() };
+        tables.topics = self.topics.iter().map(|(name, topic)| (name.clone(), wire::topic(topic))).collect();
+        tables.groups = self.groups.iter().map(|(name, group)| (name.clone(), wire::group(group))).collect();
+        let system = survey::system_topics(&self.client).await?;
+        for name in
+            system.iter().map(String::as_str).chain(names::NOT_SENDABLE).chain([names::AUTO_CREATE_TOPIC])
+        {
+            tables.built_in.insert(Entity::new(Kind::Topic, name));
+        }
+        for name in self.groups.keys().filter(|name| is_system_group(name)) {
+            tables.built_in.insert(Entity::new(Kind::Group, name));
+        }
+        if questions.users {
+            let acls = users::list_acls(&self.client, TIMEOUT).await?;
+            let acls: BTreeMap<_, _> = acls.into_iter().map(|acl| (acl.subject.clone(), acl)).collect();
+            for info in users::list_users(&self.client, TIMEOUT).await? {
+                let user = wire::user(&info, acls.get(&subject(&info.username)));
+                match user.is_super && info.password.is_none() {
+                    true => _ = tables.built_in.insert(Entity::new(Kind::User, &info.username)),
+                    false => _ = tables.users.insert(info.username, user),
+                }
+            }
+        }
+        Ok(tables)
+    }
+
+    async fn backlogs(&self, questions: &Questions) -> Result<BTreeMap<String, Backlog>, RequestError> {
+        let count = |name: &str| {
+            self.topics.get(name).map_or(0, |topic| topic.read_queue_nums.max(topic.write_queue_nums))
+        };
+        let shrinking: Vec<&String> = questions
+            .queues_kept
+            .iter()
+            .filter(|(name, kept)| count(name) > **kept)
+            .map(|(name, _)| name)
+            .collect();
+        let mut backlogs = BTreeMap::new();
+        if shrinking.is_empty() {
+            return Ok(backlogs);
+        }
+        // Before the queues, so that a timer that fires in between is counted in one of the two.
+        let timers = survey::pending_timers_by_topic(&self.client).await?;
+        for name in shrinking {
+            let queues = survey::queues(&self.client, name).await?;
+            // Of a topic that is closed for reading, brokers show only the queues that are written.
+            if queues.contains_key(&(count(name) - 1)) {
+                let queues = queues.into_iter().map(|(id, at)| (id, at.min_offset..at.max_offset)).collect();
+                let timers = timers.get(name).copied().unwrap_or(0);
+                backlogs.insert(name.clone(), Backlog { queues, timers, offsets: BTreeMap::new() });
+            }
+        }
+        for (key, offsets) in replica::offsets(&self.client).await? {
+            if let Some((topic, group)) = key.split_once('@')
+                && let Some(backlog) = backlogs.get_mut(topic)
+            {
+                backlog.offsets.insert(group.to_owned(), offsets);
+            }
+        }
+        Ok(backlogs)
+    }
+
+    async fn make(&self, batch: &[&Call]) -> Result<(), RequestError> {
+        let (client, mut topics, mut groups) = (&self.client, Vec::new(), Vec::new());
+        for Call { entity: Entity { kind, name }, change, .. } in batch {
+            match (change, kind) {
+                (Change::Topic(topic), _) => {
+                    topics.push(wire::topic_config(name, topic, self.topics.get(name)))
+                }
+                (Change::Group(group), _) => {
+                    groups.push(wire::group_config(name, group, self.groups.get(name)))
+                }
+                (Change::User(user), _) => self.put_user(name, user).await?,
+                (Change::Delete, Kind::Topic) => broker::delete_topic(client, name).await?,
+                (Change::Delete, Kind::Group) => groups::requests::delete(client, name).await?,
+                (Change::Delete, Kind::User) => users::delete_user(client, name, TIMEOUT).await?,
+            }
+        }
+        if !topics.is_empty() {
+            broker::create_topics(client, topics, BATCH_TIMEOUT).await?;
+        }
+        if !groups.is_empty() {
+            broker::create_groups(client, groups, BATCH_TIMEOUT).await?;
+        }
+        Ok(())
+    }
+
+    /// A user is enabled only once its rights are in place: a `Deny` may be all that limits it.
+    async fn put_user(&self, name: &str, user: &User) -> Result<(), RequestError> {
+        let found = self.users.get(name);
+        let meanwhile =
+            User { enabled: user.enabled && found.is_some_and(|found| found.enabled), ..user.clone() };
+        match found {
+            None => users::create_user(&self.client, &wire::user_info(name, &meanwhile), TIMEOUT).await?,
+            Some(_) => users::update_user(&self.client, &wire::user_info(name, &meanwhile), TIMEOUT).await?,
+        }
+        if found.is_none_or(|found| found.rights != user.rights) {
+            users::set_acl(&self.client, &wire::acl_info(name, &user.rights), TIMEOUT).await?;
+        }
+        if meanwhile != *user {
+            users::update_user(&self.client, &wire::user_info(name, user), TIMEOUT).await?;
+        }
+        Ok(())
+    }
+}

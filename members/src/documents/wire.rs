@@ -1,0 +1,121 @@
+//! Topics, groups and users between the wire's words and the planner's. Pure.
+
+use std::collections::BTreeMap;
+
+use planner::documents::{Group, Password, Rights, Rule, Topic, User};
+use protocol::bodies::acl::{self, AclInfo, EntryInfo, PolicyInfo, UserInfo};
+use protocol::bodies::subscription_group::{GroupRetryPolicyType, SubscriptionGroupConfig};
+use protocol::bodies::topic_config::{TopicConfig, perm};
+use protocol::signature::Secret;
+
+use crate::look::MESSAGE_TYPE;
+
+pub(super) fn topic(config: &TopicConfig) -> Topic {
+    Topic {
+        read_queues: config.read_queue_nums,
+        write_queues: config.write_queue_nums,
+        readable: perm::is_readable(config.perm),
+        writable: perm::is_writeable(config.perm),
+        message_type: config.attributes.get(MESSAGE_TYPE).filter(|kind| *kind != "UNSPECIFIED").cloned(),
+    }
+}
+
+/// In a request, attributes are changes: those that it does not name stay.
+pub(super) fn topic_config(name: &str, topic: &Topic, found: Option<&TopicConfig>) -> TopicConfig {
+    let found = found.cloned().unwrap_or_default();
+    let bit = |is_set: bool, bit: i32| if is_set { bit } else { 0 };
+    TopicConfig {
+        topic_name: name.to_owned(),
+        read_queue_nums: topic.read_queues,
+        write_queue_nums: topic.write_queues,
+        perm: (found.perm & !(perm::READ | perm::WRITE))
+            | bit(topic.readable, perm::READ)
+            | bit(topic.writable, perm::WRITE),
+        attributes: topic
+            .message_type
+            .iter()
+            .map(|kind| (format!("+{MESSAGE_TYPE}"), kind.clone()))
+            .collect(),
+        ..found
+    }
+}
+
+pub(super) fn group(config: &SubscriptionGroupConfig) -> Group {
+    Group {
+        orderly: config.consume_message_orderly,
+        broadcast: config.consume_broadcast_enable,
+        enabled: config.consume_enable,
+        max_retries: config.retry_max_times,
+        exponential: config.group_retry_policy.kind == GroupRetryPolicyType::Exponential,
+    }
+}
+
+pub(super) fn group_config(
+    name: &str,
+    group: &Group,
+    found: Option<&SubscriptionGroupConfig>,
+) -> SubscriptionGroupConfig {
+    let mut config = SubscriptionGroupConfig {
+        group_name: name.to_owned(),
+        consume_message_orderly: group.orderly,
+        consume_broadcast_enable: group.broadcast,
+        consume_enable: group.enabled,
+        retry_max_times: group.max_retries,
+        attributes: BTreeMap::new(),
+        ..found.cloned().unwrap_or_default()
+    };
+    config.group_retry_policy.kind =
+        if group.exponential { GroupRetryPolicyType::Exponential } else { GroupRetryPolicyType::Customized };
+    config
+}
+
+pub(super) fn user(info: &UserInfo, acl: Option<&AclInfo>) -> User {
+    let text = |secret: &Option<Secret>| secret.as_ref().map(|secret| secret.expose().to_owned());
+    let mut rights = Rights::default();
+    for policy in acl.iter().flat_map(|acl| &acl.policies) {
+        let is_default = policy.policy_type.as_deref() == Some(acl::DEFAULT);
+        let rules = if is_default { &mut rights.default } else { &mut rights.custom };
+        for EntryInfo { resource, actions, source_ips, decision } in policy.entries.iter().cloned() {
+            let (actions, sources) = (actions.into_iter().collect(), source_ips.into_iter().collect());
+            rules.insert(resource, Rule { allows: decision == acl::ALLOW, actions, sources });
+        }
+    }
+    User {
+        is_super: info.user_type.as_deref() == Some(acl::SUPER),
+        enabled: info.user_status.as_deref() != Some(acl::DISABLE),
+        password: Password {
+            current: text(&info.password).unwrap_or_default(),
+            previous: text(&info.previous_password).zip(info.previous_until_ms),
+        },
+        rights,
+    }
+}
+
+pub(super) fn user_info(name: &str, user: &User) -> UserInfo {
+    let (previous, previous_until_ms) = user.password.previous.clone().unzip();
+    UserInfo {
+        username: name.to_owned(),
+        password: Some(&user.password.current).filter(|password| !password.is_empty()).map(Secret::new),
+        user_type: Some(if user.is_super { acl::SUPER } else { acl::NORMAL }.to_owned()),
+        user_status: Some(if user.enabled { acl::ENABLE } else { acl::DISABLE }.to_owned()),
+        previous_password: previous.map(Secret::new),
+        previous_until_ms,
+    }
+}
+
+pub(super) fn acl_info(name: &str, rights: &Rights) -> AclInfo {
+    let entry = |(resource, rule): (&String, &Rule)| EntryInfo {
+        resource: resource.clone(),
+        actions: rule.actions.iter().cloned().collect(),
+        source_ips: rule.sources.iter().cloned().collect(),
+        decision: if rule.allows { acl::ALLOW } else { acl::DENY }.to_owned(),
+    };
+    let policies = [(acl::CUSTOM, &rights.custom), (acl::DEFAULT, &rights.default)]
+        .into_iter()
+        .filter(|(_, rules)| !rules.is_empty())
+        .map(|(kind, rules)| PolicyInfo {
+            policy_type: Some(kind.to_owned()),
+            entries: rules.iter().map(entry).collect(),
+        });
+    AclInfo { subject: acl::subject(name), policies: policies.collect() }
+}
