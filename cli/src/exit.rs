@@ -108,6 +108,10 @@ pub fn in_words(error: &anyhow::Error) -> String {
 }
 
 fn remedy(cause: &(dyn std::error::Error + 'static)) -> Option<String> {
+    // By the brokers' words, because the refusal comes wrapped in many kinds of error.
+    if cause.to_string().contains("username cannot be null.") {
+        return Some("the cluster wants to know who is asking: give --user and --secret-file".to_owned());
+    }
     let create = |topic: &str| Some(format!("create it with: gantry topic create {topic}"));
     if let Some(SendError::Failed { topic, source, .. }) = cause.downcast_ref::<SendError>()
         && source.refusal() == Some(ResponseCode::TOPIC_NOT_EXIST)
@@ -122,7 +126,7 @@ fn remedy(cause: &(dyn std::error::Error + 'static)) -> Option<String> {
     match route {
         RouteError::NoTopic(topic) => create(topic),
         RouteError::NoNameServer(error) if error.refusal().is_none() => {
-            Some("is the cluster up? gantry up starts one; -n HOST:PORT names another, -n NAMESPACE one in Kubernetes".to_owned())
+            Some("is the cluster up? gantry up starts one; -n HOST:PORT names another, -n NAMESPACE one in Kubernetes; one that requires TLS needs --ca".to_owned())
         }
         RouteError::NoNameServer(_) | RouteError::NoneGiven => None,
     }

@@ -15,6 +15,7 @@
 //! | `controllers.rs` | `gantry controllers`: shows them and their elections, and rebuilds them |
 //! | `topic.rs` | `gantry topic`: lists, creates, deletes, describes |
 //! | `group.rs`, `group/` | `gantry group`: consumer groups, their members, and having them go on elsewhere |
+//! | `access.rs`, `access/` | `gantry access`: users and rights, documents applied once, the import of a `plain_acl.yml` |
 //! | `transaction.rs` | `gantry transaction`: those that wait for their producers, and those given up |
 //! | `store.rs` | `gantry store`: checks and shows a stopped broker's files |
 //! | `bench.rs` | `gantry bench`: measures a broker |
@@ -22,6 +23,7 @@
 //! | `member.rs` | hidden: one member of a local cluster |
 //! | `scan.rs` | all a topic holds at one moment, in the order in which it was stored |
 //! | `whom.rs` | whom a command asks: a name server, or a cluster in Kubernetes |
+//! | `login.rs` | as whom it asks, and whom it trusts |
 //! | `operated.rs` | status and annotations of a cluster with controllers, in Kubernetes or at `gantry up` |
 //! | `name_server.rs` | what a command waits for at name servers |
 //! | `kubernetes.rs`, `kubernetes/` | how a command reaches Kubernetes, what it reads there, and members from outside |
@@ -36,6 +38,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
+mod access;
 mod bench;
 mod completions;
 mod consume;
@@ -45,6 +48,7 @@ mod exit;
 mod explain;
 mod group;
 mod kubernetes;
+mod login;
 mod manifest_file;
 mod manual;
 mod member;
@@ -89,6 +93,7 @@ enum Command {
     DeadLetters(dead_letters::Arguments),
     Topic(topic::Arguments),
     Group(group::Arguments),
+    Access(access::Arguments),
     Transaction(transaction::Arguments),
     Status(status::Arguments),
     Switchover(switchover::Arguments),
@@ -119,6 +124,7 @@ fn main() -> ExitCode {
         Command::DeadLetters(arguments) => dead_letters::run(&arguments),
         Command::Topic(arguments) => topic::run(&arguments),
         Command::Group(arguments) => group::run(&arguments),
+        Command::Access(arguments) => access::run(&arguments),
         Command::Transaction(arguments) => transaction::run(&arguments),
         Command::Status(arguments) => status::run(&arguments),
         Command::Explain(arguments) => explain::run(&arguments),

@@ -12,8 +12,12 @@ pub const QUICKSTART: &str = include_str!("../../deploy/quickstart.yaml");
 /// # Errors
 /// The file cannot be read, or is no text.
 pub fn read(file: &Path) -> anyhow::Result<String> {
-    let text = std::fs::read(file).map_err(anyhow::Error::from).and_then(|bytes| decode(&bytes));
-    text.with_context(|| format!("read manifest {}", file.display()))
+    text(file).with_context(|| format!("read manifest {}", file.display()))
+}
+
+/// The same for any file that a person has written; the caller says which.
+pub fn text(file: &Path) -> anyhow::Result<String> {
+    decode(&std::fs::read(file)?)
 }
 
 /// Windows PowerShell writes UTF-16 when output goes to a file, and others put a mark before UTF-8.

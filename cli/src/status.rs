@@ -4,7 +4,7 @@
 use clap::Args;
 use client::health::{Row, Status, judge, observe};
 use client::routes::Routes;
-use client::{ClientOptions, Connections, words};
+use client::{Connections, words};
 use comfy_table::CellAlignment;
 
 use crate::exit::{DEGRADED, Failure};
@@ -37,7 +37,7 @@ pub struct Arguments {
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     match whom::whom(&arguments.whom, arguments.name.as_ref())? {
         Whom::NameServer { address, cluster } => {
-            let routes = Routes::new(Connections::new(ClientOptions::default()), &address);
+            let routes = Routes::new(Connections::new(arguments.whom.login.options()?), &address);
             by_name_server(&routes, cluster.as_deref(), arguments.output)
         }
         Whom::Kubernetes { name, place } => {

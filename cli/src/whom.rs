@@ -1,11 +1,12 @@
 //! Whom a command asks: a name server, or a cluster in Kubernetes. The same words in all commands. But for `routes` pure.
 
 use clap::Args;
+use client::Connections;
 use client::admin::Admin;
 use client::routes::Routes;
-use client::{ClientOptions, Connections};
 
 use crate::kubernetes::{Place, forward, is_plugin};
+use crate::login;
 
 #[derive(Args, Default)]
 #[group(skip)]
@@ -26,6 +27,8 @@ pub struct Arguments {
     /// The context of the kubeconfig; without it the current one
     #[arg(long, value_name = "NAME", global = true)]
     context: Option<String>,
+    #[command(flatten)]
+    pub login: login::Arguments,
 }
 
 /// Who is asked.
@@ -72,6 +75,11 @@ pub fn whom(arguments: &Arguments, name: Option<&String>) -> anyhow::Result<Whom
 }
 
 impl Arguments {
+    /// Returns the value of `--cluster`.
+    pub fn cluster(&self) -> Option<&str> {
+        self.cluster.as_deref()
+    }
+
     /// Returns the routes to a cluster's topics.
     ///
     /// # Errors
@@ -79,7 +87,7 @@ impl Arguments {
     pub async fn routes(&self) -> anyhow::Result<Routes> {
         match decide(self, None, About::Topics, Surroundings::look())? {
             Whom::NameServer { address, cluster } => {
-                let routes = Routes::new(Connections::new(ClientOptions::default()), &address);
+                let routes = Routes::new(Connections::new(self.login.options()?), &address);
                 let Some(cluster) = cluster else { return Ok(routes) };
                 Admin::new(routes.clone()).cluster_info_with(&cluster).await?;
                 Ok(routes.only(&cluster))
@@ -90,7 +98,7 @@ impl Arguments {
                     Some(name) => name,
                     None => kubernetes.only_cluster().await?,
                 };
-                forward::routes(kubernetes, &name).await
+                forward::routes(kubernetes, &name, self.login.options()?).await
             }
         }
     }

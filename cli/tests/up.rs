@@ -198,7 +198,7 @@ fn without_a_cluster_commands_say_how_to_get_one() {
     assert_eq!(
         words.lines().last(),
         Some(
-            "is the cluster up? gantry up starts one; -n HOST:PORT names another, -n NAMESPACE one in Kubernetes"
+            "is the cluster up? gantry up starts one; -n HOST:PORT names another, -n NAMESPACE one in Kubernetes; one that requires TLS needs --ca"
         )
     );
 }

@@ -32,7 +32,7 @@ const REMOTING: &str = "remoting";
 ///
 /// # Errors
 /// There is no such cluster, or none of its name servers has an address yet.
-pub async fn routes(kubernetes: Kubernetes, name: &str) -> anyhow::Result<Routes> {
+pub async fn routes(kubernetes: Kubernetes, name: &str, options: ClientOptions) -> anyhow::Result<Routes> {
     let cluster = ClusterFacts::read(&kubernetes.the_cluster(name).await?)?;
     let name_servers = cluster.status.endpoints.name_servers.filter(|addresses| !addresses.is_empty());
     let name_servers = name_servers.with_context(|| {
@@ -43,9 +43,10 @@ pub async fn routes(kubernetes: Kubernetes, name: &str) -> anyhow::Result<Routes
         kubernetes,
         cluster: name.to_owned(),
         name_servers: name_servers.split(';').map(str::to_owned).collect(),
+        options: options.clone(),
         brokers: Mutex::default(),
     };
-    Ok(Routes::new(Connections::by(Arc::new(forward), ClientOptions::default()), &name_servers))
+    Ok(Routes::new(Connections::by(Arc::new(forward), options), &name_servers))
 }
 
 struct Forward {
@@ -53,6 +54,7 @@ struct Forward {
     pods: Api<Pod>,
     cluster: String,
     name_servers: Vec<String>,
+    options: ClientOptions,
     /// By the addresses that name servers tell clients.
     brokers: Mutex<BTreeMap<String, Port>>,
 }
@@ -95,7 +97,7 @@ impl Forward {
         for addr in &self.name_servers {
             let asked = async {
                 let begins = self.forward(&name_server(addr)?).await?;
-                let client = Client::connect(&begins, ClientOptions::default()).await?;
+                let client = Client::connect(&begins, self.options.clone()).await?;
                 anyhow::Ok(namesrv::cluster_info(&client).await?)
             };
             match asked.await {

@@ -1,0 +1,329 @@
+//! `gantry access`: users and their rights, on every master.
+
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+use anyhow::Context;
+use clap::{ArgGroup, Args, Subcommand};
+use client::broker::TIMEOUT;
+use client::broker_groups::broker_groups;
+use client::routes::Routes;
+use client::{Client, RequestError, Secret, users};
+use manifest::documents::{check_resource, check_source, plain_acl};
+use members::documents::draw_password;
+use planner::Timestamp;
+use protocol::bodies::acl::{self, AclInfo, EntryInfo, PolicyInfo, UserInfo};
+use serde_json::json;
+
+use crate::exit::{BAD_MANIFEST, Failure};
+use crate::name_server::runtime;
+use crate::output::{self, Format};
+use crate::{login, manifest_file, whom};
+
+mod apply;
+mod list;
+
+const PASSWORD_LENGTH: usize = 32;
+const ACTIONS: [&str; 8] = ["All", "Pub", "Sub", "Create", "Update", "Delete", "Get", "List"];
+/// The exit status of an import that could not carry everything over.
+const INCOMPLETE: u8 = 2;
+
+/// Shows and changes users and their rights
+///
+/// Changes go to every master. A user that a RocketMQUser manages is set back to what that says.
+#[derive(Args)]
+pub struct Arguments {
+    #[command(subcommand)]
+    command: Command,
+    #[command(flatten)]
+    whom: whom::Arguments,
+    /// Writes for people, or one JSON object per line
+    #[arg(long, value_enum, default_value_t = Format::Text, global = true)]
+    output: Format,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    /// Lists users, and the broker groups that have them
+    Users,
+    /// Lists the rights of one user, or of all
+    Rights { name: Option<String> },
+    /// Creates a user without rights; prints its password unless one is given
+    Create {
+        name: String,
+        /// The file with its password
+        #[arg(long, value_name = "FILE")]
+        password_file: Option<PathBuf>,
+        /// Lets it do everything
+        #[arg(long = "super")]
+        is_super: bool,
+    },
+    /// Changes a user's password, type or state
+    Update(Update),
+    /// Deletes a user with its rights
+    Delete { name: String },
+    /// Allows actions on a resource, in place of the user's policy for it
+    Allow(Policy),
+    /// Denies actions on a resource, in place of the user's policy for it
+    Deny(Policy),
+    /// Removes a user's policies for a resource
+    Revoke { name: String, resource: String },
+    /// Applies a file's RocketMQUser, RocketMQTopic and RocketMQConsumerGroup documents once; deletes none
+    Apply {
+        /// The file, or - for standard input
+        file: PathBuf,
+        /// Shows what would change
+        #[arg(long)]
+        dry_run: bool,
+    },
+    /// Converts a plain_acl.yml to documents for the RocketMQCluster named by --cluster [default: quickstart]
+    ///
+    /// The output contains the passwords. Exit status 2: something was not carried over, and standard error says what.
+    Import {
+        /// The file, or - for standard input
+        file: PathBuf,
+    },
+}
+
+#[derive(Args)]
+#[command(group(ArgGroup::new("change").required(true).multiple(true)), group(ArgGroup::new("password")))]
+struct Update {
+    name: String,
+    /// The file with its new password
+    #[arg(long, value_name = "FILE", groups = ["change", "password"])]
+    password_file: Option<PathBuf>,
+    /// Generates a new password and prints it
+    #[arg(long, groups = ["change", "password"])]
+    rotate: bool,
+    /// Keeps the previous password valid for this long, such as 1h; without it, that ends at once
+    #[arg(long, value_name = "DURATION", requires = "password", value_parser = duration)]
+    overlap: Option<Duration>,
+    /// Whether it may do everything
+    #[arg(long = "super", value_name = "BOOL", group = "change")]
+    is_super: Option<bool>,
+    /// Whether it is admitted
+    #[arg(long, value_name = "BOOL", group = "change")]
+    enabled: Option<bool>,
+}
+
+#[derive(Args)]
+struct Policy {
+    name: String,
+    /// Such as Topic:orders, Topic:order-*, Group:billing, Cluster:NAME or *
+    #[arg(value_parser = |text: &str| check_resource(text).map(|()| text.to_owned()))]
+    resource: String,
+    /// Separated by commas
+    #[arg(required = true, value_delimiter = ',', ignore_case = true, value_parser = ACTIONS)]
+    actions: Vec<String>,
+    /// Only for requests from these addresses or CIDR ranges
+    #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
+    #[arg(value_parser = |text: &str| check_source(text).map(|()| text.to_owned()))]
+    from: Vec<String>,
+}
+
+pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
+    let format = arguments.output;
+    runtime()?.block_on(async {
+        let routes = arguments.whom.routes();
+        match &arguments.command {
+            Command::Import { file } => import(file, arguments.whom.cluster().unwrap_or("quickstart")),
+            Command::Apply { file, dry_run } => {
+                apply::apply(apply::read(file)?, &routes.await?, *dry_run, format).await
+            }
+            Command::Users => list::users(&routes.await?, format).await,
+            Command::Rights { name } => list::rights(&routes.await?, name.as_deref(), format).await,
+            Command::Create { name, password_file, is_super } => {
+                Subject { routes: routes.await?, name, format }
+                    .create(password_file.as_deref(), *is_super)
+                    .await
+            }
+            Command::Update(wish) => {
+                Subject { routes: routes.await?, name: &wish.name, format }.update(wish).await
+            }
+            Command::Delete { name } => Subject { routes: routes.await?, name, format }.delete().await,
+            Command::Allow(policy) => {
+                Subject { routes: routes.await?, name: &policy.name, format }.put(policy, acl::ALLOW).await
+            }
+            Command::Deny(policy) => {
+                Subject { routes: routes.await?, name: &policy.name, format }.put(policy, acl::DENY).await
+            }
+            Command::Revoke { name, resource } => {
+                Subject { routes: routes.await?, name, format }.revoke(resource).await
+            }
+        }
+    })
+}
+
+/// The user that a command changes.
+struct Subject<'a> {
+    routes: Routes,
+    name: &'a str,
+    format: Format,
+}
+
+impl Subject<'_> {
+    /// A user that only some masters have is what a failed attempt leaves, so the command can be repeated.
+    async fn create(&self, file: Option<&Path>, is_super: bool) -> anyhow::Result<()> {
+        let (name, password) = (self.name, password(file)?);
+        let mut lacking = false;
+        for group in broker_groups(&self.routes).await? {
+            let get = |client| async move { users::get_user(&client, name, TIMEOUT).await };
+            lacking |= group.ask_master(self.routes.connections(), "look for the user", get).await?.is_none();
+        }
+        anyhow::ensure!(lacking, "user {name} exists; gantry access update changes it");
+        let user = UserInfo {
+            username: name.to_owned(),
+            password: Some(password.clone()),
+            user_type: Some(user_type(is_super)),
+            ..UserInfo::default()
+        };
+        let on =
+            self.tell(async |client| users::put_user(client, &user, TIMEOUT).await.map(|()| true)).await?;
+        self.say("created", &on, file.is_none().then_some(&password))
+    }
+
+    async fn update(&self, wish: &Update) -> anyhow::Result<()> {
+        let file = wish.password_file.as_deref();
+        let user = UserInfo {
+            username: self.name.to_owned(),
+            password: (wish.rotate || file.is_some()).then(|| password(file)).transpose()?,
+            user_type: wish.is_super.map(user_type),
+            user_status: wish
+                .enabled
+                .map(|enabled| if enabled { acl::ENABLE } else { acl::DISABLE }.to_owned()),
+            previous_password: None,
+            previous_until_ms: wish
+                .overlap
+                .map(|overlap| now().checked_add(overlap).unwrap_or(Timestamp::MAX).as_millisecond()),
+        };
+        let drawn = user.password.as_ref().filter(|_| wish.rotate);
+        let on =
+            self.tell(async |client| users::update_user(client, &user, TIMEOUT).await.map(|()| true)).await?;
+        self.say("updated", &on, drawn)
+    }
+
+    async fn delete(&self) -> anyhow::Result<()> {
+        let on = self.tell(async |client| {
+            let exists = users::get_user(client, self.name, TIMEOUT).await?.is_some();
+            users::delete_user(client, self.name, TIMEOUT).await.map(|()| exists)
+        });
+        let on = on.await?;
+        anyhow::ensure!(!on.is_empty(), "there is no user {}; gantry access users lists them", self.name);
+        self.say("deleted", &on, None)
+    }
+
+    async fn put(&self, policy: &Policy, decision: &str) -> anyhow::Result<()> {
+        let entry = EntryInfo {
+            resource: policy.resource.clone(),
+            actions: policy.actions.clone(),
+            source_ips: policy.from.clone(),
+            decision: decision.to_owned(),
+        };
+        let policies = vec![PolicyInfo { policy_type: Some(acl::CUSTOM.to_owned()), entries: vec![entry] }];
+        let acl = AclInfo { subject: acl::subject(self.name), policies };
+        let on = self.tell(async |client| users::put_acl(client, &acl, TIMEOUT).await.map(|()| true)).await?;
+        self.say(&format!("policy for {} set", policy.resource), &on, None)
+    }
+
+    async fn revoke(&self, resource: &str) -> anyhow::Result<()> {
+        let name = self.name;
+        let on = self.tell(async |client| {
+            let Some(found) = users::get_acl(client, name, TIMEOUT).await? else { return Ok(false) };
+            let mut left = found.clone();
+            left.policies
+                .iter_mut()
+                .for_each(|policy| policy.entries.retain(|entry| entry.resource != resource));
+            if left == found {
+                return Ok(false);
+            }
+            left.policies.retain(|policy| !policy.entries.is_empty());
+            users::set_acl(client, &left, TIMEOUT).await.map(|()| true)
+        });
+        let on = on.await?;
+        anyhow::ensure!(
+            !on.is_empty(),
+            "user {name} has no policy for {resource}; gantry access rights {name} lists them"
+        );
+        self.say(&format!("policy for {resource} removed"), &on, None)
+    }
+
+    /// Tells every master, also after one has failed: a withdrawal is to hold wherever it can. Returns the groups on which
+    /// something changed.
+    async fn tell(
+        &self,
+        change: impl AsyncFn(&Client) -> Result<bool, RequestError>,
+    ) -> anyhow::Result<Vec<String>> {
+        let (doing, change) = (format!("change user {}", self.name), &change);
+        let (mut changed, mut failed) = (Vec::new(), None);
+        for group in broker_groups(&self.routes).await? {
+            match group
+                .ask_master(self.routes.connections(), &doing, |client| async move { change(&client).await })
+                .await
+            {
+                Ok(has_changed) => changed.extend(has_changed.then_some(group.name)),
+                Err(error) => failed = failed.or(Some(error)),
+            }
+        }
+        match failed {
+            None => Ok(changed),
+            Some(error) if changed.is_empty() => Err(error.into()),
+            Some(error) => {
+                Err(error).context(format!("done only on {}, so repeat the command", changed.join(", ")))
+            }
+        }
+    }
+
+    fn say(&self, done: &str, on: &[String], password: Option<&Secret>) -> anyhow::Result<()> {
+        let (line, password) =
+            (format!("user {}: {done} on {}", self.name, on.join(", ")), password.map(Secret::expose));
+        match (self.format, password) {
+            (Format::Json, _) => output::json(
+                &json!({ "user": self.name, "done": done, "brokers": on, "password": password }),
+            )?,
+            (Format::Text, None) => output::line(&line)?,
+            // Alone on standard output, so that it can be sent to a file.
+            (Format::Text, Some(password)) => {
+                output::note(&line);
+                output::line(password)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn import(file: &Path, cluster: &str) -> anyhow::Result<()> {
+    let import = plain_acl::import(&input(file)?, cluster)
+        .map_err(|why| Failure::because(BAD_MANIFEST, format!("{}: {why}", file.display())))?;
+    output::line(import.yaml.strip_suffix('\n').unwrap_or_default())?;
+    match import.findings.is_empty() {
+        true => Ok(()),
+        false => Err(Failure::because(
+            INCOMPLETE,
+            format!("not carried over:\n  {}", import.findings.join("\n  ")),
+        )),
+    }
+}
+
+fn input(file: &Path) -> anyhow::Result<String> {
+    let text = match file == Path::new("-") {
+        true => std::io::read_to_string(std::io::stdin()).map_err(Into::into),
+        false => manifest_file::text(file),
+    };
+    text.with_context(|| format!("read {}", file.display()))
+}
+
+fn password(file: Option<&Path>) -> anyhow::Result<Secret> {
+    file.map_or_else(|| Ok(draw_password(PASSWORD_LENGTH)), login::read_password).map(Secret::new)
+}
+
+fn user_type(is_super: bool) -> String {
+    if is_super { acl::SUPER } else { acl::NORMAL }.to_owned()
+}
+
+fn duration(text: &str) -> Result<Duration, &'static str> {
+    manifest::units::parse_duration(text).ok_or(manifest::units::DURATION_FORM)
+}
+
+fn now() -> Timestamp {
+    Timestamp::UNIX_EPOCH + SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default()
+}

@@ -1,0 +1,100 @@
+//! `gantry access users` and `rights`. Each row names the broker groups that have it, so disagreement shows.
+
+use std::collections::BTreeMap;
+
+use client::broker::TIMEOUT;
+use client::broker_groups::{broker_groups, without_master};
+use client::routes::Routes;
+use client::{Client, RequestError, users};
+use protocol::bodies::acl;
+use serde_json::json;
+
+use crate::name_server::masters_away;
+use crate::output::{self, Format};
+use crate::table::table;
+
+pub async fn users(routes: &Routes, format: Format) -> anyhow::Result<()> {
+    let rows = gather(routes, "list users", async |client| {
+        let all = users::list_users(client, TIMEOUT).await?.into_iter();
+        Ok(all
+            .map(|user| {
+                (
+                    user.username,
+                    user.user_type.unwrap_or_default(),
+                    user.user_status.as_deref() != Some(acl::DISABLE),
+                )
+            })
+            .collect())
+    });
+    let mut table = table(["USER", "TYPE", "STATE", "BROKERS"], 4);
+    for ((name, kind, enabled), on) in rows.await? {
+        let state = if enabled { "Enabled" } else { "Disabled" };
+        match format {
+            Format::Json => {
+                output::json(&json!({ "user": name, "type": kind, "state": state, "brokers": on }))?
+            }
+            Format::Text => _ = table.add_row([name, kind, state.to_owned(), on.join(",")]),
+        }
+    }
+    if format == Format::Text {
+        output::line(&table.trim_fmt())?;
+    }
+    Ok(())
+}
+
+pub async fn rights(routes: &Routes, of: Option<&str>, format: Format) -> anyhow::Result<()> {
+    let rows = gather(routes, "list rights", async |client| {
+        let mut rows = Vec::new();
+        for found in users::list_acls(client, TIMEOUT).await? {
+            let name = found.subject.split_once(':').map_or("", |(_, name)| name);
+            for policy in found.policies.into_iter().filter(|_| of.is_none_or(|of| of == name)) {
+                let kind = policy.policy_type.unwrap_or_else(|| acl::CUSTOM.to_owned());
+                for entry in policy.entries {
+                    rows.push((
+                        name.to_owned(),
+                        kind.clone(),
+                        entry.resource,
+                        entry.decision,
+                        entry.actions,
+                        entry.source_ips,
+                    ));
+                }
+            }
+        }
+        Ok(rows)
+    });
+    let mut table = table(["USER", "RESOURCE", "EFFECT", "ACTIONS", "FROM", "TYPE", "BROKERS"], 7);
+    for ((name, kind, resource, effect, actions, sources), on) in rows.await? {
+        let from = if sources.is_empty() { "any".to_owned() } else { sources.join(",") };
+        match format {
+            Format::Json => output::json(&json!({
+                "user": name, "resource": resource, "effect": effect, "actions": actions, "source_ips": sources,
+                "type": kind, "brokers": on,
+            }))?,
+            Format::Text => {
+                _ = table.add_row([name, resource, effect, actions.join(","), from, kind, on.join(",")])
+            }
+        }
+    }
+    if format == Format::Text {
+        output::line(&table.trim_fmt())?;
+    }
+    Ok(())
+}
+
+/// Asks every broker group, and returns each row with the groups that gave it.
+async fn gather<Row: Ord>(
+    routes: &Routes,
+    doing: &str,
+    ask: impl AsyncFn(&Client) -> Result<Vec<Row>, RequestError>,
+) -> anyhow::Result<BTreeMap<Row, Vec<String>>> {
+    let (groups, ask) = (broker_groups(routes).await?, &ask);
+    masters_away(without_master(&groups));
+    let mut rows: BTreeMap<Row, Vec<String>> = BTreeMap::new();
+    for group in groups {
+        for row in group.ask(routes.connections(), doing, |client| async move { ask(&client).await }).await? {
+            rows.entry(row).or_default().push(group.name.clone());
+        }
+    }
+    Ok(rows)
+}

@@ -1,0 +1,239 @@
+//! As whom a command speaks and whom it trusts: from flags, then the environment, then a profile.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, bail};
+use clap::Args;
+use client::tls::Connector;
+use client::{ClientOptions, Credentials, Signer};
+
+use crate::manifest_file;
+
+const HEADING: &str = "Access";
+/// No flag takes the secret itself: every user of a machine can read command lines.
+const SECRET: &str = "GANTRY_SECRET";
+
+#[derive(Args, Default)]
+#[group(skip)]
+pub struct Arguments {
+    /// Signs requests as this user (the access key) [env: GANTRY_USER]
+    #[arg(long, value_name = "NAME", global = true, help_heading = HEADING)]
+    user: Option<String>,
+    /// The file with the user's password [env: GANTRY_SECRET_FILE, or GANTRY_SECRET for the password itself]
+    #[arg(long, value_name = "FILE", global = true, help_heading = HEADING)]
+    secret_file: Option<PathBuf>,
+    /// Connects with TLS and trusts the authorities in this PEM file [env: GANTRY_CA]
+    #[arg(long, value_name = "FILE", global = true, help_heading = HEADING)]
+    ca: Option<PathBuf>,
+    /// A client certificate, PEM [env: GANTRY_CERT]
+    #[arg(long, value_name = "FILE", global = true, help_heading = HEADING)]
+    cert: Option<PathBuf>,
+    /// The private key of the client certificate, PEM [env: GANTRY_CERT_KEY]
+    #[arg(long, value_name = "FILE", global = true, help_heading = HEADING)]
+    cert_key: Option<PathBuf>,
+    /// A name that servers' certificates must have; without it only the authority is checked [env: GANTRY_TLS_SERVER_NAME]
+    #[arg(long, value_name = "NAME", global = true, help_heading = HEADING)]
+    tls_server_name: Option<String>,
+    /// A file with these settings as key=value [env: GANTRY_PROFILE] [default: ~/.config/gantry/profile]
+    #[arg(long, value_name = "FILE", global = true, help_heading = HEADING)]
+    profile: Option<PathBuf>,
+}
+
+/// The settings of one source, or of all together.
+#[derive(Default, Clone)]
+pub struct Login {
+    pub user: Option<String>,
+    pub secret: Option<String>,
+    pub secret_file: Option<PathBuf>,
+    pub ca: Option<PathBuf>,
+    pub cert: Option<PathBuf>,
+    pub key: Option<PathBuf>,
+    pub server_name: Option<String>,
+}
+
+impl Arguments {
+    /// Returns the options of connections, from all three sources.
+    ///
+    /// # Errors
+    /// A file cannot be used, or one of two settings that belong together is missing.
+    pub fn options(&self) -> anyhow::Result<ClientOptions> {
+        self.login(|name| std::env::var(name).ok().filter(|value| !value.is_empty()))?.options()
+    }
+
+    fn login(&self, variable: impl Fn(&str) -> Option<String>) -> anyhow::Result<Login> {
+        let path = |name: &str| variable(name).map(PathBuf::from);
+        let flags = Login {
+            user: self.user.clone(),
+            secret: None,
+            secret_file: self.secret_file.clone(),
+            ca: self.ca.clone(),
+            cert: self.cert.clone(),
+            key: self.cert_key.clone(),
+            server_name: self.tls_server_name.clone(),
+        };
+        let environment = Login {
+            user: variable("GANTRY_USER"),
+            secret: variable(SECRET),
+            secret_file: path("GANTRY_SECRET_FILE"),
+            ca: path("GANTRY_CA"),
+            cert: path("GANTRY_CERT"),
+            key: path("GANTRY_CERT_KEY"),
+            server_name: variable("GANTRY_TLS_SERVER_NAME"),
+        };
+        let folder = path("XDG_CONFIG_HOME").or_else(|| Some(path("HOME")?.join(".config")));
+        let usual = folder.map(|folder| folder.join("gantry/profile")).filter(|file| file.exists());
+        let profile = self.profile.clone().or_else(|| path("GANTRY_PROFILE")).or(usual);
+        let profile = profile.map(|file| Login::from_file(&file)).transpose()?.unwrap_or_default();
+        Ok(flags.over(environment).over(profile))
+    }
+}
+
+impl Login {
+    /// Reads a profile; paths in it are relative to its folder.
+    ///
+    /// # Errors
+    /// It cannot be read, or a line is no setting.
+    pub fn from_file(file: &Path) -> anyhow::Result<Login> {
+        let mut login = Login::default();
+        let text = manifest_file::text(file).with_context(|| format!("read profile {}", file.display()))?;
+        let lines = text.lines().map(str::trim).zip(1..);
+        for (line, number) in lines.filter(|(line, _)| !line.is_empty() && !line.starts_with('#')) {
+            let (key, value) = line.split_once('=').unwrap_or_default();
+            let text = Some(value.trim().to_owned()).filter(|value| !value.is_empty());
+            let path = text.as_ref().map(|path| file.with_file_name(path));
+            match key.trim() {
+                "user" => login.user = text,
+                "secret" => login.secret = text,
+                "secretFile" => login.secret_file = path,
+                "ca" => login.ca = path,
+                "cert" => login.cert = path,
+                "certKey" => login.key = path,
+                "tlsServerName" => login.server_name = text,
+                // The line may be a password, so it is not repeated.
+                _ => bail!(
+                    "profile {}, line {number}: expected key=value with user, secret, secretFile, ca, cert, certKey or tlsServerName",
+                    file.display()
+                ),
+            }
+        }
+        Ok(login)
+    }
+
+    /// Returns the options of connections.
+    ///
+    /// # Errors
+    /// As [`Arguments::options`].
+    pub fn options(&self) -> anyhow::Result<ClientOptions> {
+        Ok(ClientOptions {
+            signer: Signer::new(self.credentials()?),
+            tls: self.connector()?,
+            ..ClientOptions::default()
+        })
+    }
+
+    /// Fills the gaps from a weaker source, but not with the password of another user.
+    fn over(mut self, weaker: Login) -> Login {
+        let is_another = self.user.is_some() && weaker.user.is_some() && self.user != weaker.user;
+        if self.secret.is_none() && self.secret_file.is_none() && !is_another {
+            (self.secret, self.secret_file) = (weaker.secret, weaker.secret_file);
+        }
+        Login {
+            user: self.user.or(weaker.user),
+            ca: self.ca.or(weaker.ca),
+            cert: self.cert.or(weaker.cert),
+            key: self.key.or(weaker.key),
+            server_name: self.server_name.or(weaker.server_name),
+            ..self
+        }
+    }
+
+    fn credentials(&self) -> anyhow::Result<Option<Credentials>> {
+        let secret =
+            self.secret_file.as_deref().map(read_password).transpose()?.or_else(|| self.secret.clone());
+        match (&self.user, secret) {
+            (Some(user), Some(secret)) => Ok(Some(Credentials::new(user, secret))),
+            (Some(user), None) => bail!("user {user} has no password; give --secret-file, or set {SECRET}"),
+            (None, Some(_)) => bail!("a password is given without a user; add --user"),
+            (None, None) => Ok(None),
+        }
+    }
+
+    fn connector(&self) -> anyhow::Result<Connector> {
+        let read = |file: &Path| std::fs::read(file).with_context(|| format!("read {}", file.display()));
+        let identity = match (&self.cert, &self.key) {
+            (Some(cert), Some(key)) => Some((read(cert)?, read(key)?)),
+            (None, None) => None,
+            _ => bail!("a client certificate needs both --cert and --cert-key"),
+        };
+        let Some(ca) = &self.ca else {
+            anyhow::ensure!(
+                identity.is_none() && self.server_name.is_none(),
+                "TLS needs the servers' authority; add --ca"
+            );
+            return Ok(Connector::default());
+        };
+        let identity = identity.as_ref().map(|(cert, key)| (&cert[..], &key[..]));
+        Connector::client(&read(ca)?, identity, self.server_name.as_deref())
+            .with_context(|| format!("set up TLS with authority {}", ca.display()))
+    }
+}
+
+/// Reads a file that holds one password, with or without a newline.
+///
+/// # Errors
+/// It cannot be read, is empty, or has several lines.
+pub fn read_password(file: &Path) -> anyhow::Result<String> {
+    let text =
+        manifest_file::text(file).with_context(|| format!("read the password in {}", file.display()))?;
+    let password = text.trim_end_matches(['\r', '\n']);
+    anyhow::ensure!(
+        !password.trim().is_empty() && !password.contains('\n'),
+        "{} must hold the password as its only line",
+        file.display()
+    );
+    Ok(password.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn flags_beat_the_environment_which_beats_the_profile_and_a_password_stays_with_its_user() {
+        let folder = tempfile::tempdir().unwrap();
+        let profile = folder.path().join("profile");
+        std::fs::write(&profile, "\u{feff}# ops\r\nuser = ops\r\nsecretFile=password\r\n").unwrap();
+        std::fs::write(folder.path().join("password"), "filed=1\r\n").unwrap();
+        let environment = [("GANTRY_USER", "env"), (SECRET, "set")];
+        let cases = [
+            (None, &environment[..0], Some(("ops", "filed=1"))),
+            (Some("ops"), &environment[..], Some(("ops", "filed=1"))),
+            (None, &environment[..], Some(("env", "set"))),
+            (Some("flag"), &environment[1..], Some(("flag", "set"))),
+            (Some("flag"), &environment[..], None),
+        ];
+        for (user, variables, expected) in cases {
+            let arguments = Arguments {
+                user: user.map(str::to_owned),
+                profile: Some(profile.clone()),
+                ..Arguments::default()
+            };
+            let variable = |name: &str| {
+                variables.iter().find(|(known, _)| *known == name).map(|(_, value)| value.to_string())
+            };
+            let found = arguments.login(variable).unwrap().credentials().ok();
+            assert_eq!(
+                found,
+                expected.map(|(user, secret)| Some(Credentials::new(user, secret))),
+                "{user:?} {variables:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn half_of_the_tls_settings_is_refused_instead_of_connecting_in_plain_text() {
+        let named = Login { server_name: Some("mq".into()), ..Login::default() };
+        assert_eq!(named.connector().unwrap_err().to_string(), "TLS needs the servers' authority; add --ca");
+        assert!(Login { cert: Some("tls.crt".into()), ..Login::default() }.connector().is_err());
+    }
+}
