@@ -1,14 +1,12 @@
 //! `gantry message`: finds single messages, says who has consumed them, sends one again.
 
 use clap::{Args, Subcommand};
-use client::again::{again, first_topic, is_on_its_way};
-use client::message::{Message, Received, WRONG_CHECKSUM};
+use client::again::{again, check, first_topic, is_on_its_way};
+use client::message::{Message, Received};
 use client::producer::{Producer, ProducerOptions};
 use client::routes::Routes;
 use client::search::Search;
 use client::tracks::{self, State, Track};
-use protocol::names::{CHECK_MAX_TIME_TOPIC, HALF_TOPIC, TIMER_TOPIC};
-use protocol::properties::names::TIMER_DEL_UNIQKEY;
 use serde_json::json;
 
 use crate::name_server::{masters_away, runtime};
@@ -252,21 +250,7 @@ fn the_one(found: &[Received]) -> anyhow::Result<&Received> {
             one_line(&ids.join(", "))
         );
     }
-    let id = one_line(&message.id);
-    if [HALF_TOPIC, CHECK_MAX_TIME_TOPIC].contains(&message.topic.as_str()) {
-        anyhow::bail!(
-            "message {id} belongs to a transaction that is not committed: its producer decides about it"
-        );
-    }
-    if message.topic == TIMER_TOPIC && found.iter().any(|record| record.property(TIMER_DEL_UNIQKEY).is_some())
-    {
-        anyhow::bail!("message {id} was recalled: have its producer send it again");
-    }
-    if message.damage == Some(WRONG_CHECKSUM) {
-        anyhow::bail!(
-            "message {id} is not what was sent ({WRONG_CHECKSUM}): have its producer send it again"
-        );
-    }
+    check(message, found).map_err(anyhow::Error::msg)?;
     Ok(message)
 }
 

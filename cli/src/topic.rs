@@ -6,35 +6,15 @@ use anyhow::Context;
 use clap::{Args, Subcommand};
 use client::admin::{Admin, QueueBounds, Scope, TopicOn, TopicPut, TopicWish};
 use client::routes::{Route, RouteError, Routes};
-use protocol::bodies::cluster_info::ClusterInfo;
+pub use client::system_topics::is_system_topic;
 use protocol::bodies::topic_config::{TopicConfig, perm};
-use protocol::names::{
-    AUTO_CREATE_TOPIC, BENCHMARK_TOPIC, CHECK_MAX_TIME_TOPIC, DLQ_PREFIX, HALF_TOPIC, MAX_TOPIC,
-    OFFSET_MOVED_EVENT, OP_HALF_TOPIC, RETRY_PREFIX, SCHEDULE_TOPIC, SELF_TEST_TOPIC, TIMER_TOPIC,
-    TRACE_TOPIC, illegal_character,
-};
+use protocol::names::{MAX_TOPIC, illegal_character};
 use serde_json::json;
 
 use crate::name_server::{find_topic, masters_away, runtime, wait_until_known, wait_until_shown};
 use crate::output::{self, Format};
 use crate::table::table;
 use crate::whom;
-
-/// Topics that every broker has for itself.
-const SYSTEM_TOPICS: [&str; 10] = [
-    AUTO_CREATE_TOPIC,
-    BENCHMARK_TOPIC,
-    CHECK_MAX_TIME_TOPIC,
-    HALF_TOPIC,
-    OFFSET_MOVED_EVENT,
-    OP_HALF_TOPIC,
-    SCHEDULE_TOPIC,
-    SELF_TEST_TOPIC,
-    TIMER_TOPIC,
-    TRACE_TOPIC,
-];
-/// Ends the names of topics for replies; one per cluster.
-const REPLY_SUFFIX: &str = "_REPLY_TOPIC";
 
 /// Lists, creates, deletes and describes topics.
 #[derive(Args)]
@@ -249,18 +229,6 @@ fn brokers(route: &Route) -> Vec<&str> {
     route.members.keys().map(String::as_str).collect()
 }
 
-/// Topics that no user made: those each broker starts with, one named after each cluster and broker, and
-/// what groups could not consume.
-pub fn is_system_topic(topic: &str, info: &ClusterInfo) -> bool {
-    SYSTEM_TOPICS.contains(&topic)
-        || topic.starts_with(RETRY_PREFIX)
-        || topic.starts_with(DLQ_PREFIX)
-        || topic.starts_with("rmq_sys_")
-        || topic.ends_with(REPLY_SUFFIX)
-        || info.cluster_addr_table.contains_key(topic)
-        || info.broker_addr_table.contains_key(topic)
-}
-
 fn topic_name(text: &str) -> Result<String, String> {
     if text.is_empty() || text.len() > MAX_TOPIC {
         return Err(format!("must have 1 to {MAX_TOPIC} characters"));
@@ -273,6 +241,8 @@ fn topic_name(text: &str) -> Result<String, String> {
 
 #[cfg(test)]
 mod tests {
+    use protocol::bodies::cluster_info::ClusterInfo;
+
     use client::admin::USUAL_QUEUES;
 
     use super::*;

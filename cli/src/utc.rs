@@ -1,15 +1,7 @@
 //! A time as people read and write it: `2026-11-21T13:27:45.123Z`. Pure.
 
+pub use client::words::utc as format;
 use planner::Timestamp;
-
-/// Writes milliseconds since 1970 as UTC.
-pub fn format(ms: i64) -> String {
-    let (seconds, millis) = (ms.div_euclid(1_000), ms.rem_euclid(1_000));
-    let (days, second) = (seconds.div_euclid(86_400), seconds.rem_euclid(86_400));
-    let (year, month, day) = civil(days);
-    let (hour, minute, second) = (second / 3_600, second / 60 % 60, second % 60);
-    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{millis:03}Z")
-}
 
 /// Reads a time as ms since 1970: one as [`format()`] writes it, also shorter or with another zone, or how long ago it is: `90m`.
 pub fn parse(text: &str, now_ms: i64) -> Result<i64, String> {
@@ -34,21 +26,6 @@ pub fn span(text: &str) -> Option<i64> {
         _ => return None,
     };
     text[..text.len() - 1].parse::<u32>().ok().map(|count| i64::from(count) * unit)
-}
-
-/// The Gregorian date of a day counted from 1970. Years begin in March here, so that the leap day is the
-/// last one; 400 years have 146097 days.
-fn civil(days: i64) -> (i64, i64, i64) {
-    let from_year_0 = days + 719_468;
-    let era = from_year_0.div_euclid(146_097);
-    let day_of_era = from_year_0.rem_euclid(146_097);
-    let year_of_era = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let month_from_march = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * month_from_march + 2) / 5 + 1;
-    let month = if month_from_march < 10 { month_from_march + 3 } else { month_from_march - 9 };
-    let year = year_of_era + era * 400 + i64::from(month <= 2);
-    (year, month, day)
 }
 
 #[cfg(test)]

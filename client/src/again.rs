@@ -5,7 +5,8 @@ use protocol::names::{
 };
 use protocol::properties::names;
 
-use crate::message::{Message, Received};
+use crate::message::{Message, Received, WRONG_CHECKSUM, unique_key_of};
+use crate::words::{one_line, times, utc};
 
 /// Properties that producers, brokers and consumers give a message on its way (P§4.4). A new message gets its own.
 const OF_THE_WAY: [&str; 57] = [
@@ -96,6 +97,77 @@ pub fn again(stored: &Received, topic: &str) -> Message {
         tag: stored.tag().filter(|tag| !tag.is_empty()).map(str::to_owned),
         keys: keys.split(' ').filter(|key| !key.is_empty()).map(str::to_owned).collect(),
         properties: stored.properties.iter().filter(of_the_application).cloned().collect(),
+    }
+}
+
+/// Says why a message must not be sent again. `records` are all that have its id.
+pub fn check(message: &Received, records: &[Received]) -> Result<(), String> {
+    let id = one_line(&message.id);
+    if [HALF_TOPIC, CHECK_MAX_TIME_TOPIC].contains(&message.topic.as_str()) {
+        return Err(format!(
+            "message {id} belongs to a transaction that is not committed: its producer decides about it"
+        ));
+    }
+    let recalls = |record: &Received| record.property(names::TIMER_DEL_UNIQKEY).is_some();
+    if message.topic == TIMER_TOPIC && records.iter().any(recalls) {
+        return Err(format!("message {id} was recalled: have its producer send it again"));
+    }
+    if message.damage == Some(WRONG_CHECKSUM) {
+        return Err(format!(
+            "message {id} is not what was sent ({WRONG_CHECKSUM}): have its producer send it again"
+        ));
+    }
+    Ok(())
+}
+
+/// Returns the id of the message that is made of a dead letter. Never change it: letters would be sent twice.
+pub fn copy_id(letter: &Received) -> String {
+    unique_key_of(&letter.offset_id(), letter.store_timestamp)
+}
+
+/// Says how a message came to where it is, unless it is simply where its producer sent it.
+pub fn way(message: &Received) -> Option<String> {
+    let property = |name| message.property(name).filter(|value| !value.is_empty());
+    let first = first_topic(message).unwrap_or("unknown");
+    let failed = format!("after it failed {}; first in topic {first}", times(message.reconsume_times));
+    let delay = property(names::DELAY).map(|level| format!("delay level {}", one_line(level)));
+    let producer = one_line(property(names::PRODUCER_GROUP).unwrap_or("unknown"));
+    if let Some(group) = message.topic.strip_prefix(RETRY_PREFIX) {
+        let popping =
+            property(names::ORIGIN_GROUP).filter(|by| protocol::pop::origin(&message.topic, by).is_some());
+        let group = popping.unwrap_or(group);
+        return Some(format!("tried again by group {group} {failed}"));
+    }
+    if let Some(group) = message.topic.strip_prefix(DLQ_PREFIX) {
+        return Some(format!("given up by group {group} {failed}"));
+    }
+    match message.topic.as_str() {
+        SCHEDULE_TOPIC => {
+            let target = property(names::REAL_TOPIC).unwrap_or("unknown");
+            let delay = delay.unwrap_or_else(|| "a delay".to_owned());
+            Some(match target.strip_prefix(RETRY_PREFIX) {
+                Some(group) => format!("parked for {delay}, then tried again by group {group} {failed}"),
+                None => format!("parked for {delay}, then delivered in topic {target}"),
+            })
+        }
+        TIMER_TOPIC => {
+            let target = one_line(property(names::REAL_TOPIC).unwrap_or("unknown"));
+            let time = utc(property(names::TIMER_OUT_MS)?.parse().ok()?);
+            Some(match property(names::TIMER_DEL_UNIQKEY) {
+                Some(_) => format!("recalls the message that was for topic {target} at {time}"),
+                None => format!("parked until {time}, then delivered in topic {target}"),
+            })
+        }
+        HALF_TOPIC => Some(format!(
+            "half of a transaction: delivered in topic {first} when producer group {producer} commits it"
+        )),
+        CHECK_MAX_TIME_TOPIC => Some(format!(
+            "half of a transaction that producer group {producer} never decided about; for topic {first}"
+        )),
+        _ if property(names::TRANSACTION_PREPARED) == Some("true") => {
+            Some(format!("committed by producer group {producer} in a transaction"))
+        }
+        _ => delay.map(|delay| format!("delivered after {delay}")),
     }
 }
 

@@ -12,6 +12,7 @@
 //! | [`producer`], [`consumer`]| small; for the proxy, the benchmark, the command line and tests |
 //! | [`search`], [`tracks`]    | finds single messages, and what became of them with each group  |
 //! | [`again`]                 | a stored message as a new one                                   |
+//! | [`system_topics`]         | which topics no user made                                       |
 //! | [`together`]              | several questions at the same time                              |
 //! | [`admin`]                 | operations on a whole cluster, made of those calls              |
 //! | [`groups`]                | those on consumer groups: who is in them, how far they are, going on elsewhere |
@@ -42,6 +43,7 @@ pub mod replica;
 pub mod routes;
 pub mod search;
 pub mod survey;
+pub mod system_topics;
 pub mod together;
 pub mod tracks;
 pub mod transactions;

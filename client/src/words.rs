@@ -27,6 +27,42 @@ pub fn time(ms: i64) -> String {
     }
 }
 
+/// Writes milliseconds since 1970 as UTC.
+pub fn utc(ms: i64) -> String {
+    let (seconds, millis) = (ms.div_euclid(1_000), ms.rem_euclid(1_000));
+    let (days, second) = (seconds.div_euclid(86_400), seconds.rem_euclid(86_400));
+    let (year, month, day) = civil(days);
+    let (hour, minute, second) = (second / 3_600, second / 60 % 60, second % 60);
+    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{millis:03}Z")
+}
+
+/// The Gregorian date of a day counted from 1970. Years begin in March here, so that the leap day is the
+/// last one; 400 years have 146097 days.
+fn civil(days: i64) -> (i64, i64, i64) {
+    let from_year_0 = days + 719_468;
+    let era = from_year_0.div_euclid(146_097);
+    let day_of_era = from_year_0.rem_euclid(146_097);
+    let year_of_era = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
+    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
+    let month_from_march = (5 * day_of_year + 2) / 153;
+    let day = day_of_year - (153 * month_from_march + 2) / 5 + 1;
+    let month = if month_from_march < 10 { month_from_march + 3 } else { month_from_march - 9 };
+    let year = year_of_era + era * 400 + i64::from(month <= 2);
+    (year, month, day)
+}
+
+/// Escapes what could disturb a terminal, line ends too.
+pub fn one_line(text: &str) -> String {
+    let escaped =
+        |letter: char| if letter.is_control() { letter.escape_default().to_string() } else { letter.into() };
+    text.chars().map(escaped).collect()
+}
+
+/// Writes how often something happened.
+pub fn times(count: i32) -> String {
+    if count == 1 { "1 time".to_owned() } else { format!("{count} times") }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

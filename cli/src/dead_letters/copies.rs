@@ -1,16 +1,12 @@
 //! Whether a dead letter was sent again. The message that is made of it gets a unique key that follows from the letter's place in its
 //! broker's log, so the brokers can be asked for it. Nothing else has to be kept, and nothing can disagree with what was sent.
 
+pub use client::again::copy_id as id;
 use client::again::first_topic;
-use client::message::{Received, unique_key_of};
+use client::message::Received;
 use client::routes::Routes;
 use client::search::{KeyOf, Search, Wanted};
 use client::together::together;
-
-/// Returns the id of the message that is made of a letter. Never change it: letters would be sent twice.
-pub fn id(letter: &Received) -> String {
-    unique_key_of(&letter.offset_id(), letter.store_timestamp)
-}
 
 /// Looks for the messages that were made of letters.
 pub struct Copies {

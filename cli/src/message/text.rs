@@ -1,10 +1,10 @@
 //! A message in words, and as JSON. Pure.
 
 use client::again::first_topic;
+pub use client::again::way;
 use client::message::Received;
-use protocol::names::{
-    CHECK_MAX_TIME_TOPIC, DLQ_PREFIX, HALF_TOPIC, RETRY_PREFIX, SCHEDULE_TOPIC, TIMER_TOPIC,
-};
+pub use client::words::one_line;
+use client::words::times;
 use protocol::properties::names;
 use serde_json::{Value, json};
 
@@ -13,11 +13,6 @@ use crate::utc;
 
 /// How many characters of a content people see.
 const LONGEST_BODY: usize = 10_000;
-
-/// Escapes what could disturb a terminal, line ends too.
-pub fn one_line(text: &str) -> String {
-    text.chars().flat_map(escaped).collect()
-}
 
 /// Returns the cells of a message in a table.
 pub fn row(message: &Received) -> [String; 8] {
@@ -61,10 +56,6 @@ pub fn everything(message: &Received) -> String {
     format!("{}{}", lines.join("\n"), content(message))
 }
 
-fn times(count: i32) -> String {
-    if count == 1 { "1 time".to_owned() } else { format!("{count} times") }
-}
-
 fn size(message: &Received) -> String {
     let (plain, stored) = (message.body.len(), message.stored_body.len());
     match message.damage {
@@ -87,52 +78,6 @@ fn content(message: &Received) -> String {
         shown.push_str("... --output json has all of it");
     }
     format!("\n\n{}", shown.trim_end_matches('\n'))
-}
-
-/// Says how a message came to where it is, unless it is simply where its producer sent it.
-pub fn way(message: &Received) -> Option<String> {
-    let property = |name| message.property(name).filter(|value| !value.is_empty());
-    let first = first_topic(message).unwrap_or("unknown");
-    let failed = format!("after it failed {}; first in topic {first}", times(message.reconsume_times));
-    let delay = property(names::DELAY).map(|level| format!("delay level {}", one_line(level)));
-    let producer = one_line(property(names::PRODUCER_GROUP).unwrap_or("unknown"));
-    if let Some(group) = message.topic.strip_prefix(RETRY_PREFIX) {
-        let popping =
-            property(names::ORIGIN_GROUP).filter(|by| protocol::pop::origin(&message.topic, by).is_some());
-        let group = popping.unwrap_or(group);
-        return Some(format!("tried again by group {group} {failed}"));
-    }
-    if let Some(group) = message.topic.strip_prefix(DLQ_PREFIX) {
-        return Some(format!("given up by group {group} {failed}"));
-    }
-    match message.topic.as_str() {
-        SCHEDULE_TOPIC => {
-            let target = property(names::REAL_TOPIC).unwrap_or("unknown");
-            let delay = delay.unwrap_or_else(|| "a delay".to_owned());
-            Some(match target.strip_prefix(RETRY_PREFIX) {
-                Some(group) => format!("parked for {delay}, then tried again by group {group} {failed}"),
-                None => format!("parked for {delay}, then delivered in topic {target}"),
-            })
-        }
-        TIMER_TOPIC => {
-            let target = one_line(property(names::REAL_TOPIC).unwrap_or("unknown"));
-            let time = utc::format(property(names::TIMER_OUT_MS)?.parse().ok()?);
-            Some(match property(names::TIMER_DEL_UNIQKEY) {
-                Some(_) => format!("recalls the message that was for topic {target} at {time}"),
-                None => format!("parked until {time}, then delivered in topic {target}"),
-            })
-        }
-        HALF_TOPIC => Some(format!(
-            "half of a transaction: delivered in topic {first} when producer group {producer} commits it"
-        )),
-        CHECK_MAX_TIME_TOPIC => Some(format!(
-            "half of a transaction that producer group {producer} never decided about; for topic {first}"
-        )),
-        _ if property(names::TRANSACTION_PREPARED) == Some("true") => {
-            Some(format!("committed by producer group {producer} in a transaction"))
-        }
-        _ => delay.map(|delay| format!("delivered after {delay}")),
-    }
 }
 
 /// Returns everything about a message for scripts.

@@ -1,0 +1,35 @@
+//! Which topics no user made. Pure.
+
+use protocol::bodies::cluster_info::ClusterInfo;
+use protocol::names::{
+    AUTO_CREATE_TOPIC, BENCHMARK_TOPIC, CHECK_MAX_TIME_TOPIC, DLQ_PREFIX, HALF_TOPIC, OFFSET_MOVED_EVENT,
+    OP_HALF_TOPIC, RETRY_PREFIX, SCHEDULE_TOPIC, SELF_TEST_TOPIC, TIMER_TOPIC, TRACE_TOPIC,
+};
+
+/// Topics that every broker has for itself.
+const SYSTEM_TOPICS: [&str; 10] = [
+    AUTO_CREATE_TOPIC,
+    BENCHMARK_TOPIC,
+    CHECK_MAX_TIME_TOPIC,
+    HALF_TOPIC,
+    OFFSET_MOVED_EVENT,
+    OP_HALF_TOPIC,
+    SCHEDULE_TOPIC,
+    SELF_TEST_TOPIC,
+    TIMER_TOPIC,
+    TRACE_TOPIC,
+];
+/// Ends the names of topics for replies; one per cluster.
+const REPLY_SUFFIX: &str = "_REPLY_TOPIC";
+
+/// Topics that no user made: those each broker starts with, one named after each cluster and broker, and
+/// what groups could not consume.
+pub fn is_system_topic(topic: &str, info: &ClusterInfo) -> bool {
+    SYSTEM_TOPICS.contains(&topic)
+        || topic.starts_with(RETRY_PREFIX)
+        || topic.starts_with(DLQ_PREFIX)
+        || topic.starts_with("rmq_sys_")
+        || topic.ends_with(REPLY_SUFFIX)
+        || info.cluster_addr_table.contains_key(topic)
+        || info.broker_addr_table.contains_key(topic)
+}
