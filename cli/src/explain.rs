@@ -98,6 +98,20 @@ async fn look(place: &Place, name: Option<&str>) -> anyhow::Result<Explanation> 
         Some(name) => name,
         None => &kubernetes.only_cluster().await?,
     };
+    Ok(examine(&kubernetes, name).await?.explanation)
+}
+
+/// A cluster in Kubernetes, and why it is as it is.
+pub struct Examined {
+    pub json: serde_json::Value,
+    pub cluster: ClusterFacts,
+    pub explanation: Explanation,
+    /// Of the cluster, its pods and its volume claims.
+    pub events: Vec<Event>,
+}
+
+/// Reads a cluster and what belongs to it.
+pub async fn examine(kubernetes: &Kubernetes, name: &str) -> anyhow::Result<Examined> {
     let json = kubernetes.the_cluster(name).await?;
     let cluster = ClusterFacts::read(&json).context(
         "read the cluster's status: another version of the operator wrote it, or somebody by hand",
@@ -122,10 +136,15 @@ async fn look(place: &Place, name: Option<&str>) -> anyhow::Result<Explanation> 
         sets: &sets,
         events: &events,
         classes: classes.as_deref(),
-        lease: lease(&kubernetes).await?,
+        lease: lease(kubernetes).await?,
         others: &others,
     };
-    Ok(explain(&seen, Timestamp::now()))
+    let explanation = explain(&seen, Timestamp::now());
+    let objects = pods.iter().map(|pod| &pod.metadata).chain(claims.iter().map(|claim| &claim.metadata));
+    let ours = Vec::from_iter(objects.map(|object| object.name.as_deref()).chain([Some(name)]));
+    let events =
+        events.into_iter().filter(|event| ours.contains(&event.involved_object.name.as_deref())).collect();
+    Ok(Examined { json, cluster, explanation, events })
 }
 
 /// The lease of the operator, wherever it runs; not known where the user may not look. The last renewed one: some may be

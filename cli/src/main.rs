@@ -3,6 +3,7 @@
 //! | File | Idea |
 //! |---|---|
 //! | `up.rs`, `up/lines.rs` | `gantry up`: a manifest as a cluster on this machine, and what it writes |
+//! | `console.rs`, `console/` | `gantry console`: the web console |
 //! | `produce.rs` | `gantry produce`: sends messages |
 //! | `consume.rs` | `gantry consume`: shows messages |
 //! | `message.rs`, `message/` | `gantry message`: finds single messages, says who has consumed them, sends them again |
@@ -41,6 +42,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 mod access;
 mod bench;
 mod completions;
+mod console;
 mod consume;
 mod controllers;
 mod dead_letters;
@@ -87,6 +89,7 @@ enum Command {
     Up(up::Arguments),
     Plan(plan::Arguments),
     Explain(explain::Arguments),
+    Console(console::Arguments),
     Produce(produce::Arguments),
     Consume(consume::Arguments),
     Message(message::Arguments),
@@ -118,6 +121,7 @@ fn main() -> ExitCode {
     let result = match command {
         Command::Up(arguments) => up::run(&arguments),
         Command::Plan(arguments) => return exit::report_status(plan::run(&arguments)),
+        Command::Console(arguments) => console::run(&arguments),
         Command::Produce(arguments) => produce::run(&arguments),
         Command::Consume(arguments) => consume::run(&arguments),
         Command::Message(arguments) => message::run(&arguments),

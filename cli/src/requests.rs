@@ -66,7 +66,7 @@ pub fn restart(arguments: &Restart) -> anyhow::Result<()> {
 }
 
 /// Returns for what its members wait before they restart, or some of them.
-fn restart_waits(manifest: &Validated, now: Timestamp) -> Option<String> {
+pub fn restart_waits(manifest: &Validated, now: Timestamp) -> Option<String> {
     let spec = &manifest.cluster().spec;
     let rollout = &spec.brokers.rollout;
     if spec.paused {
@@ -117,7 +117,7 @@ fn done(cluster: &ClusterFacts, text: &str) -> anyhow::Result<()> {
 }
 
 /// Returns the rollout that waits.
-fn rollout_to_approve(cluster: &ClusterFacts) -> anyhow::Result<String> {
+pub fn rollout_to_approve(cluster: &ClusterFacts) -> anyhow::Result<String> {
     let waits = |reason: &str| cluster.status.conditions.iter().any(|condition| condition.reason == reason);
     match &cluster.status.rollout {
         Some(rollout) if waits("AwaitingApproval") => Ok(rollout.id.clone()),

@@ -80,6 +80,11 @@ impl Arguments {
         self.cluster.as_deref()
     }
 
+    /// Returns the context of the kubeconfig, if one is named.
+    pub fn context(&self) -> Option<String> {
+        self.context.clone()
+    }
+
     /// Returns the routes to a cluster's topics.
     ///
     /// # Errors

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod api_server;
+mod in_console;
 mod laptop;
 mod place;
 

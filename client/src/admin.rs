@@ -303,7 +303,7 @@ fn server(doing: impl Fn() -> String) -> impl FnOnce(RequestError) -> AdminError
 }
 
 /// Returns a topic as a broker has it. One that does not know the request has all of them in one answer.
-async fn find_topic(client: &Client, topic: &str) -> Result<Option<TopicConfig>, RequestError> {
+pub async fn find_topic(client: &Client, topic: &str) -> Result<Option<TopicConfig>, RequestError> {
     match broker::topic_config(client, topic).await {
         Ok(config) => Ok(Some(config)),
         Err(error) => match error.refusal() {

@@ -91,7 +91,8 @@ pub async fn broker_groups(routes: &Routes) -> Result<Vec<BrokerGroup>, AdminErr
     }
 }
 
-pub(crate) fn groups(info: &ClusterInfo, cluster: Option<&str>) -> Vec<BrokerGroup> {
+/// Returns the broker groups that a name server has listed, all or those of one cluster.
+pub fn groups(info: &ClusterInfo, cluster: Option<&str>) -> Vec<BrokerGroup> {
     let ours =
         info.broker_addr_table.values().filter(|broker| cluster.is_none_or(|name| broker.cluster == name));
     let group = |broker: &BrokerData| BrokerGroup {

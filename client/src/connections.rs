@@ -36,6 +36,12 @@ impl Connections {
         Self { options, way: Some(way), ..Self::default() }
     }
 
+    /// Creates an empty set that goes the same way and signs as another user.
+    pub fn signed_by(&self, user: crate::Credentials) -> Self {
+        let options = ClientOptions { signer: Signer::new(Some(user)), ..self.options.clone() };
+        Self { options, way: self.way.clone(), ..Self::default() }
+    }
+
     /// Returns what signs the requests of all these connections.
     pub fn signer(&self) -> &Signer {
         &self.options.signer

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::stats::TopicOffset;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::codes::ResponseCode;
@@ -45,6 +46,8 @@ pub struct Summary {
     pub topics: BTreeSet<String>,
     /// Ids of its members that are connected.
     pub members: BTreeSet<String>,
+    /// Whether they share messages; `None` while none is connected.
+    pub message_model: Option<MessageModel>,
     /// Messages that it has not read yet.
     pub lag: i64,
     /// Its settings, of the first broker that has the group.
@@ -115,6 +118,7 @@ impl Groups {
                 group.topics.extend(theirs.topics);
                 group.members.extend(theirs.members);
                 group.lag += theirs.lag;
+                group.message_model = group.message_model.or(theirs.message_model);
                 group.settings = group.settings.take().or(theirs.settings);
             }
         }
@@ -198,6 +202,7 @@ async fn list_at(client: Client) -> Result<BTreeMap<String, Summary>, RequestErr
     let mut bounds: BTreeMap<String, BTreeMap<i32, TopicOffset>> = BTreeMap::new();
     for (name, group) in &mut groups {
         if let Some(connected) = survey::consumers(&client, name).await? {
+            group.message_model = Some(connected.message_model);
             group.members.extend(connected.connection_set.into_iter().map(|member| member.client_id));
             group.topics.extend(connected.subscription_table.into_keys());
         }

@@ -32,6 +32,8 @@ pub struct Observed {
 /// What a broker said of itself.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Answer {
+    /// All its runtime facts by name.
+    pub facts: BTreeMap<String, String>,
     pub log_end: Option<i64>,
     /// How full the disk of its store is.
     pub disk_used_percent: Option<i64>,
@@ -88,6 +90,7 @@ impl Answer {
         let used = used.filter(|ratio| (0.0..=1.0).contains(ratio));
         let permission = fact("brokerPermission").and_then(|permission| permission.parse::<i32>().ok());
         Answer {
+            facts: facts.clone(),
             log_end: fact("commitLogMaxOffset").and_then(|end| end.parse().ok()),
             disk_used_percent: used.map(|ratio| (ratio * 100.0).round() as i64),
             disk_full: match fact("diskFull") {

@@ -196,6 +196,14 @@ pub fn read_records(records: &[u8], broker_name: &str) -> Records {
     read
 }
 
+/// Reads records one at a time, so that only one body is unfolded at once. `None` stands for one that cannot be read.
+pub fn each_record(mut records: &[u8], broker_name: &str) -> impl Iterator<Item = Option<Received>> {
+    std::iter::from_fn(move || {
+        let record = records.split_off(..size_of(records)).filter(|record| !record.is_empty())?;
+        Some(read_records(record, broker_name).messages.pop())
+    })
+}
+
 /// Returns how long a record says that it is, or all there is where that cannot be.
 fn size_of(record: &[u8]) -> usize {
     let said = record.first_chunk().map(|size| u32::from_be_bytes(*size) as usize);

@@ -121,6 +121,11 @@ impl Routes {
         self
     }
 
+    /// Leads to the same cluster, over connections of its own that sign as this user.
+    pub fn signed_by(&self, user: crate::Credentials) -> Self {
+        Self { connections: self.connections.signed_by(user), ..self.clone() }
+    }
+
     /// Returns the cluster to which these routes are limited.
     pub fn cluster(&self) -> Option<&str> {
         self.cluster.as_deref()

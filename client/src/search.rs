@@ -183,7 +183,7 @@ impl Search {
         let mut groups: Vec<&Group> = self.groups.iter().collect();
         groups.sort_by_key(|group| !group.addresses.contains(&text));
         for group in groups {
-            match self.ask(group, |client| async move { view(&client, offset).await }).await {
+            match self.ask(group, |client| async move { view(&client, None, offset).await }).await {
                 Ok(record) => {
                     let mut messages = read_records(&record, &group.name).messages;
                     messages.retain(|message| message.store_host == address && message.log_offset == offset);
@@ -279,7 +279,7 @@ impl Wanted {
 }
 
 /// Returns the records of a topic with a key (12); none when there are none.
-async fn query(client: &Client, header: &QueryMessage<'_>) -> Result<Bytes, RequestError> {
+pub async fn query(client: &Client, header: &QueryMessage<'_>) -> Result<Bytes, RequestError> {
     let asked = Asked { client, code: RequestCode::QUERY_MESSAGE, timeout: TIMEOUT };
     let response = asked.any(header, &[]).await?;
     match response.code {
@@ -293,9 +293,9 @@ async fn query(client: &Client, header: &QueryMessage<'_>) -> Result<Bytes, Requ
 ///
 /// # Errors
 /// Refused when there is none.
-async fn view(client: &Client, offset: i64) -> Result<Bytes, RequestError> {
+pub async fn view(client: &Client, topic: Option<&str>, offset: i64) -> Result<Bytes, RequestError> {
     let asked = Asked { client, code: RequestCode::VIEW_MESSAGE_BY_ID, timeout: TIMEOUT };
-    Ok(asked.success(&ViewMessage { topic: None, offset }, &[]).await?.body)
+    Ok(asked.success(&ViewMessage { topic: topic.map(Cow::Borrowed), offset }, &[]).await?.body)
 }
 
 #[cfg(test)]

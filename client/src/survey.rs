@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use protocol::bodies::connection::ConsumerConnection;
+use protocol::bodies::connection::{ConsumerConnection, ProducerTableInfo};
 use protocol::bodies::lite::LiteGroupInfo;
 use protocol::bodies::offsets::DelayOffsetSerializeWrapper;
 use protocol::bodies::stats::{TopicOffset, TopicStatsTable};
@@ -38,6 +38,11 @@ pub async fn consumers(client: &Client, group: &str) -> Result<Option<ConsumerCo
     let asked = body::<ConsumerConnection>(client, RequestCode::GET_CONSUMER_CONNECTION_LIST, &header);
     let connected = unless(ResponseCode::CONSUMER_NOT_ONLINE, asked.await)?;
     Ok(connected.filter(|connected| !connected.connection_set.is_empty()))
+}
+
+/// Returns the producers that are connected, by group (328).
+pub async fn producers(client: &Client) -> Result<ProducerTableInfo, RequestError> {
+    body(client, RequestCode::GET_ALL_PRODUCER_INFO, &NoFields).await
 }
 
 /// Returns how many timer messages wait (61).

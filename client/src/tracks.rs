@@ -190,7 +190,7 @@ fn passes(message: &Received, subscription: &SubscriptionData) -> bool {
 }
 
 /// Returns the groups that consume a topic (300): those connected and those with offsets on it.
-async fn groups_of(client: &Client, topic: &str) -> Result<GroupList, RequestError> {
+pub async fn groups_of(client: &Client, topic: &str) -> Result<GroupList, RequestError> {
     let asked = Asked { client, code: RequestCode::QUERY_TOPIC_CONSUME_BY_WHO, timeout: TIMEOUT };
     let response = asked.success(&TopicName { topic: Cow::Borrowed(topic) }, &[]).await?;
     GroupList::decode(&response.body).map_err(|error| asked.unreadable(error))

@@ -51,6 +51,11 @@ impl ApiServer {
     }
 
     pub fn command(&self, program: PathBuf, arguments: &[&str]) -> Output {
+        self.prepared(program, arguments).output().unwrap()
+    }
+
+    /// Returns a command that will ask this server.
+    pub fn prepared(&self, program: PathBuf, arguments: &[&str]) -> Command {
         let kubeconfig = self.folder.path().join("kubeconfig");
         let text = json!({
             "apiVersion": "v1", "kind": "Config", "current-context": "usual", "users": [{ "name": "u", "user": {} }],
@@ -63,7 +68,8 @@ impl ApiServer {
         std::fs::write(&kubeconfig, text.to_string()).unwrap();
         let mut command = Command::new(program);
         command.args(arguments).env("KUBECONFIG", kubeconfig).env_remove("NAMESRV_ADDR");
-        command.current_dir(self.folder.path()).output().unwrap()
+        command.current_dir(self.folder.path());
+        command
     }
 
     /// Writes a manifest where commands run.

@@ -142,6 +142,14 @@ impl Plan {
         }
     }
 
+    /// Returns the part that concerns one broker group.
+    pub fn on(&self, broker_name: &str) -> Plan {
+        let mut part = self.clone();
+        part.brokers.retain(|broker| broker.name == broker_name);
+        part.moves.retain(|one| one.from.broker_name == broker_name);
+        part
+    }
+
     /// Says whether a group is made for the offsets that it gets.
     pub fn makes_group(&self) -> bool {
         !self.missing.is_empty()

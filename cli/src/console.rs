@@ -1,0 +1,101 @@
+//! `gantry console`: the web console of a cluster.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::rc::Rc;
+
+use anyhow::Context;
+use clap::{Args, ValueEnum};
+use console::{Login, Options, Shutdown};
+use tokio::net::TcpListener;
+
+use crate::name_server::runtime;
+use crate::{output, whom};
+
+mod resource;
+
+/// Serves the web console of a cluster, Gantry's or Apache RocketMQ's, and prints its link.
+///
+/// On loopback the link has a key that logs you in. Any other address needs --password-file or --login users.
+#[derive(Args)]
+pub struct Arguments {
+    /// Where it listens; port 0 takes a free one
+    #[arg(long, value_name = "IP:PORT", default_value = "127.0.0.1:9875")]
+    listen: SocketAddr,
+    /// Takes the key of the link from this file, and prints the link without it
+    #[arg(long, value_name = "FILE", group = "viewers")]
+    key_file: Option<PathBuf>,
+    /// Viewers log in with the password in this file
+    #[arg(long, value_name = "FILE", group = "viewers")]
+    password_file: Option<PathBuf>,
+    /// Viewers log in as users of the cluster, and have their rights
+    #[arg(long = "login", value_name = "AS", value_enum, group = "viewers")]
+    login_as: Option<LoginAs>,
+    /// A name under which it is opened, besides localhost and IP addresses; can be repeated
+    #[arg(long, value_name = "NAME")]
+    host: Vec<String>,
+    /// Refuses all changes
+    #[arg(long)]
+    read_only: bool,
+    /// Samples the brokers' rates every 10 s while nobody looks, so that their chart shows the last hour
+    #[arg(long)]
+    sample: bool,
+    /// Says which topics and users are managed by documents; those are not changed here
+    #[arg(long, value_name = "FILE")]
+    owners_file: Option<PathBuf>,
+    /// Also shows this RocketMQCluster's conditions and events, and can restart it
+    #[arg(long, value_name = "NAMESPACE/NAME")]
+    kubernetes: Option<String>,
+    #[command(flatten, next_help_heading = "Which cluster")]
+    whom: whom::Arguments,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum LoginAs {
+    Users,
+}
+
+pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
+    tracing_subscriber::fmt().with_ansi(false).with_writer(std::io::stderr).init();
+    runtime()?.block_on(serve(arguments))
+}
+
+async fn serve(arguments: &Arguments) -> anyhow::Result<()> {
+    let (login, address) = (login(arguments)?, arguments.listen);
+    login.check(address.ip())?;
+    let options = Options {
+        routes: arguments.whom.routes().await?,
+        login,
+        hosts: arguments.host.clone(),
+        read_only: arguments.read_only,
+        sample: arguments.sample,
+        owners_file: arguments.owners_file.clone(),
+        kubernetes: match &arguments.kubernetes {
+            Some(name) => Some(Rc::new(resource::Cluster::find(name, arguments.whom.context()).await?)),
+            None => None,
+        },
+    };
+    let listener = TcpListener::bind(address)
+        .await
+        .with_context(|| format!("listen on {address} (--listen names another address)"))?;
+    let shutdown = Shutdown::on_signals().context("listen for signals")?;
+    let key = match &options.login {
+        Login::Key(key) if arguments.key_file.is_none() => format!("?key={key}"),
+        _ => String::new(),
+    };
+    output::line(&format!("Console: http://{}/{key}", listener.local_addr()?))?;
+    Ok(console::run(options, listener, shutdown).await?)
+}
+
+fn login(arguments: &Arguments) -> anyhow::Result<Login> {
+    Ok(match (arguments.login_as, &arguments.password_file, &arguments.key_file) {
+        (Some(LoginAs::Users), ..) => Login::Users,
+        (_, Some(file), _) => Login::Password(file.clone()),
+        (.., Some(file)) => {
+            let key = std::fs::read_to_string(file)
+                .with_context(|| format!("read the key in {}", file.display()))?;
+            Login::Key(key.trim().to_owned())
+        }
+        _ => Login::Key(console::random_token()),
+    })
+}

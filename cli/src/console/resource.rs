@@ -1,0 +1,78 @@
+//! Kubernetes for the console: what `gantry explain`, `restart` and `approve` do.
+
+use anyhow::Context;
+use console::kubernetes::{Answer, Event, Resource};
+use planner::Timestamp;
+use planner::labels::{APPROVE, RESTART};
+
+use crate::exit::in_words;
+use crate::explain::{Examined, examine};
+use crate::kubernetes::{Kubernetes, Place};
+use crate::requests::{restart_waits, rollout_to_approve};
+
+const MOST_EVENTS: usize = 30;
+
+/// One `RocketMQCluster`.
+pub struct Cluster {
+    kubernetes: Kubernetes,
+    name: String,
+}
+
+impl Cluster {
+    /// Reads the kubeconfig or the pod's account; nothing is asked yet.
+    pub async fn find(path: &str, context: Option<String>) -> anyhow::Result<Cluster> {
+        let (namespace, name) =
+            path.split_once('/').with_context(|| format!("--kubernetes is {path}; write NAMESPACE/NAME"))?;
+        let place = Place { namespace: Some(namespace.to_owned()), context };
+        Ok(Cluster { kubernetes: place.kubernetes(None).await?, name: name.to_owned() })
+    }
+
+    async fn read(&self) -> anyhow::Result<Resource> {
+        let Examined { json, cluster, explanation, events } = examine(&self.kubernetes, &self.name).await?;
+        let mut events = Vec::from_iter(events.into_iter().map(|event| {
+            Event {
+                time_ms: event
+                    .last_timestamp
+                    .map(|time| time.0)
+                    .or(event.event_time.map(|time| time.0))
+                    .map(Timestamp::as_millisecond),
+                warning: event.type_.as_deref() == Some("Warning"),
+                object: event.involved_object.name.unwrap_or_default(),
+                reason: event.reason.unwrap_or_default(),
+                message: event.message.unwrap_or_default(),
+            }
+        }));
+        events.sort_by_key(|event| std::cmp::Reverse(event.time_ms));
+        events.truncate(MOST_EVENTS);
+        Ok(Resource {
+            awaits_approval: rollout_to_approve(&cluster).ok(),
+            restart_waits: manifest::read(&json)
+                .ok()
+                .and_then(|manifest| restart_waits(&manifest, Timestamp::now())),
+            namespace: cluster.namespace,
+            status: cluster.status,
+            explanation,
+            events,
+        })
+    }
+
+    fn annotate(&self, key: &'static str, value: String) -> Answer<'_, ()> {
+        Box::pin(async move {
+            self.kubernetes.annotate(&self.name, key, Some(&value)).await.map_err(|error| in_words(&error))
+        })
+    }
+}
+
+impl console::kubernetes::Kubernetes for Cluster {
+    fn look(&self) -> Answer<'_, Resource> {
+        Box::pin(async { self.read().await.map_err(|error| in_words(&error)) })
+    }
+
+    fn restart(&self) -> Answer<'_, ()> {
+        self.annotate(RESTART, format!("{:.0}", Timestamp::now()))
+    }
+
+    fn approve<'a>(&'a self, rollout: &'a str) -> Answer<'a, ()> {
+        self.annotate(APPROVE, rollout.to_owned())
+    }
+}

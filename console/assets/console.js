@@ -1,0 +1,77 @@
+// Keeps a live page up to date, and three conveniences. Every page works without this file.
+'use strict';
+
+const REFRESH_MS = 5000;
+const live = document.getElementById('live');
+let paused = false;
+
+// Changes only what differs, so that focus, selection, scrolling and typed text stay.
+function morph(old, fresh) {
+  if (old.isEqualNode(fresh)) return;
+  if (old.nodeName !== fresh.nodeName || old.nodeType !== Node.ELEMENT_NODE) return old.replaceWith(fresh);
+  for (const name of old.getAttributeNames()) if (!fresh.hasAttribute(name)) old.removeAttribute(name);
+  for (const { name, value } of fresh.attributes) if (old.getAttribute(name) !== value) old.setAttribute(name, value);
+  const [olds, freshes] = [[...old.childNodes], [...fresh.childNodes]];
+  freshes.forEach((child, index) => (olds[index] ? morph(olds[index], child) : old.append(child)));
+  olds.slice(freshes.length).forEach((child) => child.remove());
+}
+
+function say(state, words) {
+  live.dataset.state = state;
+  if (live.textContent !== words) live.textContent = words;
+}
+
+async function refresh() {
+  const late = setTimeout(() => say('stale', 'Waiting'), REFRESH_MS);
+  try {
+    const answer = await fetch(location.href);
+    if (answer.redirected) return location.assign(answer.url);
+    if (!answer.ok) return say('stale', 'Out of date');
+    const page = new DOMParser().parseFromString(await answer.text(), 'text/html');
+    if (paused) return;
+    morph(document.querySelector('main'), page.querySelector('main'));
+    say('live', 'Live');
+  } catch {
+    say('stale', 'Out of date');
+  } finally {
+    clearTimeout(late);
+  }
+}
+
+async function tick() {
+  // A hidden tab is no viewer, and costs the brokers nothing.
+  if (!paused && !document.hidden) await refresh();
+  setTimeout(tick, REFRESH_MS);
+}
+
+if (live) {
+  live.hidden = false;
+  say('live', 'Live');
+  setTimeout(tick, REFRESH_MS);
+  live.addEventListener('click', () => {
+    paused = !paused;
+    if (paused) say('paused', 'Paused');
+    else refresh();
+  });
+  document.addEventListener('visibilitychange', () => paused || document.hidden || refresh());
+}
+
+document.addEventListener('keydown', (event) => {
+  if (event.key !== '/' || event.ctrlKey || event.metaKey || event.target.matches('input, textarea, select')) return;
+  event.preventDefault();
+  document.getElementById('search')?.focus();
+});
+
+document.getElementById('back')?.addEventListener('click', (event) => {
+  if (!document.referrer) return;
+  event.preventDefault();
+  history.back();
+});
+
+const toggle = document.getElementById('toggle');
+toggle?.removeAttribute('hidden');
+toggle?.addEventListener('click', () => {
+  const boxes = [...toggle.form.querySelectorAll('[type=checkbox]:enabled')];
+  const checked = !boxes.some((box) => box.checked);
+  for (const box of boxes) box.checked = checked;
+});

@@ -1,0 +1,200 @@
+//! A change takes two steps: a preview that says what will happen, and its confirmation, which works once.
+//!
+//! Each action returns its preview together with the work as a future that nobody has polled yet.
+
+use std::cell::{Cell, OnceCell, RefCell};
+use std::collections::VecDeque;
+use std::rc::Rc;
+use std::time::{Duration, Instant};
+
+use client::broker_groups::{BrokerGroup, without_master};
+use futures::future::LocalBoxFuture;
+use protocol::names::illegal_character;
+use serde::Serialize;
+use tokio::task::spawn_local;
+use tokio::time::timeout;
+
+use crate::problem::{Problem, Result};
+use crate::sessions::random_token;
+use crate::visit::Visit;
+
+mod messages;
+mod offsets;
+mod operator;
+pub mod owners;
+pub mod topics;
+pub mod users;
+
+const PREVIEW_LASTS: Duration = Duration::from_secs(600);
+/// Previews and results that a session keeps.
+const MAX_CHANGES: usize = 8;
+/// After this the viewer gets a page that waits for the result.
+const RESULT_WITHIN: Duration = Duration::from_secs(20);
+
+type Work = LocalBoxFuture<'static, Vec<Outcome>>;
+
+/// The latest changes of a session.
+#[derive(Default)]
+pub struct Changes(RefCell<VecDeque<(String, Rc<Change>)>>);
+
+pub struct Change {
+    pub preview: Preview,
+    pub outcomes: OnceCell<Vec<Outcome>>,
+    pub is_confirmed: Cell<bool>,
+    made: Instant,
+    work: Cell<Option<Work>>,
+}
+
+#[derive(Default, Serialize)]
+pub struct Preview {
+    pub title: String,
+    pub effects: Vec<String>,
+    pub columns: &'static [&'static str],
+    pub rows: Vec<Vec<String>>,
+    /// Whether something is lost or somebody is disturbed.
+    pub dangerous: bool,
+    /// The page that shows what it is about.
+    pub path: String,
+}
+
+/// What came of a change at one broker or queue, or for one message.
+#[derive(Serialize)]
+pub struct Outcome {
+    pub target: String,
+    pub state: State,
+    pub detail: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum State {
+    Done,
+    Failed,
+    Unknown,
+}
+
+/// Works out the change that a form asks for and returns its token. Nothing is changed.
+pub async fn preview(visit: &Visit) -> Result<String> {
+    visit.reader().forget();
+    let change = match visit.fields.required("do")? {
+        "create-topic" => topics::put(visit, true).await,
+        "change-topic" => topics::put(visit, false).await,
+        "delete-topic" => topics::delete(visit).await,
+        "send" => messages::send(visit).await,
+        "resend" => messages::resend(visit).await,
+        "resend-letters" => messages::resend_letters(visit).await,
+        "reset-offsets" => offsets::reset(visit).await,
+        "copy-offsets" => offsets::copy(visit).await,
+        "put-user" => users::put(visit).await,
+        "delete-user" => users::delete(visit).await,
+        "grant" => users::grant(visit).await,
+        "revoke" => users::revoke(visit).await,
+        "restart" => operator::restart(visit).await,
+        "approve" => operator::approve(visit).await,
+        other => Err(Problem::invalid(format!("there is no change called {other:?}"))),
+    }?;
+    let (token, mut changes) = (random_token(), visit.session.changes.0.borrow_mut());
+    changes.push_front((token.clone(), Rc::new(change)));
+    changes.truncate(MAX_CHANGES);
+    Ok(token)
+}
+
+/// Carries out a change unless that has begun already. It goes on when the viewer leaves.
+pub async fn confirm(visit: &Visit, token: &str) -> Result<()> {
+    let change = visit.session.changes.find(token)?;
+    let Some(work) = change.work.take() else { return Ok(()) };
+    change.is_confirmed.set(true);
+    let (console, reader, from) = (visit.console.clone(), visit.reader().clone(), visit.from);
+    let user = visit.user().map(str::to_owned);
+    let task = spawn_local(async move {
+        let _alone = console.changing.lock().await;
+        let title = &change.preview.title;
+        tracing::info!(target: "audit", user, %from, change = title, "confirmed");
+        let outcomes = work.await;
+        for Outcome { target, state, detail } in &outcomes {
+            tracing::info!(target: "audit", user, %from, change = title, on = target, ?state, detail, "result");
+        }
+        reader.forget();
+        change.outcomes.get_or_init(|| outcomes);
+    });
+    let _ = timeout(RESULT_WITHIN, task).await;
+    Ok(())
+}
+
+impl Changes {
+    pub fn find(&self, token: &str) -> Result<Rc<Change>> {
+        let found =
+            self.0.borrow().iter().find(|(known, _)| known == token).map(|(_, change)| change.clone());
+        let found = found.filter(|change| change.is_confirmed.get() || change.made.elapsed() < PREVIEW_LASTS);
+        found.ok_or_else(|| {
+            Problem::not_found("this preview has expired or belongs to another login; make a new one")
+        })
+    }
+}
+
+impl Preview {
+    fn then(self, work: impl Future<Output = Vec<Outcome>> + 'static) -> Result<Change> {
+        let work: Work = Box::pin(work);
+        Ok(Change {
+            preview: self,
+            outcomes: OnceCell::new(),
+            is_confirmed: Cell::new(false),
+            made: Instant::now(),
+            work: Cell::new(Some(work)),
+        })
+    }
+}
+
+impl Outcome {
+    fn of(target: &str, result: std::result::Result<impl Into<String>, impl Into<Problem>>) -> Outcome {
+        let (state, detail) = match result.map_err(Into::into) {
+            Ok(detail) => (State::Done, detail.into()),
+            Err(Problem { may_be_done: true, text, .. }) => (State::Unknown, text),
+            Err(Problem { text, .. }) => (State::Failed, text),
+        };
+        Outcome { target: target.to_owned(), state, detail }
+    }
+}
+
+/// Refuses while a master is away: the brokers would end up disagreeing.
+async fn all_masters(visit: &Visit) -> Result<Vec<BrokerGroup>> {
+    let cluster = visit.reader().cluster().await?;
+    match without_master(&cluster.brokers).join(", ").as_str() {
+        "" => Ok(cluster.brokers.clone()),
+        away => Err(Problem::conflict(format!("there is no master of {away}; try again when it is back"))),
+    }
+}
+
+/// Reads the name of a topic or a group.
+fn name(visit: &Visit, field: &str, longest: usize) -> Result<String> {
+    let name = visit.fields.required(field)?;
+    if name.len() > longest || illegal_character(name).is_some() {
+        return Err(Problem::invalid(format!(
+            "{field} is {name:?}; use at most {longest} letters, digits, _, -, % and |"
+        )));
+    }
+    Ok(name.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use client::CallError;
+    use client::admin::AdminError;
+
+    use super::*;
+
+    #[test]
+    fn a_lost_answer_is_unknown_and_a_request_that_never_left_has_failed() {
+        let state = |error: CallError| {
+            Outcome::of(
+                "b",
+                Err::<&str, _>(AdminError::Server { doing: "reset".into(), source: error.into() }),
+            )
+            .state
+        };
+        assert_eq!(
+            [CallError::Lost("b".into()), CallError::Full("b".into())].map(state),
+            [State::Unknown, State::Failed]
+        );
+    }
+}

@@ -1,0 +1,195 @@
+//! Sending: a test message, a stored one again, dead letters.
+
+use client::again::{again, check, copy_id};
+use client::broker::Durability;
+use client::message::{Message, Received, unique_key};
+use client::producer::{Producer, ProducerOptions};
+use client::search::Search;
+use client::system_topics::is_system_topic;
+use client::words;
+use protocol::names::{DLQ_PREFIX, MAX_GROUP, SCHEDULE_TOPIC, TIMER_TOPIC, dlq_topic};
+
+use super::{Change, Outcome, Preview, name};
+use crate::problem::{Problem, Result};
+use crate::reading::Reader;
+use crate::reading::browse::Filter;
+use crate::reading::messages::Summary;
+use crate::url::{self, Fields, number};
+use crate::view::counted;
+use crate::visit::Visit;
+
+/// Dead letters that one change looks at. `gantry dead-letters resend` has no such bound.
+const MAX_LETTERS: usize = 1_024;
+const PRODUCER_GROUP: &str = "gantry-console";
+
+pub async fn send(visit: &Visit) -> Result<Change> {
+    let (fields, reader) = (&visit.fields, visit.reader().clone());
+    let (topic, tag, keys) = (fields.required("topic")?, fields.get("tag"), fields.verbatim("keys"));
+    fields.required("body")?;
+    // They separate properties on the wire.
+    if [tag.unwrap_or_default(), keys].concat().contains(char::is_control) {
+        return Err(Problem::invalid("tag or keys have control characters; leave them out"));
+    }
+    check_target(&reader, topic).await?;
+    let message = Message {
+        tag: tag.map(str::to_owned),
+        keys: keys.split_whitespace().map(str::to_owned).collect(),
+        // Browsers turn each line end of a form into two characters.
+        ..Message::new(topic, fields.verbatim("body").replace("\r\n", "\n"))
+    };
+    let preview = Preview {
+        title: format!("Send a message to {topic}"),
+        effects: vec!["Every consumer group of the topic gets it.".to_owned()],
+        columns: &["Tag", "Keys", "Size"],
+        rows: vec![vec![
+            tag.unwrap_or_default().to_owned(),
+            keys.to_owned(),
+            words::bytes(message.body.len() as i64),
+        ]],
+        dangerous: false,
+        path: format!("/messages?topic={}", url::encode(topic)),
+    };
+    preview.then(
+        async move { vec![Outcome::of(&message.topic, deliver(&reader, unique_key(), &message).await)] },
+    )
+}
+
+pub async fn resend(visit: &Visit) -> Result<Change> {
+    let message = stored(visit, visit.fields.required("topic")?, visit.fields.required("message")?).await?;
+    if [SCHEDULE_TOPIC, TIMER_TOPIC].contains(&message.topic.as_str()) {
+        return Err(Problem::conflict(
+            "this record only waits for its time; search for its id and send the delivered one again",
+        ));
+    }
+    check(&message, &[]).map_err(Problem::conflict)?;
+    let summary = Summary::of(&message);
+    let preview = Preview {
+        title: format!("Send message {} again", summary.id),
+        path: summary.path.clone(),
+        ..Preview::default()
+    };
+    send_again(visit, preview, vec![summary]).await
+}
+
+pub async fn resend_letters(visit: &Visit) -> Result<Change> {
+    let (group, reader) = (name(visit, "group", MAX_GROUP)?, visit.reader());
+    let (topic, mut letters, mut effects) = (dlq_topic(&group), Vec::new(), Vec::new());
+    let mut page = visit.fields.get("all").map(|_| Fields::default());
+    while let Some(fields) = page.take_if(|_| letters.len() < MAX_LETTERS) {
+        let found = reader.browse(&topic, &Filter::read(&fields)?).await?;
+        letters.extend(found.messages);
+        effects.extend(found.gaps);
+        page = found.next.map(|next| Fields::parse(&format!("before={}", url::encode(&next))));
+    }
+    if page.is_some() {
+        effects.push(format!(
+            "Only the newest {} were looked at; gantry dead-letters resend {group} sends all.",
+            letters.len()
+        ));
+    }
+    for place in visit.fields.all("message") {
+        letters.push(Summary::of(&stored(visit, &topic, place).await?));
+    }
+    letters
+        .sort_by(|a, b| (a.stored_ms, a.log_offset, &a.broker).cmp(&(b.stored_ms, b.log_offset, &b.broker)));
+    letters.dedup_by(|a, b| a.path == b.path);
+    let (search, mut unsent) = (Search::start(&reader.routes).await?, Vec::new());
+    for letter in letters {
+        if !reader.was_sent_again(&search, &letter).await? {
+            unsent.push(letter);
+        }
+    }
+    if unsent.is_empty() {
+        return Err(Problem::conflict(format!(
+            "nothing to send: no letter is selected, or all were sent again before. {}",
+            effects.join(" ")
+        )));
+    }
+    let title = format!("Send {} of {group} again", counted(unsent.len() as i64, "dead letter"));
+    send_again(
+        visit,
+        Preview { title, effects, path: url::path(&["dead-letters", &group]), ..Preview::default() },
+        unsent,
+    )
+    .await
+}
+
+async fn send_again(visit: &Visit, mut preview: Preview, messages: Vec<Summary>) -> Result<Change> {
+    let reader = visit.reader().clone();
+    let search = Search::start(&reader.routes).await?;
+    preview.effects.insert(
+        0,
+        "Every consumer group of the topic gets the copy, also those that consumed the original.".to_owned(),
+    );
+    preview.columns = &["Id", "Keys", "To topic"];
+    let row = |message: &Summary| {
+        vec![message.id.clone(), message.keys.clone(), message.first_topic.clone().unwrap_or_default()]
+    };
+    preview.rows = messages.iter().map(row).collect();
+    preview.then(async move {
+        let (mut outcomes, mut is_stopped) = (Vec::new(), false);
+        for message in &messages {
+            let result = match is_stopped {
+                true => Err(Problem::upstream("not tried, because a broker failed")),
+                false => send_copy(&reader, &search, message).await,
+            };
+            // Each further one would wait for the same timeout.
+            is_stopped = result.as_ref().is_err_and(|problem| problem.status.is_server_error());
+            outcomes.push(Outcome::of(&message.id, result));
+        }
+        outcomes
+    })
+}
+
+async fn send_copy(reader: &Reader, search: &Search, summary: &Summary) -> Result<String> {
+    let topic = summary
+        .first_topic
+        .as_deref()
+        .ok_or_else(|| Problem::conflict("it does not say which topic it was sent to"))?;
+    let is_letter = summary.topic.starts_with(DLQ_PREFIX);
+    if is_letter && reader.was_sent_again(search, summary).await? {
+        return Ok("was sent again before".to_owned());
+    }
+    let message = reader.message(&summary.topic, &summary.broker, summary.log_offset).await?;
+    check(&message, &[]).map_err(Problem::conflict)?;
+    check_target(reader, topic).await?;
+    deliver(reader, if is_letter { copy_id(&message) } else { unique_key() }, &again(&message, topic)).await
+}
+
+/// `place` is `LOG_OFFSET@BROKER`.
+async fn stored(visit: &Visit, topic: &str, place: &str) -> Result<Received> {
+    let (offset, broker) = place
+        .split_once('@')
+        .ok_or_else(|| Problem::invalid(format!("message is {place:?}; write LOG_OFFSET@BROKER")))?;
+    visit.reader().message(topic, broker, number("message", offset)?).await
+}
+
+/// A send would create a topic that does not exist.
+async fn check_target(reader: &Reader, topic: &str) -> Result<()> {
+    if is_system_topic(topic, &reader.cluster().await?.info) {
+        return Err(Problem::invalid(format!("topic {topic} belongs to the brokers; choose another")));
+    }
+    match reader.routes.refresh(topic).await {
+        Err(error @ client::routes::RouteError::NoTopic(_)) => Err(Problem::not_found(error.to_string())),
+        route => Ok(route.map(drop)?),
+    }
+}
+
+/// One attempt: after a second, "failed" could hide a first that was stored.
+async fn deliver(reader: &Reader, id: String, message: &Message) -> Result<String> {
+    let options = ProducerOptions {
+        group: PRODUCER_GROUP.to_owned(),
+        retries: 0,
+        timeout: 2 * client::broker::TIMEOUT,
+        ..ProducerOptions::default()
+    };
+    let receipt = Producer::new(reader.routes.clone(), options).send_as(id, message).await?;
+    let stored = format!("stored on {} as {}", receipt.broker_name, receipt.id);
+    match receipt.sent.durability {
+        Durability::AsAsked => Ok(stored),
+        less => Err(Problem {
+            may_be_done: true,
+            ..Problem::upstream(format!("{stored}, but not durably: {less:?}"))
+        }),
+    }
+}

@@ -1,0 +1,199 @@
+//! Creating, changing and deleting a topic on all masters.
+
+use client::admin::{USUAL_QUEUES, find_topic};
+use client::system_topics::is_system_topic;
+use client::{broker, namesrv};
+use protocol::bodies::topic_config::{TopicConfig, perm};
+use protocol::names::MAX_TOPIC;
+
+use super::owners::{TOPIC, refuse_owned};
+use super::{Change, Outcome, Preview, State, all_masters, name};
+use crate::problem::{Problem, Result};
+use crate::url;
+use crate::view::{counted, digits};
+use crate::visit::Visit;
+
+pub const MAX_QUEUES: i32 = 1_024;
+pub const TYPE_ATTRIBUTE: &str = "message.type";
+pub const TYPES: [&str; 4] = ["NORMAL", "FIFO", "DELAY", "TRANSACTION"];
+const READ_WRITE: i32 = perm::READ | perm::WRITE;
+/// In the words of documents.
+pub const PERMISSIONS: [(&str, i32); 3] =
+    [("ReadWrite", READ_WRITE), ("Read", perm::READ), ("Write", perm::WRITE)];
+
+pub fn permission(config: &TopicConfig) -> &'static str {
+    PERMISSIONS.iter().find(|(_, bits)| config.perm & READ_WRITE == *bits).map_or("None", |(word, _)| word)
+}
+
+pub async fn put(visit: &Visit, is_new: bool) -> Result<Change> {
+    let (topic, reader) = (user_topic(visit).await?, visit.reader().clone());
+    let mut found = Vec::new();
+    for broker in all_masters(visit).await? {
+        let find = async |client| find_topic(&client, &topic).await;
+        let before = broker.ask_master(reader.connections(), "look for the topic", find).await?;
+        found.push((broker, before));
+    }
+    // A topic may be on some broker groups only. Creating adds it to the others; changing does not spread it.
+    found.retain(|(_, before)| before.is_none() == is_new);
+    let mut steps = Vec::new();
+    for (broker, before) in found {
+        let after = edited(visit, &topic, before.as_ref())?;
+        steps.push((broker, before, after));
+    }
+    let Some((.., first)) = steps.first() else {
+        let state = if is_new { "exists already; change it on its page" } else { "does not exist" };
+        return Err(Problem::conflict(format!("topic {topic} {state}")));
+    };
+    let lines = format!(
+        "set these lines there:\nspec:\n  writeQueues: {}\n  readQueues: {}\n  permission: {}",
+        first.write_queue_nums,
+        first.read_queue_nums,
+        permission(first)
+    );
+    refuse_owned(visit, TOPIC, &topic, &lines)?;
+    let mut effects = vec![format!(
+        "The topic is {} on {}.",
+        if is_new { "created" } else { "changed" },
+        counted(steps.len() as i64, "broker group")
+    )];
+    if steps.iter().any(|(_, before, after)| {
+        before.as_ref().is_some_and(|before| before.write_queue_nums != after.write_queue_nums)
+    }) {
+        effects.push("Ordered messages with the same key may go to another queue from now on.".to_owned());
+    }
+    let preview = Preview {
+        title: format!("{} topic {topic}", if is_new { "Create" } else { "Change" }),
+        effects,
+        columns: &["Broker group", "Now", "Afterwards"],
+        rows: Vec::from_iter(steps.iter().map(|(broker, before, after)| {
+            vec![
+                broker.name.clone(),
+                before.as_ref().map_or("no such topic".to_owned(), in_words),
+                in_words(after),
+            ]
+        })),
+        dangerous: first.perm & READ_WRITE != READ_WRITE,
+        path: if is_new { "/topics".to_owned() } else { url::path(&["topics", &topic]) },
+    };
+    preview.then(async move {
+        let mut outcomes = Vec::new();
+        for (broker, before, after) in &steps {
+            let put = async |client| {
+                if find_topic(&client, &topic).await? != *before {
+                    return Ok(Err(Problem::conflict(
+                        "the topic has changed since the preview; make a new one",
+                    )));
+                }
+                broker::create_topic(&client, after).await.map(|()| Ok(in_words(after)))
+            };
+            let answer = broker.ask_master(reader.connections(), "write the topic", put).await;
+            outcomes.push(Outcome::of(&broker.name, answer.map_err(Problem::from).flatten()));
+        }
+        outcomes
+    })
+}
+
+pub async fn delete(visit: &Visit) -> Result<Change> {
+    let (topic, reader) = (user_topic(visit).await?, visit.reader().clone());
+    refuse_owned(
+        visit,
+        TOPIC,
+        &topic,
+        "set this line there, then delete the document:\nspec:\n  reclaimPolicy: Delete",
+    )?;
+    let (brokers, found) = (all_masters(visit).await?, reader.topic(&topic).await?);
+    if let Some(gap) = found.gaps.first() {
+        return Err(Problem::upstream(gap));
+    }
+    let held = |broker: &str| {
+        found
+            .queues
+            .iter()
+            .filter(|queue| queue.broker == broker)
+            .map(|queue| queue.max_offset - queue.min_offset)
+            .sum()
+    };
+    let readers = found.groups.iter().map(|group| format!("Consumer group {group} reads it."));
+    let preview = Preview {
+        title: format!("Delete topic {topic}"),
+        effects: ["All its messages are deleted. This cannot be undone.".to_owned()]
+            .into_iter()
+            .chain(readers)
+            .collect(),
+        columns: &["Broker group", "Messages"],
+        rows: found.settings.keys().map(|broker| vec![broker.clone(), digits(held(broker))]).collect(),
+        dangerous: true,
+        path: "/topics".to_owned(),
+    };
+    preview.then(async move {
+        let mut outcomes = Vec::new();
+        for broker in &brokers {
+            let delete = async |client| broker::delete_topic(&client, &topic).await.map(|()| "deleted");
+            outcomes.push(Outcome::of(
+                &broker.name,
+                broker.ask_master(reader.connections(), "delete the topic", delete).await,
+            ));
+        }
+        // While a broker has it, its consumers need the route.
+        if outcomes.iter().all(|outcome| outcome.state == State::Done) {
+            for address in reader.routes.name_servers() {
+                let delete = async {
+                    namesrv::delete_topic(
+                        &reader.connections().to(address).await?,
+                        &topic,
+                        reader.routes.cluster(),
+                    )
+                    .await
+                };
+                outcomes.push(Outcome::of(
+                    &format!("name server {address}"),
+                    delete.await.map(|()| "route removed"),
+                ));
+            }
+        }
+        outcomes
+    })
+}
+
+async fn user_topic(visit: &Visit) -> Result<String> {
+    let topic = name(visit, "topic", MAX_TOPIC)?;
+    if is_system_topic(&topic, &visit.reader().cluster().await?.info) {
+        return Err(Problem::invalid(format!("topic {topic} belongs to the brokers; choose another")));
+    }
+    Ok(topic)
+}
+
+/// Returns the request for one broker. What the form leaves out stays as it is.
+fn edited(visit: &Visit, topic: &str, before: Option<&TopicConfig>) -> Result<TopicConfig> {
+    let new = || TopicConfig {
+        topic_name: topic.to_owned(),
+        read_queue_nums: 0,
+        write_queue_nums: USUAL_QUEUES,
+        ..TopicConfig::default()
+    };
+    let mut config = before.cloned().unwrap_or_else(new);
+    let queues = visit.fields.number("queues")?.unwrap_or(config.write_queue_nums);
+    if !(1..=MAX_QUEUES).contains(&queues) {
+        return Err(Problem::invalid(format!("queues is {queues}; give 1 to {MAX_QUEUES}")));
+    }
+    // Read queues never shrink here: producers with an old route still fill them.
+    (config.write_queue_nums, config.read_queue_nums) = (queues, config.read_queue_nums.max(queues));
+    if let Some(word) = visit.fields.choice("permission", &PERMISSIONS.map(|(word, _)| word))? {
+        let bits = PERMISSIONS.iter().find(|(known, _)| *known == word).map_or(0, |(_, bits)| *bits);
+        config.perm = config.perm & !READ_WRITE | bits;
+    }
+    // In a request, attributes are changes.
+    let kind = visit.fields.choice("type", &TYPES)?.filter(|_| before.is_none());
+    config.attributes = kind.map(|kind| (TYPE_ATTRIBUTE.to_owned(), kind.to_owned())).into_iter().collect();
+    Ok(config)
+}
+
+fn in_words(config: &TopicConfig) -> String {
+    let kind = config.attributes.get(TYPE_ATTRIBUTE).map(|kind| format!(", {kind}")).unwrap_or_default();
+    format!(
+        "{} write and {} read queues, {}{kind}",
+        config.write_queue_nums,
+        config.read_queue_nums,
+        permission(config)
+    )
+}

@@ -1,0 +1,145 @@
+//! Users and their rights, on all masters. Brokers check the values and who may.
+
+use client::broker::TIMEOUT;
+use client::{Client, RequestError, Secret, users};
+use protocol::bodies::acl::{
+    ALLOW, AclInfo, CUSTOM, DENY, DISABLE, ENABLE, EntryInfo, NORMAL, PolicyInfo, SUPER, UserInfo, subject,
+};
+use serde_json::json;
+
+use super::owners::{USER, refuse_owned};
+use super::{Change, Outcome, Preview, all_masters};
+use crate::problem::{Problem, Result};
+use crate::visit::Visit;
+
+pub const ACTIONS: [&str; 8] = ["Pub", "Sub", "Get", "List", "Create", "Update", "Delete", "All"];
+
+pub async fn put(visit: &Visit) -> Result<Change> {
+    let (fields, name) = (&visit.fields, visit.fields.required("user")?);
+    refuse_owned(visit, USER, name, "set spec.type, spec.state or spec.password there")?;
+    let user = UserInfo {
+        username: name.to_owned(),
+        password: fields.get("password").map(|_| Secret::new(fields.verbatim("password"))),
+        user_type: fields.choice("type", &[NORMAL, SUPER])?.map(str::to_owned),
+        user_status: fields.choice("status", &[ENABLE, DISABLE])?.map(str::to_owned),
+        ..UserInfo::default()
+    };
+    let exists = visit.reader().users().await?.users.iter().any(|known| known.name == name);
+    if !exists {
+        fields.required("password")?;
+    }
+    let set = [
+        user.password.as_ref().map(|_| "new password"),
+        user.user_type.as_deref(),
+        user.user_status.as_deref(),
+    ];
+    let set = Vec::from_iter(set.into_iter().flatten()).join(", ");
+    if set.is_empty() {
+        return Err(Problem::invalid("nothing would change; give a password, a type or a status"));
+    }
+    let (verb, effect) = match exists {
+        true => ("Change", "This holds at once, also for clients that are connected."),
+        false => ("Create", "A super user may do everything; others need rights."),
+    };
+    let put = async move |client: Client| users::put_user(&client, &user, TIMEOUT).await;
+    everywhere(visit, format!("{verb} user {name} ({set})"), effect, exists, put).await
+}
+
+pub async fn delete(visit: &Visit) -> Result<Change> {
+    let name = visit.fields.required("user")?.to_owned();
+    refuse_owned(
+        visit,
+        USER,
+        &name,
+        "set this line there, then delete the document:\nspec:\n  reclaimPolicy: Delete",
+    )?;
+    let title = format!("Delete user {name}");
+    let delete = async move |client: Client| users::delete_user(&client, &name, TIMEOUT).await;
+    everywhere(visit, title, "Clients that sign as this user are refused from then on.", true, delete).await
+}
+
+pub async fn grant(visit: &Visit) -> Result<Change> {
+    let (fields, name) = (&visit.fields, visit.fields.required("user")?);
+    fields.required("actions")?;
+    let entry = EntryInfo {
+        resource: fields.required("resource")?.to_owned(),
+        actions: fields.all("actions").into_iter().map(str::to_owned).collect(),
+        source_ips: fields
+            .verbatim("sources")
+            .split([',', ' '])
+            .filter(|source| !source.is_empty())
+            .map(str::to_owned)
+            .collect(),
+        decision: fields.choice("decision", &[ALLOW, DENY])?.unwrap_or(ALLOW).to_owned(),
+    };
+    let EntryInfo { resource, actions, source_ips, decision } = &entry;
+    let policy =
+        json!({ "resource": resource, "actions": actions, "effect": decision, "sourceIPs": source_ips });
+    refuse_owned(visit, USER, name, &format!("add this entry there:\nspec:\n  policies:\n    - {policy}"))?;
+    let from = if source_ips.is_empty() { "anywhere".to_owned() } else { source_ips.join(", ") };
+    let (title, denies) =
+        (format!("{decision} {name} {} on {resource} from {from}", actions.join(", ")), decision == DENY);
+    let acl = AclInfo {
+        subject: subject(name),
+        policies: vec![PolicyInfo { policy_type: Some(CUSTOM.to_owned()), entries: vec![entry] }],
+    };
+    let put = async move |client: Client| users::put_acl(&client, &acl, TIMEOUT).await;
+    everywhere(
+        visit,
+        title,
+        "This replaces the user's entry for that resource, if there is one.",
+        denies,
+        put,
+    )
+    .await
+}
+
+pub async fn revoke(visit: &Visit) -> Result<Change> {
+    let (name, resource) =
+        (visit.fields.required("user")?.to_owned(), visit.fields.required("resource")?.to_owned());
+    refuse_owned(visit, USER, &name, &format!("remove {resource} from spec.policies there"))?;
+    let title = format!("Remove the entry of {name} for {resource}");
+    let delete = async move |client: Client| {
+        // A request to delete would leave the entry of a default policy.
+        let Some(mut acl) = users::get_acl(&client, &name, TIMEOUT).await? else { return Ok(()) };
+        acl.policies.iter_mut().for_each(|policy| policy.entries.retain(|entry| entry.resource != resource));
+        acl.policies.retain(|policy| !policy.entries.is_empty());
+        users::set_acl(&client, &acl, TIMEOUT).await
+    };
+    everywhere(
+        visit,
+        title,
+        "The user's other entries and the default policy decide from then on.",
+        true,
+        delete,
+    )
+    .await
+}
+
+async fn everywhere(
+    visit: &Visit,
+    title: String,
+    effect: &str,
+    dangerous: bool,
+    request: impl AsyncFn(Client) -> std::result::Result<(), RequestError> + 'static,
+) -> Result<Change> {
+    let (brokers, reader) = (all_masters(visit).await?, visit.reader().clone());
+    let rows = brokers.iter().map(|broker| vec![broker.name.clone()]).collect();
+    let preview = Preview {
+        title,
+        effects: vec![effect.to_owned()],
+        columns: &["Broker group"],
+        rows,
+        dangerous,
+        path: "/access".to_owned(),
+    };
+    preview.then(async move {
+        let mut outcomes = Vec::new();
+        for broker in &brokers {
+            let answer =
+                broker.ask_master(reader.connections(), "change access", |client| request(client)).await;
+            outcomes.push(Outcome::of(&broker.name, answer.map(|()| "saved")));
+        }
+        outcomes
+    })
+}

@@ -1,0 +1,156 @@
+//! Why a consumer group is behind, and what to do about it. Pure.
+
+use client::groups::members::Members;
+use client::groups::{Described, Position};
+use protocol::bodies::heartbeat::MessageModel;
+use protocol::bodies::message_queue::MessageQueue;
+use protocol::names::RETRY_PREFIX;
+use serde::Serialize;
+
+/// Consumers commit every 5 s and rebalance within 20 s, so a shorter wait says nothing.
+const LATE_MS: i64 = 30_000;
+
+#[derive(Debug, Serialize)]
+pub struct Cause {
+    /// One word, for scripts.
+    pub reason: &'static str,
+    pub message: String,
+    pub action: &'static str,
+}
+
+/// Returns nothing for a group that keeps up.
+pub fn diagnose(group: &Described, members: &Members, now_ms: i64) -> Vec<Cause> {
+    let mut causes = Vec::new();
+    let mut found = |reason, message: String, action| causes.push(Cause { reason, message, action });
+    for (broker, _) in group.settings.iter().filter(|(_, settings)| !settings.consume_enable) {
+        found(
+            "Disabled",
+            format!("Consuming is switched off on {broker}"),
+            "Set consumeEnable for the group again.",
+        );
+    }
+    for id in &members.shared_ids {
+        found(
+            "SharedClientId",
+            format!("Several consumers have the id {id}"),
+            "They take the same queues and leave others unread. Give each its own instance name.",
+        );
+    }
+    for topic in members.disagreements().keys() {
+        found(
+            "SubscriptionsDiffer",
+            format!("Consumers subscribe to {topic} in different ways"),
+            "Messages can be skipped. Give all consumers of a group the same subscriptions.",
+        );
+    }
+    if members.message_model == MessageModel::Broadcasting {
+        return causes;
+    }
+    let waiting = || group.queues.iter().filter(|(at, _)| at.lag() > 0);
+    if members.members.is_empty() {
+        if group.lite_lag > 0 || waiting().next().is_some() {
+            found(
+                "NoConsumer",
+                "No consumer is connected".to_owned(),
+                "Start the application, or check that it reaches the brokers and uses this group name.",
+            );
+        }
+        return causes;
+    }
+    let is_retry = |at: &Position| at.topic.starts_with(RETRY_PREFIX);
+    if waiting().any(|(at, _)| is_retry(at)) {
+        found(
+            "Retrying",
+            "Failed messages are waiting for another try".to_owned(),
+            "The consumers' logs say why they failed.",
+        );
+    }
+    let late =
+        waiting().filter(|(at, since)| !is_retry(at) && since.is_some_and(|since| now_ms - since > LATE_MS));
+    let late: Vec<&Position> = late.map(|(at, _)| at).collect();
+    let Some(worst) = late.iter().max_by_key(|at| at.lag()) else { return causes };
+    let place = |at: &Position| format!("queue {} of {} on {}", at.queue_id, at.topic, at.broker_name);
+    let all_have_said = members.members.iter().all(|member| member.doing.is_some());
+    let queues = group.queues.iter().filter(|(at, _)| at.topic == worst.topic).count();
+    if let Some(orphan) = late.iter().find(|at| all_have_said && holder(members, at).is_none()) {
+        found(
+            "QueueNotHeld",
+            format!("No consumer holds {}", place(orphan)),
+            "Check that the consumers still subscribe to this topic.",
+        );
+    } else if late.len() * 2 <= queues {
+        found(
+            "QueueStuck",
+            format!("Only some queues are behind, most of all {}", place(worst)),
+            "Look at its next message and at the consumer that holds it.",
+        );
+    } else if members.members.len() >= queues {
+        found(
+            "TooFewQueues",
+            format!("Every queue of {} has a consumer, and they do not keep up", worst.topic),
+            "Make the consumers faster, or add queues and then consumers.",
+        );
+    } else {
+        found(
+            "TooSlow",
+            format!("The consumers do not keep up with {}", worst.topic),
+            "Add consumers, or make them faster.",
+        );
+    }
+    causes
+}
+
+/// Returns the consumer of a queue. One that pops holds queue -1, which stands for all of a broker.
+pub fn holder<'a>(members: &'a Members, at: &Position) -> Option<&'a str> {
+    let queue =
+        |queue_id| MessageQueue { topic: at.topic.clone(), broker_name: at.broker_name.clone(), queue_id };
+    members.holder(&queue(at.queue_id)).or_else(|| members.holder(&queue(-1)))
+}
+
+#[cfg(test)]
+mod tests {
+    use client::groups::members::{Doing, Member};
+
+    use super::*;
+
+    /// Two queues whose next messages were stored at time 0; each consumer with its tag and its queues.
+    fn reasons(lags: [i64; 2], consumers: &[(&str, &[i32])], now_ms: i64) -> Vec<&'static str> {
+        let position = |(queue_id, max_offset)| {
+            (
+                Position {
+                    topic: "T".into(),
+                    broker_name: "b".into(),
+                    queue_id,
+                    committed: Some(0),
+                    min_offset: 0,
+                    max_offset,
+                },
+                Some(0),
+            )
+        };
+        let queue = |id: &i32| MessageQueue { topic: "T".into(), broker_name: "b".into(), queue_id: *id };
+        let member = |(tag, queues): &(&str, &[i32])| Member {
+            doing: Some(Doing {
+                subscriptions: [("T".into(), (*tag).into())].into(),
+                queues: queues.iter().map(queue).collect(),
+            }),
+            ..Member::default()
+        };
+        let group = Described { queues: (0..).zip(lags).map(position).collect(), ..Described::default() };
+        let members = Members { members: consumers.iter().map(member).collect(), ..Members::default() };
+        diagnose(&group, &members, now_ms).iter().map(|cause| cause.reason).collect()
+    }
+
+    #[test]
+    fn each_way_to_fall_behind_has_its_reason() {
+        let late = LATE_MS + 1;
+        assert_eq!(reasons([0, 0], &[], late), [""; 0]);
+        assert_eq!(reasons([9, 9], &[("*", &[0, 1])], LATE_MS), [""; 0]);
+        assert_eq!(reasons([9, 0], &[], 0), ["NoConsumer"]);
+        assert_eq!(reasons([0, 9], &[("*", &[0])], late), ["QueueNotHeld"]);
+        assert_eq!(reasons([0, 9], &[("*", &[0, 1])], late), ["QueueStuck"]);
+        assert_eq!(reasons([9, 9], &[("*", &[-1])], late), ["TooSlow"]);
+        assert_eq!(reasons([9, 9], &[("*", &[0]), ("*", &[1])], late), ["TooFewQueues"]);
+        assert_eq!(reasons([0, 0], &[("a", &[0]), ("b", &[1])], late), ["SubscriptionsDiffer"]);
+    }
+}

@@ -1,0 +1,82 @@
+//! The last hour of rates and lag, in memory. But for `now_ms` pure.
+
+use std::collections::{HashMap, VecDeque};
+
+const KEPT_MS: i64 = 3_600_000;
+/// Samples that come sooner after the last are dropped, which bounds a series.
+const MIN_STEP_MS: i64 = 4_000;
+/// Samples further apart have a gap between them: nobody looked, or nobody answered.
+pub const GAP_MS: i64 = 45_000;
+const MAX_SERIES: usize = 128;
+
+/// A time in ms since 1970, and the value then.
+pub type Point = (i64, f64);
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub enum Series {
+    /// Messages per second, of the whole cluster.
+    In,
+    Out,
+    TotalLag,
+    /// By group.
+    Lag(String),
+    /// The sum of a topic's end offsets.
+    Written(String),
+}
+
+#[derive(Default)]
+pub struct History(HashMap<Series, VecDeque<Point>>);
+
+impl History {
+    pub fn record(&mut self, series: Series, now_ms: i64, value: f64) {
+        if self.0.len() >= MAX_SERIES
+            && !self.0.contains_key(&series)
+            && let Some((stalest, _)) =
+                self.0.iter().min_by_key(|(_, points)| points.back().map(|last| last.0))
+        {
+            self.0.remove(&stalest.clone());
+        }
+        let points = self.0.entry(series).or_default();
+        points.retain(|(time, _)| (now_ms - KEPT_MS..=now_ms).contains(time));
+        if points.back().is_none_or(|(time, _)| now_ms - time >= MIN_STEP_MS) {
+            points.push_back((now_ms, value));
+        }
+    }
+
+    pub fn points(&self, series: &Series) -> Vec<Point> {
+        self.0.get(series).into_iter().flatten().copied().collect()
+    }
+}
+
+/// Returns how fast a counter grows per second. Across a gap, or where it falls, that is not known.
+pub fn per_second(counter: &[Point]) -> Vec<Point> {
+    let rate = |pair: &[Point]| {
+        let (ms, more) = (pair[1].0 - pair[0].0, pair[1].1 - pair[0].1);
+        (ms <= GAP_MS && more >= 0.0).then(|| (pair[1].0, more * 1_000.0 / ms as f64))
+    };
+    counter.windows(2).filter_map(rate).collect()
+}
+
+pub fn now_ms() -> i64 {
+    planner::Timestamp::now().as_millisecond()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn history_is_bounded_in_points_and_series() {
+        let mut history = History::default();
+        for second in 0..4_001 {
+            history.record(Series::In, second * 1_000, 1.0);
+            history.record(Series::Lag(second.to_string()), second * 1_000, 1.0);
+        }
+        assert_eq!((history.points(&Series::In).len(), history.0.len()), (901, MAX_SERIES));
+    }
+
+    #[test]
+    fn no_rate_is_made_up_across_a_gap_or_a_new_beginning() {
+        assert_eq!(per_second(&[(0, 0.0), (5_000, 50.0), (10_000, 3.0), (99_000, 9.0)]), [(5_000, 10.0)]);
+    }
+}

@@ -1,0 +1,192 @@
+//! The three ways to log in: the key of a link, a password, a user of the cluster.
+
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
+use client::broker_groups::{BrokerGroup, broker_groups};
+use client::routes::Routes;
+use client::{Credentials, broker};
+use hyper::StatusCode;
+use ring::hmac;
+use subtle::ConstantTimeEq;
+
+use crate::problem::{Problem, Result};
+use crate::sessions::random_token;
+use crate::url::Fields;
+
+const MIN_KEY: usize = 16;
+const MIN_PASSWORD: usize = 8;
+const TICKET_LASTS: Duration = Duration::from_secs(600);
+
+/// How viewers log in.
+pub enum Login {
+    /// By a link with this key. For loopback only.
+    Key(String),
+    /// By the password in this file, which is read at each login, or by a [`ticket`].
+    Password(PathBuf),
+    /// As a user of the cluster. Brokers decide what each may do.
+    Users,
+}
+
+/// Why a console does not start.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct StartError(pub(crate) String);
+
+/// Returns a key for a link that stands in for the password for ten minutes.
+pub fn ticket(password: &str, now: SystemTime) -> String {
+    ticket_until(password.trim(), seconds(now + TICKET_LASTS))
+}
+
+impl Login {
+    /// Checks that this login is enough for a console at this address.
+    pub fn check(&self, address: IpAddr) -> std::result::Result<(), StartError> {
+        match self {
+            Login::Key(_) if !address.is_loopback() => Err(StartError(format!(
+                "a console on {address} can be reached from other machines and needs a login; give --password-file FILE or --login users"
+            ))),
+            Login::Key(key) if key.len() < MIN_KEY => {
+                Err(StartError(format!("the key has {} characters; give it at least {MIN_KEY}", key.len())))
+            }
+            Login::Password(file) => read_password(file).map(drop),
+            Login::Key(_) | Login::Users => Ok(()),
+        }
+    }
+
+    /// Checks what a viewer has sent. Returns the user, where viewers are users.
+    pub(crate) async fn verify(&self, form: &Fields, routes: &Routes) -> Result<Option<Credentials>> {
+        let (key, password) = (form.verbatim("key"), form.verbatim("password"));
+        match self {
+            Login::Key(ours) if same(ours, key.trim()) => Ok(None),
+            Login::Key(_) => Err(wrong("the key is wrong; open the link that was printed at the last start")),
+            Login::Password(file) => match read_password(file).map_err(|error| unavailable(error.into()))? {
+                ours if same(&ours, password) || is_ticket(key, &ours, SystemTime::now()) => Ok(None),
+                _ if key.is_empty() => Err(wrong("the password is wrong")),
+                _ => Err(wrong("the link has expired; enter the password")),
+            },
+            Login::Users => {
+                let user = Credentials::new(form.required("user")?, password);
+                match brokers_accept(routes, &user).await.map_err(unavailable)? {
+                    true => Ok(Some(user)),
+                    false => Err(wrong("the user or the password is wrong, or the user is disabled")),
+                }
+            }
+        }
+    }
+}
+
+async fn brokers_accept(routes: &Routes, user: &Credentials) -> Result<bool> {
+    let mut answer = Ok(false);
+    for broker in broker_groups(routes).await? {
+        answer = authenticates(routes, &broker, user).await;
+        if answer == Ok(true) {
+            // A broker that does not check signatures accepts everybody.
+            let nobody = Credentials::new("gantry-console-probe", random_token());
+            if authenticates(routes, &broker, &nobody).await? {
+                return Err(Problem::upstream(format!(
+                    "{} does not check users; enforce access control, or start the console with --password-file",
+                    broker.name
+                )));
+            }
+        }
+        if answer.is_ok() {
+            break;
+        }
+    }
+    answer
+}
+
+async fn authenticates(routes: &Routes, broker: &BrokerGroup, user: &Credentials) -> Result<bool> {
+    let signed = routes.signed_by(user.clone());
+    let ask = |client| async move {
+        match broker::runtime_info(&client).await {
+            Err(client::RequestError::Refused {
+                code: protocol::codes::ResponseCode::NO_PERMISSION,
+                remark,
+                ..
+            }) => Ok(lacks_only_the_right(&remark, &user.user)),
+            answer => answer.map(|_| true),
+        }
+    };
+    Ok(broker.ask(signed.connections(), "check a login", ask).await?)
+}
+
+/// One code stands for a wrong signature and for a missing right. Remarks repeat the name, which the viewer chose, so a
+/// name must not be able to supply the words.
+fn lacks_only_the_right(remark: &str, user: &str) -> bool {
+    !user.contains(char::is_whitespace)
+        && remark.contains(&format!("User:{user} has no permission to access"))
+}
+
+fn read_password(file: &Path) -> std::result::Result<String, StartError> {
+    let problem = match std::fs::read_to_string(file) {
+        Ok(text) if text.trim().len() >= MIN_PASSWORD => return Ok(text.trim().to_owned()),
+        Ok(_) => format!("it is too short; give it at least {MIN_PASSWORD} characters"),
+        Err(error) => error.to_string(),
+    };
+    Err(StartError(format!("read the password in {}: {problem}", file.display())))
+}
+
+fn ticket_until(password: &str, until_s: u64) -> String {
+    let key = hmac::Key::new(hmac::HMAC_SHA256, password.as_bytes());
+    let signature = hmac::sign(&key, format!("gantry console until {until_s}").as_bytes());
+    format!("{until_s}.{}", BASE64_URL_SAFE_NO_PAD.encode(signature))
+}
+
+fn is_ticket(key: &str, password: &str, now: SystemTime) -> bool {
+    let until_s = key.split_once('.').and_then(|(until, _)| until.parse().ok());
+    until_s.is_some_and(|until_s| seconds(now) < until_s && same(&ticket_until(password, until_s), key))
+}
+
+fn seconds(time: SystemTime) -> u64 {
+    time.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs()
+}
+
+fn same(ours: &str, theirs: &str) -> bool {
+    ours.as_bytes().ct_eq(theirs.as_bytes()).into()
+}
+
+fn wrong(text: &str) -> Problem {
+    Problem::new(StatusCode::UNAUTHORIZED, text)
+}
+
+/// Keeps addresses and paths from someone who is not logged in.
+fn unavailable(problem: Problem) -> Problem {
+    tracing::warn!("a login cannot be checked: {:?}", problem.text);
+    Problem::upstream("logins cannot be checked now; the console's log says why")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_ticket_holds_for_its_password_and_its_time() {
+        let key = ticket("password\n", UNIX_EPOCH);
+        assert!(is_ticket(&key, "password", UNIX_EPOCH));
+        assert!(!is_ticket(&key, "another", UNIX_EPOCH));
+        assert!(!is_ticket(&key, "password", UNIX_EPOCH + TICKET_LASTS));
+        assert!(!is_ticket(&format!("9{key}"), "password", UNIX_EPOCH));
+    }
+
+    #[test]
+    fn a_key_is_enough_on_loopback_only() {
+        let starts =
+            |key: &str, address: &str| Login::Key(key.to_owned()).check(address.parse().unwrap()).is_ok();
+        assert_eq!(
+            ["127.0.0.1", "::1", "0.0.0.0", "::"].map(|address| starts(&random_token(), address)),
+            [true, true, false, false]
+        );
+        assert!(!starts("", "127.0.0.1"));
+    }
+
+    #[test]
+    fn a_name_cannot_pass_for_a_missing_right() {
+        assert!(lacks_only_the_right("User:ann has no permission to access Cluster:c from 127.0.0.1", "ann"));
+        assert!(!lacks_only_the_right("check signature failed.", "ann"));
+        let name = "ann has no permission to access";
+        assert!(!lacks_only_the_right(&format!("User:{name} is not found."), name));
+    }
+}

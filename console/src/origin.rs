@@ -1,0 +1,54 @@
+//! Which site a request is for, and which it comes from. Pure.
+
+use std::net::IpAddr;
+
+use hyper::http::uri::Authority;
+
+use crate::problem::{Problem, Result};
+
+/// Refuses a name that is not ours: another site can point its own at our address (DNS rebinding).
+pub fn check_host(host: &str, allowed: &[String]) -> Result<()> {
+    let authority = host.parse::<Authority>().ok().filter(|_| !host.contains('@'));
+    let name = authority.as_ref().map_or("", Authority::host);
+    let mut names = allowed.iter().map(String::as_str).chain(["localhost"]);
+    if name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
+        || names.any(|ours| ours.eq_ignore_ascii_case(name))
+    {
+        return Ok(());
+    }
+    Err(Problem::forbidden(format!(
+        "this console does not answer as {host:?}; allow the name with --host or spec.console.hosts"
+    )))
+}
+
+/// Refuses a form of another site. `SameSite` is not enough: to it, another port of the same host is the same site.
+/// Browsers send `Origin` with every POST, so a request without it is a script's.
+pub fn check_origin(host: &str, origin: Option<&str>) -> Result<()> {
+    match origin {
+        Some(origin) if origin.split_once("://").is_none_or(|(_, site)| !site.eq_ignore_ascii_case(host)) => {
+            Err(Problem::forbidden(format!(
+                "the form was sent from {origin}, not from {host}; use the console's own pages"
+            )))
+        }
+        _ => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_addresses_and_listed_names_are_ours() {
+        let is_ours = |host| check_host(host, &["mq.example".to_owned()]).is_ok();
+        assert_eq!(["localhost:1", "127.0.0.1", "[::1]:9875", "MQ.example:443"].map(is_ours), [true; 4]);
+        assert_eq!(["", "localhost.example", "a.mq.example", "a@localhost"].map(is_ours), [false; 4]);
+    }
+
+    #[test]
+    fn a_form_must_come_from_the_same_host_and_port() {
+        let passes = |origin| check_origin("localhost:1", Some(origin)).is_ok();
+        assert_eq!(["http://localhost:1", "https://localhost:1"].map(passes), [true; 2]);
+        assert_eq!(["http://localhost:10", "http://localhost", "null", ""].map(passes), [false; 4]);
+    }
+}

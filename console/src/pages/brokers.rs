@@ -1,0 +1,90 @@
+//! All brokers, and one with its producers and settings.
+
+use client::health::Row;
+use client::words;
+use maud::{Markup, html};
+use protocol::bodies::route::MASTER_ID;
+use serde_json::json;
+
+use super::{overview, resource};
+use crate::problem::{Problem, Result};
+use crate::reading::brokers::{Facts, rate_in, rate_out};
+use crate::url;
+use crate::view::{Tone, age, badge, card, disk, known, notice, paging, pairs, rate, table, tiles};
+use crate::visit::{Page, Visit};
+
+pub async fn list(visit: &Visit) -> Page {
+    let (health, resource) = tokio::join!(visit.reader().health(), resource::read(visit));
+    let (healthy, verdict) = overview::verdict(health.as_deref(), resource.as_deref());
+    let health = visit.known(health);
+    let json = json!({ "healthy": healthy, "brokers": health.as_ref().map(|health| &health.status.rows), "kubernetes": resource });
+    let columns = ["Broker", "State", "Address", "#In/s", "#Out/s", "#Behind master", "#Disk"];
+    let html = html! {
+        (verdict)
+        (card("Members", known(health.map(|health| table(&columns, "No broker is registered. Check their namesrvAddr.", html! {
+            @for row in &health.status.rows {
+                @let facts = health.facts.get(&row.address);
+                tr {
+                    td { (member(row)) @if let Some(election) = &row.election { span.muted { " epoch " (election.epoch) } } }
+                    td { (state(row)) } td.mono { (row.address) }
+                    td.n { (rate(facts.and_then(rate_in))) } td.n { (rate(facts.and_then(rate_out))) }
+                    td.n { @if row.id == MASTER_ID { "–" } @else { (known(row.lag_bytes.map(words::bytes))) } }
+                    td.n { (disk(row.disk_used_percent)) }
+                }
+            }
+        })))))
+        @if let Some(resource) = &resource { (resource::cards(visit, resource)) }
+    };
+    Page::live("Brokers", json, html)
+}
+
+pub async fn show(visit: &Visit, group: &str, id: &str) -> Result<Page> {
+    let (reader, health) = (visit.reader(), visit.reader().health().await?);
+    let row = health.status.rows.iter().find(|row| row.group == group && row.id.to_string() == id);
+    let row = row.ok_or_else(|| Problem::not_found(format!("member {id} of {group} is not registered")))?;
+    let facts = health.facts.get(&row.address);
+    let (settings, producers) = tokio::join!(reader.settings(&row.address), reader.producers(&row.address));
+    let (settings, producers) = (visit.known(settings), visit.known(producers));
+    let json = json!({ "broker": row, "runtime": facts, "settings": settings, "producers": producers.as_ref().map(|table| &table.data) });
+    let filter = visit.fields.verbatim("filter").trim().to_lowercase();
+    let filtered = |all: &Facts| pairs(all.iter().filter(|(name, _)| name.to_lowercase().contains(&filter)));
+    let started = facts.and_then(|facts| facts.get("bootTimestamp")?.parse().ok());
+    let html = html! {
+        .stack { @if let Some(problem) = &row.problem { (notice(Tone::Bad, &format!("This broker {problem}"), "")) } }
+        (tiles(&[
+            ("Messages in per second", rate(facts.and_then(rate_in))), ("Messages out per second", rate(facts.and_then(rate_out))),
+            ("Disk", disk(row.disk_used_percent)), ("Running for", known(started.map(|ms| age(Some(ms), "")))),
+        ]))
+        (card("Producers", known(producers.map(|producers| table(&["Group", "Client", "Address", "Language"], "No producer has sent a heartbeat.", html! {
+            @for (group, members) in &producers.data { @for member in members {
+                tr { td { (group) } td.wrap { (member.client_id) } td.mono { (member.remote_ip) } td { (member.language) } }
+            } }
+        })))))
+        (paging::filter(&visit.fields, html! {}))
+        .columns { (card("Settings", known(settings.as_deref().map(filtered)))) (card("Runtime", known(facts.map(filtered)))) }
+    };
+    Ok(Page::live(&name(row), json, html))
+}
+
+pub fn member(row: &Row) -> Markup {
+    html! { a href=(url::path(&["brokers", &row.group, &row.id.to_string()])) { (name(row)) } }
+}
+
+fn name(row: &Row) -> String {
+    if row.id == MASTER_ID {
+        format!("{} master", row.group)
+    } else {
+        format!("{} slave {}", row.group, row.id)
+    }
+}
+
+fn state(row: &Row) -> Markup {
+    match (row.takes_messages, row.in_sync) {
+        _ if !row.reachable => badge(Tone::Bad, "Unreachable"),
+        (Some(true), _) => badge(Tone::Good, "Writable"),
+        (Some(false), _) => badge(Tone::Warn, "Read-only"),
+        (None, Some(true)) => badge(Tone::Good, "In sync"),
+        (None, Some(false)) => badge(Tone::Bad, "Out of sync"),
+        (None, None) => badge(Tone::Warn, "No master"),
+    }
+}

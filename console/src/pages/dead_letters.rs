@@ -1,0 +1,89 @@
+//! The groups that have given up messages, and the letters of one.
+
+use client::search::Search;
+use maud::html;
+use protocol::names::{DLQ_PREFIX, dlq_topic};
+use serde_json::json;
+
+use super::messages::{excerpt, older};
+use crate::problem::Result;
+use crate::reading::browse::Filter;
+use crate::reading::topics::Size;
+use crate::view::forms::change;
+use crate::view::paging::paged;
+use crate::view::{Tone, age, badge, count, known, link, table, time};
+use crate::visit::{Page, Visit};
+
+pub fn group_of(size: &Size) -> &str {
+    size.topic.strip_prefix(DLQ_PREFIX).unwrap_or(&size.topic)
+}
+
+pub async fn list(visit: &Visit) -> Result<Page> {
+    let all = visit.reader().dead_letters().await?;
+    visit.note_gaps(&all.gaps);
+    let page = paged(&visit.fields, &all.topics, group_of)?;
+    let html = html! {
+        p.muted { "Messages that a group failed on too often. They stay until they expire, also after they were sent again." }
+        section.card {
+            (table(&["Group", "#Letters", "#Newest", "#Action"], "No group has given up a message. There is nothing to do.", html! {
+                @for size in &page.rows { tr {
+                    td { (link("dead-letters", group_of(size))) } td.n { (count(size.messages)) } td.n { (age(size.newest_ms, " ago")) }
+                    td.n { (change(visit, "resend-letters", &[("group", group_of(size)), ("all", "true")], html! { button { "Send all again…" } })) }
+                } }
+            }))
+            (page.links)
+        }
+    };
+    let groups = page.rows.iter().map(
+        |size| json!({ "group": group_of(size), "letters": size.messages, "newest_ms": size.newest_ms }),
+    );
+    Ok(Page::live("Dead letters", json!({ "total": page.total, "groups": Vec::from_iter(groups) }), html))
+}
+
+pub async fn show(visit: &Visit, group: &str) -> Result<Page> {
+    let reader = visit.reader();
+    let found = reader.browse(&dlq_topic(group), &Filter::read(&visit.fields)?).await?;
+    visit.note_gaps(&found.gaps);
+    let (search, mut letters, mut answers) = (Search::start(&reader.routes).await?, Vec::new(), true);
+    for letter in &found.messages {
+        // A broker that is away is waited for once.
+        let sent = if answers { visit.known(reader.was_sent_again(&search, letter).await) } else { None };
+        answers = sent.is_some();
+        letters.push((letter, sent));
+    }
+    let rows = table(
+        &["Given up", "Topic", "Keys", "Body", "#Failures", "State"],
+        "Its dead letters have expired.",
+        html! {
+            @for (letter, sent) in &letters { tr {
+                td {
+                    @if visit.may_change() {
+                        input type="checkbox" name="message" value={ (letter.log_offset) "@" (letter.broker) } checked[*sent == Some(false)]
+                            disabled[*sent == Some(true)] aria-label={ "Select " (letter.id) };
+                    }
+                    a href=(letter.path) { (time(letter.stored_ms)) }
+                }
+                td { (known(letter.first_topic.as_ref())) } td.short { (letter.keys) } (excerpt(letter)) td.n { (letter.failed) }
+                td { (known(sent.map(|sent| if sent { badge(Tone::Good, "Sent again") } else { badge(Tone::Warn, "Not sent again") }))) }
+            } }
+        },
+    );
+    let list = html! { section.card.wide { (rows) (older(visit, &found)) } };
+    let html = match visit.may_change() {
+        false => list,
+        true => change(
+            visit,
+            "resend-letters",
+            &[("group", group)],
+            html! {
+                button.primary { "Send selected again…" } button #toggle type="button" hidden { "Select all or none" } (list)
+            },
+        ),
+    };
+    let letters = letters.iter().map(|(letter, sent)| json!({ "message": letter, "sent_again": sent }));
+    Ok(Page::still(
+        group,
+        json!({ "group": group, "letters": Vec::from_iter(letters), "next": found.next }),
+        html,
+    ))
+}

@@ -1,0 +1,42 @@
+//! The part of pages that comes from Kubernetes.
+
+use std::rc::Rc;
+
+use maud::{Markup, html};
+
+use crate::kubernetes::Resource;
+use crate::view::forms::change;
+use crate::view::{Tone, age, badge, card, notice, table};
+use crate::visit::Visit;
+
+/// A user sees the resource if a broker lets them see the cluster.
+pub async fn read(visit: &Visit) -> Option<Rc<Resource>> {
+    let kubernetes = visit.console.options.kubernetes.as_deref()?;
+    if visit.user().is_some() && visit.reader().health().await.ok()?.facts.is_empty() {
+        return None;
+    }
+    visit.known(visit.reader().resource(kubernetes).await)
+}
+
+pub fn cards(visit: &Visit, resource: &Resource) -> Markup {
+    html! {
+        @if let Some(rollout) = &resource.status.rollout {
+            (notice(Tone::Plain, &format!("Rollout {}: {} of {} done", rollout.id, rollout.done, rollout.total), rollout.waiting_for.as_ref().unwrap_or(&rollout.reason)))
+        }
+        .actions {
+            @if resource.awaits_approval.is_some() { (change(visit, "approve", &[], html! { button.primary { "Approve rollout…" } })) }
+            (change(visit, "restart", &[], html! { button { "Restart cluster…" } }))
+        }
+        (card(&format!("Conditions of {}/{}", resource.namespace, resource.explanation.cluster), table(&["Condition", "Status", "Reason", "Message"], "No operator has looked at it yet.", html! {
+            @for condition in &resource.status.conditions {
+                tr { td { (condition.kind) } td { (condition.status) } td { (condition.reason) } td.wrap { (condition.message) } }
+            }
+        })))
+        (card("Events", table(&["When", "Object", "Reason", "Message"], "No recent events.", html! {
+            @for event in &resource.events { tr {
+                td { (age(event.time_ms, " ago")) } td { (event.object) }
+                td { (badge(if event.warning { Tone::Warn } else { Tone::Plain }, &event.reason)) } td.wrap { (event.message) }
+            } }
+        })))
+    }
+}

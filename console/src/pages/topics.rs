@@ -1,0 +1,101 @@
+//! All topics, and one with its queues and groups.
+
+use client::admin::USUAL_QUEUES;
+use client::system_topics::is_system_topic;
+use maud::{Markup, html};
+use serde_json::json;
+
+use crate::changes::owners::{TOPIC, owner};
+use crate::changes::topics::{MAX_QUEUES, PERMISSIONS, TYPE_ATTRIBUTE, TYPES, permission};
+use crate::problem::Result;
+use crate::url::encode;
+use crate::view::chart::chart;
+use crate::view::forms::{change, change_card, input, required, select};
+use crate::view::paging::{filter, paged};
+use crate::view::{Tone, age, badge, card, count, link, table, tiles};
+use crate::visit::{Page, Visit};
+
+pub async fn list(visit: &Visit) -> Result<Page> {
+    let (names, system) = (visit.reader().topic_names().await?, visit.fields.get("system").is_some());
+    let page = paged(&visit.fields, if system { &names.of_brokers } else { &names.of_users }, |name| name)?;
+    let sizes = visit.reader().sizes(&Vec::from_iter(page.rows.iter().map(|name| name.as_str()))).await?;
+    visit.note_gaps(&sizes.gaps);
+    let if_empty = if names.of_users.is_empty() {
+        "No topics yet. Create the first one, then send it a test message."
+    } else {
+        "No topic has such a name."
+    };
+    let html = html! {
+        (change_card(visit, "New topic", "create-topic", &[], html! {
+            (required("Name", "topic")) (queues(Some(USUAL_QUEUES))) (select("Message type", "type", None, &TYPES))
+            button.primary { "Create…" }
+        }))
+        section.card {
+            (filter(&visit.fields, html! { label.check { input type="checkbox" name="system" checked[system]; "System topics" } }))
+            (table(&["Topic", "#Queues", "#Messages kept", "#Last message"], if_empty, html! {
+                @for size in &sizes.topics { tr {
+                    td { (link("topics", &size.topic)) } td.n { (count(size.queues)) } td.n { (count(size.messages)) } td.n { (age(size.newest_ms, " ago")) }
+                } }
+            }))
+            (page.links)
+        }
+    };
+    Ok(Page::live("Topics", json!({ "total": page.total, "topics": sizes.topics }), html))
+}
+
+pub async fn show(visit: &Visit, name: &str) -> Result<Page> {
+    let topic = visit.reader().topic(name).await?;
+    visit.note_gaps(&topic.gaps);
+    let is_system = is_system_topic(name, &visit.reader().cluster().await?.info);
+    let owner = visit.known(owner(visit, TOPIC, name)).flatten();
+    let lags = visit.reader().lags_in(name).await?;
+    let messages = topic
+        .gaps
+        .is_empty()
+        .then(|| topic.queues.iter().map(|queue| queue.max_offset - queue.min_offset).sum::<i64>());
+    let kind = topic.settings.values().find_map(|config| config.attributes.get(TYPE_ATTRIBUTE));
+    let (browse, hidden) = (format!("/messages?topic={}", encode(name)), [("topic", name)]);
+    let html = html! {
+        .actions {
+            a.button.primary href=(browse) { "Browse messages" }
+            @if !is_system { (change(visit, "delete-topic", &hidden, html! { button { "Delete…" } })) }
+            @if let Some(owner) = &owner { (badge(Tone::Plain, &format!("Managed by {owner}"))) }
+        }
+        (tiles(&[
+            ("Messages kept", count(messages)), ("Last message", age(topic.queues.iter().filter_map(|queue| queue.newest_ms).max(), " ago")),
+            ("Queues", count(messages.map(|_| topic.queues.len() as i64))), ("Message type", html! { (kind.map_or("Not set", String::as_str)) }),
+        ]))
+        .columns {
+            (card("Messages per second", chart(&[("In", &topic.rate_in)])))
+            (card("Consumer groups", table(&["Group", "#Lag in this topic"], "No group reads this topic. One appears when its first consumer subscribes.", html! {
+                @for (group, lag) in lags.iter() { tr { td { (link("groups", group)) } td.n { (count(*lag)) } } }
+            })))
+        }
+        @if !is_system { .columns {
+            (change_card(visit, "Test message", "send", &hidden, html! {
+                label.wide { "Body" textarea name="body" rows="2" required {} }
+                (input("Tag", "tag", "text", "")) (input("Keys", "keys", "text", "")) button { "Send…" }
+            }))
+            (change_card(visit, "Settings", "change-topic", &hidden, html! {
+                (queues(None)) (select("Permission", "permission", Some("Unchanged"), &PERMISSIONS.map(|(word, _)| word))) button { "Change…" }
+                p.muted.wide { "With fewer queues, the others stay readable, so that no message is stranded." }
+            }))
+        } }
+        (card("Queues", table(&["Queue", "Permission", "#First offset", "#End offset", "#Last message"], "It has no queues.", html! {
+            @for queue in &topic.queues { tr {
+                td { a href={ (browse) "&broker=" (encode(&queue.broker)) "&queue=" (queue.queue) } { (queue.broker) " / " (queue.queue) } }
+                @let config = &topic.settings[&queue.broker];
+                td { @if queue.queue < config.write_queue_nums { (permission(config)) } @else { "No longer written" } }
+                td.n { (count(queue.min_offset)) } td.n { (count(queue.max_offset)) } td.n { (age(queue.newest_ms, " ago")) }
+            } }
+        })))
+    };
+    let json = json!({ "topic": name, "owner": owner, "messages": messages, "settings": topic.settings, "queues": topic.queues, "lag": lags, "rate_in": topic.rate_in });
+    Ok(Page::live(name, json, html))
+}
+
+fn queues(value: Option<i32>) -> Markup {
+    html! {
+        label { "Queues per broker" input type="number" name="queues" min="1" max=(MAX_QUEUES) value=[value] placeholder=[value.is_none().then_some("Unchanged")]; }
+    }
+}

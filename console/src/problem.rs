@@ -1,0 +1,67 @@
+//! Why a page cannot be shown or a change not made, as the viewer gets it.
+
+use std::error::Error;
+
+use client::{CallError, RequestError};
+use hyper::StatusCode;
+use protocol::codes::ResponseCode;
+
+pub type Result<T> = std::result::Result<T, Problem>;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Problem {
+    pub status: StatusCode,
+    pub text: String,
+    /// The request went out and its answer was lost.
+    pub may_be_done: bool,
+}
+
+impl Problem {
+    pub fn new(status: StatusCode, text: impl Into<String>) -> Problem {
+        Problem { status, text: text.into(), may_be_done: false }
+    }
+
+    pub fn invalid(text: impl Into<String>) -> Problem {
+        Problem::new(StatusCode::BAD_REQUEST, text)
+    }
+
+    pub fn forbidden(text: impl Into<String>) -> Problem {
+        Problem::new(StatusCode::FORBIDDEN, text)
+    }
+
+    pub fn not_found(text: impl Into<String>) -> Problem {
+        Problem::new(StatusCode::NOT_FOUND, text)
+    }
+
+    pub fn conflict(text: impl Into<String>) -> Problem {
+        Problem::new(StatusCode::CONFLICT, text)
+    }
+
+    pub fn upstream(text: impl Into<String>) -> Problem {
+        Problem::new(StatusCode::BAD_GATEWAY, text)
+    }
+
+    pub fn is_forbidden(&self) -> bool {
+        self.status == StatusCode::FORBIDDEN
+    }
+}
+
+impl<E: Error + 'static> From<E> for Problem {
+    fn from(error: E) -> Problem {
+        let mut problem = Problem::upstream(error.to_string());
+        let mut causes = std::iter::successors(Some(&error as &dyn Error), |cause| (*cause).source());
+        match causes.find_map(|cause| cause.downcast_ref()) {
+            Some(RequestError::Refused { code: ResponseCode::NO_PERMISSION, .. }) => {
+                problem.status = StatusCode::FORBIDDEN
+            }
+            Some(
+                RequestError::Unreadable { .. }
+                | RequestError::Call(CallError::Lost(_) | CallError::Timeout { .. }),
+            ) => {
+                problem.may_be_done = true;
+            }
+            _ => {}
+        }
+        problem
+    }
+}

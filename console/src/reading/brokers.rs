@@ -1,0 +1,97 @@
+//! How the brokers are, by their own words and by those of Kubernetes.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use client::health::{Status, judge, observe};
+use client::{replica, survey};
+use protocol::bodies::connection::ProducerTableInfo;
+use protocol::bodies::route::MASTER_ID;
+use protocol::codes::ResponseCode;
+
+use super::{LIST_LASTS, Reader, VALUE_LASTS};
+use crate::history::{Point, Series};
+use crate::kubernetes::{Kubernetes, Resource};
+use crate::problem::{Problem, Result};
+
+pub type Facts = BTreeMap<String, String>;
+
+pub struct Health {
+    pub status: Status,
+    /// By address, of those that answered.
+    pub facts: BTreeMap<String, Facts>,
+    /// Messages per second; empty while a master does not say.
+    pub rate_in: Vec<Point>,
+    pub rate_out: Vec<Point>,
+}
+
+impl Reader {
+    pub async fn health(&self) -> Result<Rc<Health>> {
+        self.shared("health", "", VALUE_LASTS, async {
+            let observed = observe(&self.routes, self.routes.cluster()).await?;
+            let answered = observed.iter().filter_map(|broker| {
+                Some((broker.address.clone(), broker.answer.as_ref().ok()?.facts.clone()))
+            });
+            let facts: BTreeMap<String, Facts> = answered.collect();
+            // That a viewer may not ask is no fault of the cluster.
+            let mut errors = observed.iter().filter_map(|broker| broker.answer.as_ref().err());
+            if facts.is_empty()
+                && let Some(refusal) = errors.find(|error| error.contains(ResponseCode::NO_PERMISSION.name()))
+            {
+                return Err(Problem::forbidden(refusal));
+            }
+            let masters = observed.iter().filter(|broker| broker.id == MASTER_ID);
+            let stored: Option<f64> = masters.map(|master| rate_in(facts.get(&master.address)?)).sum();
+            let stored = stored.filter(|_| !facts.is_empty());
+            let delivered = stored.and(facts.values().map(rate_out).sum());
+            let (rate_in, rate_out) = (self.record(Series::In, stored), self.record(Series::Out, delivered));
+            Ok(Health { status: judge(observed), facts, rate_in, rate_out })
+        })
+        .await
+    }
+
+    /// `address` must be one that a name server gave.
+    pub async fn settings(&self, address: &str) -> Result<Rc<Facts>> {
+        self.shared("settings", address, LIST_LASTS, async {
+            let mut settings = replica::settings(&self.connections().to(address).await?).await?;
+            for (_, value) in
+                settings.iter_mut().filter(|(name, value)| !value.is_empty() && is_secret(name, value))
+            {
+                *value = "(hidden)".to_owned();
+            }
+            Ok(settings)
+        })
+        .await
+    }
+
+    pub async fn producers(&self, address: &str) -> Result<Rc<ProducerTableInfo>> {
+        let ask = async { Ok(survey::producers(&self.connections().to(address).await?).await?) };
+        self.shared("producers", address, LIST_LASTS, ask).await
+    }
+
+    pub async fn resource(&self, kubernetes: &dyn Kubernetes) -> Result<Rc<Resource>> {
+        self.shared("resource", "", LIST_LASTS, async { kubernetes.look().await.map_err(Problem::upstream) })
+            .await
+    }
+}
+
+pub fn rate_in(facts: &Facts) -> Option<f64> {
+    latest(facts.get("putTps")?)
+}
+
+/// RocketMQ 4 misspells the name.
+pub fn rate_out(facts: &Facts) -> Option<f64> {
+    latest(facts.get("getTransferredTps").or(facts.get("getTransferedTps"))?)
+}
+
+/// Reads the first of the rates over 10 s, 1 min and 10 min.
+fn latest(rates: &str) -> Option<f64> {
+    rates.split(' ').next()?.parse().ok().filter(|rate: &f64| rate.is_finite())
+}
+
+fn is_secret(name: &str, value: &str) -> bool {
+    let setting = format!("{name}={value}").to_lowercase();
+    ["password", "secret", "credential", "token", "accesskey", "exporterheader"]
+        .iter()
+        .any(|word| setting.contains(word))
+}

@@ -1,0 +1,191 @@
+//! A topic's messages from the newest back, merged over its queues, a page at a time.
+
+use std::ops::Range;
+
+use client::broker::{self, Queue, TIMEOUT};
+use client::broker_groups::BrokerGroup;
+use client::message::{Received, each_record};
+use protocol::requests::{PULL_SUBSCRIPTION, PullMessage};
+
+use super::Reader;
+use super::messages::{Found, MAX_MESSAGES, Summary};
+use crate::history::now_ms;
+use crate::problem::{Problem, Result};
+use crate::url::{Fields, number};
+
+/// A page ends after so many messages or bytes have been looked at, and offers to go on.
+const MAX_SCANNED: usize = 10_000;
+const MAX_SCANNED_BYTES: usize = 32 << 20;
+const MAX_BATCH: i64 = 32;
+const MAX_PULL_BYTES: i32 = 1 << 20;
+/// A group that every broker has; nothing is committed for it.
+const GROUP: &str = "TOOLS_CONSUMER";
+
+/// Orders all messages of a cluster: store time, log offset, broker group.
+type Rank<'a> = (i64, i64, &'a str);
+
+/// Which messages are wanted.
+#[derive(Default)]
+pub struct Filter<'a> {
+    since_ms: Option<i64>,
+    before: Option<Rank<'a>>,
+    /// In the body or a property.
+    contains: Option<&'a str>,
+    broker: Option<&'a str>,
+    queue: Option<i32>,
+    /// The last queue offset.
+    offset: Option<i64>,
+}
+
+impl<'a> Filter<'a> {
+    pub fn read(fields: &'a Fields) -> Result<Filter<'a>> {
+        let before = match fields.get("before").map(|rank| Vec::from_iter(rank.splitn(3, '.'))).as_deref() {
+            None => fields.time("until")?.map(|until| (until, i64::MAX, "")),
+            Some([time, offset, broker]) => {
+                Some((number("before", time)?, number("before", offset)?, *broker))
+            }
+            Some(_) => return Err(Problem::invalid("before is not what a page gave as next; leave it out")),
+        };
+        Ok(Filter {
+            since_ms: fields.time("since")?,
+            before,
+            contains: fields.get("contains"),
+            broker: fields.get("broker"),
+            queue: fields.number("queue")?,
+            offset: fields.number("offset")?,
+        })
+    }
+
+    fn matches(&self, message: &Received) -> bool {
+        self.contains.is_none_or(|text| {
+            String::from_utf8_lossy(&message.body).contains(text)
+                || message.properties.iter().any(|(_, value)| value.contains(text))
+        })
+    }
+}
+
+/// One queue, read backwards.
+struct Cursor<'a> {
+    broker: &'a BrokerGroup,
+    queue: Queue<'a>,
+    unread: Range<i64>,
+    /// Doubles with each read: most queues of a wide topic give a page one message or none.
+    batch: i64,
+    /// The oldest first, each with whether it matches.
+    read: Vec<(Summary, bool)>,
+}
+
+impl Reader {
+    pub async fn browse(&self, name: &str, filter: &Filter<'_>) -> Result<Found> {
+        let (cluster, topic) = (self.cluster().await?, self.topic(name).await?);
+        let _turn = self.turns.acquire().await;
+        let mut found = Found { gaps: topic.gaps.clone(), ..Found::default() };
+        let mut cursors = Vec::new();
+        for broker in
+            cluster.brokers.iter().filter(|broker| filter.broker.is_none_or(|name| name == broker.name))
+        {
+            let readable = topic.settings.get(&broker.name).map_or(0, |settings| settings.read_queue_nums);
+            for id in (0..readable).filter(|id| filter.queue.is_none_or(|wanted| wanted == *id)) {
+                let queue = Queue { topic: name, id };
+                cursors.push(Cursor {
+                    broker,
+                    queue,
+                    unread: self.range(broker, queue, filter).await?,
+                    batch: 1,
+                    read: Vec::new(),
+                });
+            }
+        }
+        let (mut scanned, mut bytes, mut last) = (0, 0, None);
+        loop {
+            for cursor in &mut cursors {
+                while cursor.read.is_empty() && !cursor.unread.is_empty() {
+                    self.read_back(cursor, filter, &mut found.gaps).await?;
+                }
+            }
+            let newest = (0..cursors.len())
+                .max_by_key(|index| cursors[*index].read.last().map(|(message, _)| rank(message)));
+            let next = newest.and_then(|index| cursors[index].read.pop());
+            let Some((message, matches)) =
+                next.filter(|(message, _)| Some(message.stored_ms) >= filter.since_ms)
+            else {
+                return Ok(found);
+            };
+            if found.messages.len() >= MAX_MESSAGES || scanned >= MAX_SCANNED || bytes >= MAX_SCANNED_BYTES {
+                return Ok(Found { next: last, ..found });
+            }
+            (scanned, bytes) = (scanned + 1, bytes + message.bytes);
+            last = Some(format!("{}.{}.{}", message.stored_ms, message.log_offset, message.broker));
+            found.messages.extend(matches.then_some(message));
+        }
+    }
+
+    async fn range(&self, group: &BrokerGroup, queue: Queue<'_>, filter: &Filter<'_>) -> Result<Range<i64>> {
+        let ask = |client| async move {
+            let mut end = broker::max_offset(&client, queue).await?;
+            if let Some((time, ..)) = filter.before {
+                // One more: Apache's brokers may answer with the nearest message, not with the next.
+                end = end.min(broker::search_offset(&client, queue, time.saturating_add(1)).await? + 1);
+            }
+            Ok(broker::min_offset(&client, queue).await?.max(0)
+                ..end.min(filter.offset.unwrap_or(end).saturating_add(1)))
+        };
+        Ok(group.ask(self.connections(), "read the offsets of a queue", ask).await?)
+    }
+
+    async fn read_back(
+        &self,
+        cursor: &mut Cursor<'_>,
+        filter: &Filter<'_>,
+        gaps: &mut Vec<String>,
+    ) -> Result<()> {
+        let mut wanted = cursor.unread.start.max(cursor.unread.end - cursor.batch)..cursor.unread.end;
+        (cursor.unread.end, cursor.batch) = (wanted.start, MAX_BATCH.min(cursor.batch * 2));
+        while !wanted.is_empty() {
+            let request = &pull(cursor.queue, &wanted);
+            let ask = |client| async move { broker::pull(&client, request, TIMEOUT).await };
+            let pulled = cursor.broker.ask(self.connections(), "read messages", ask).await?;
+            for message in each_record(&pulled.records, &cursor.broker.name) {
+                let Some(message) = message else {
+                    gaps.push(format!(
+                        "a record in queue {} on {} cannot be read",
+                        cursor.queue.id, cursor.broker.name
+                    ));
+                    continue;
+                };
+                let summary = Summary::of(&message);
+                if wanted.contains(&summary.offset)
+                    && filter.before.is_none_or(|before| rank(&summary) < before)
+                {
+                    cursor.read.push((summary, filter.matches(&message)));
+                }
+            }
+            // Retention goes on meanwhile.
+            cursor.unread.start = cursor.unread.start.max(pulled.min_offset);
+            wanted.start = if pulled.next_offset > wanted.start { pulled.next_offset } else { wanted.end };
+        }
+        Ok(())
+    }
+}
+
+fn rank(message: &Summary) -> Rank<'_> {
+    (message.stored_ms, message.log_offset, &message.broker)
+}
+
+fn pull<'a>(queue: Queue<'a>, offsets: &Range<i64>) -> PullMessage<'a> {
+    PullMessage {
+        consumer_group: GROUP.into(),
+        topic: queue.topic.into(),
+        queue_id: queue.id,
+        queue_offset: offsets.start,
+        max_msg_nums: (offsets.end - offsets.start) as i32,
+        sys_flag: PULL_SUBSCRIPTION,
+        commit_offset: 0,
+        suspend_timeout_millis: 0,
+        subscription: Some("*".into()),
+        sub_version: now_ms(),
+        expression_type: None,
+        max_msg_bytes: Some(MAX_PULL_BYTES),
+        lite_topic: None,
+    }
+}

@@ -1,0 +1,152 @@
+//! Which consumer groups there are, and how far behind.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use client::groups::members::Members;
+use client::groups::requests::consume_stats;
+use client::groups::{Described, Groups, is_system_group};
+use client::replica;
+use protocol::bodies::heartbeat::MessageModel;
+use protocol::bodies::message_queue::MessageQueue;
+use protocol::names::RETRY_PREFIX;
+use serde::Serialize;
+
+use super::{LIST_LASTS, Reader, VALUE_LASTS};
+use crate::history::{Point, Series};
+use crate::problem::{Problem, Result};
+
+/// So many groups, the furthest behind, have a chart before their page is opened.
+const CHARTED: usize = 20;
+
+pub struct GroupList {
+    /// The furthest behind first.
+    pub groups: Vec<Listed>,
+    pub lag: i64,
+    pub lag_history: Vec<Point>,
+}
+
+#[derive(Serialize)]
+pub struct Listed {
+    pub group: String,
+    pub topics: Vec<String>,
+    pub consumers: usize,
+    /// `None` with broadcasting: each consumer keeps its own offsets.
+    pub lag: Option<i64>,
+}
+
+pub struct Group {
+    pub described: Described,
+    pub lag: i64,
+    pub lag_history: Vec<Point>,
+}
+
+impl Reader {
+    pub async fn groups(&self) -> Result<Rc<GroupList>> {
+        self.cluster().await?;
+        self.shared("groups", "", LIST_LASTS, async {
+            let (all, _) = Groups::new(self.routes.clone()).list().await?;
+            let listed =
+                all.into_iter().filter(|(name, _)| !is_system_group(name)).map(|(group, summary)| Listed {
+                    group,
+                    topics: summary
+                        .topics
+                        .into_iter()
+                        .filter(|topic| !topic.starts_with(RETRY_PREFIX))
+                        .collect(),
+                    consumers: summary.members.len(),
+                    lag: (summary.message_model != Some(MessageModel::Broadcasting)).then_some(summary.lag),
+                });
+            let mut groups: Vec<Listed> = listed.collect();
+            groups.sort_by_key(|group| std::cmp::Reverse(group.lag));
+            for group in groups.iter().take(CHARTED) {
+                self.record(Series::Lag(group.group.clone()), group.lag.map(|lag| lag as f64));
+            }
+            let lag = groups.iter().filter_map(|group| group.lag).sum();
+            Ok(GroupList { groups, lag, lag_history: self.record(Series::TotalLag, Some(lag as f64)) })
+        })
+        .await
+    }
+
+    pub async fn group(&self, name: &str) -> Result<Rc<Group>> {
+        self.check_group(name).await?;
+        self.shared("group", name, VALUE_LASTS, async {
+            let described = Groups::new(self.routes.clone()).describe(name).await?;
+            let lag = described.lite_lag + described.queues.iter().map(|(at, _)| at.lag()).sum::<i64>();
+            Ok(Group {
+                described,
+                lag,
+                lag_history: self.record(Series::Lag(name.to_owned()), Some(lag as f64)),
+            })
+        })
+        .await
+    }
+
+    /// Returns the lag of each group of a topic; `None` where brokers do not say, or have no offsets of the group.
+    pub async fn lags_in(&self, name: &str) -> Result<Rc<BTreeMap<String, Option<i64>>>> {
+        let (cluster, topic) = (self.cluster().await?, self.topic(name).await?);
+        let lag = async |group: &str| {
+            let mut lag = None;
+            for broker in &cluster.brokers {
+                let ask = |client| async move { consume_stats(&client, group).await };
+                let stats = broker.ask(self.connections(), "read offsets", ask).await.ok()?.offset_table;
+                for queue in topic.queues.iter().filter(|queue| queue.broker == broker.name) {
+                    let key = MessageQueue {
+                        topic: name.to_owned(),
+                        broker_name: broker.name.clone(),
+                        queue_id: queue.queue,
+                    };
+                    let Some(at) = stats.get(&key) else { continue };
+                    *lag.get_or_insert(0) +=
+                        (at.broker_offset - at.consumer_offset.max(queue.min_offset)).max(0);
+                }
+            }
+            lag
+        };
+        self.shared("lags", name, LIST_LASTS, async {
+            let mut lags = BTreeMap::new();
+            for group in topic.groups.iter().filter(|group| !is_system_group(group)) {
+                lags.insert(group.clone(), if topic.gaps.is_empty() { lag(group).await } else { None });
+            }
+            Ok(lags)
+        })
+        .await
+    }
+
+    pub async fn members(&self, name: &str) -> Result<Rc<Members>> {
+        self.shared("members", name, LIST_LASTS, async {
+            Ok(Groups::new(self.routes.clone()).members(name).await?)
+        })
+        .await
+    }
+
+    /// Apache's broker creates a group that it is asked about, and a mistyped name must not do that.
+    pub async fn check_group(&self, name: &str) -> Result<()> {
+        let cluster = self.cluster().await?;
+        let names = self.shared("group names", "", LIST_LASTS, async {
+            let mut names = BTreeSet::new();
+            for broker in &cluster.brokers {
+                let ask = |client| async move { replica::groups(&client).await };
+                names.extend(
+                    broker
+                        .ask(self.connections(), "list consumer groups", ask)
+                        .await?
+                        .subscription_group_table
+                        .into_keys(),
+                );
+            }
+            Ok(names)
+        });
+        match names.await {
+            Ok(names)
+                if !names.contains(name)
+                    && !self.groups().await?.groups.iter().any(|listed| listed.group == name) =>
+            {
+                Err(Problem::not_found(format!("consumer group {name} does not exist")))
+            }
+            // A user who may not list groups may still see their own.
+            Err(problem) if !problem.is_forbidden() => Err(problem),
+            _ => Ok(()),
+        }
+    }
+}

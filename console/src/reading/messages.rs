@@ -1,0 +1,197 @@
+//! Single messages: by place, id or key, and what became of them. Lists keep summaries, never bodies.
+
+use std::cmp::Reverse;
+use std::ops::RangeInclusive;
+
+use client::again::{copy_id, first_topic};
+use client::message::{Received, each_record};
+use client::search::{self, KeyOf, MOST_OF_A_BROKER, Search, Wanted};
+use client::tracks::{self, Tracks};
+use protocol::codes::ResponseCode;
+use protocol::message::read_offset_msg_id;
+use protocol::names::{SCHEDULE_TOPIC, TRACE_TOPIC};
+use protocol::properties::names;
+use protocol::requests::QueryMessage;
+use serde::Serialize;
+
+use super::Reader;
+use crate::problem::{Problem, Result};
+use crate::url;
+
+/// Messages on one page.
+pub const MAX_MESSAGES: usize = 64;
+/// Topics that are searched when none is named; each costs every broker group a request.
+const MAX_TOPICS: usize = 2_000;
+const EXCERPT_CHARS: usize = 120;
+
+/// A message in a list.
+#[derive(Serialize)]
+pub struct Summary {
+    pub id: String,
+    pub topic: String,
+    pub broker: String,
+    pub queue: i32,
+    pub offset: i64,
+    pub log_offset: i64,
+    pub stored_ms: i64,
+    pub tag: String,
+    pub keys: String,
+    pub bytes: usize,
+    /// `None` if the body is not text.
+    pub excerpt: Option<String>,
+    pub failed: i32,
+    pub first_topic: Option<String>,
+    /// Its page.
+    pub path: String,
+    #[serde(skip)]
+    pub copy_id: String,
+}
+
+#[derive(Default)]
+pub struct Found {
+    /// The newest first.
+    pub messages: Vec<Summary>,
+    /// The value of `before` that gives the next page.
+    pub next: Option<String>,
+    pub gaps: Vec<String>,
+}
+
+impl Summary {
+    pub fn of(message: &Received) -> Summary {
+        let excerpt = |text: &str| text.chars().take(EXCERPT_CHARS).collect::<String>();
+        Summary {
+            id: excerpt(&message.id),
+            topic: message.topic.clone(),
+            broker: message.broker_name.clone(),
+            queue: message.queue_id,
+            offset: message.queue_offset,
+            log_offset: message.log_offset,
+            stored_ms: message.store_timestamp,
+            tag: excerpt(message.tag().unwrap_or_default()),
+            keys: excerpt(message.property(names::KEYS).unwrap_or_default()),
+            bytes: message.body.len(),
+            excerpt: str::from_utf8(&message.body).ok().map(excerpt),
+            failed: message.reconsume_times,
+            first_topic: first_topic(message).map(str::to_owned),
+            path: url::path(&[
+                "messages",
+                &message.topic,
+                &message.broker_name,
+                &message.log_offset.to_string(),
+            ]),
+            copy_id: copy_id(message),
+        }
+    }
+}
+
+impl Reader {
+    pub async fn message(&self, topic: &str, broker: &str, log_offset: i64) -> Result<Received> {
+        let group = self.broker(broker).await?;
+        let _turn = self.turns.acquire().await;
+        let ask = |client| async move {
+            match search::view(&client, Some(topic), log_offset).await {
+                // How a broker says that there is none.
+                Err(error) if error.refusal() == Some(ResponseCode::SYSTEM_ERROR) => Ok(Default::default()),
+                record => record,
+            }
+        };
+        let record = group.ask(self.connections(), "read a message", ask).await?;
+        each_record(&record, broker).flatten().find(|message| message.topic == topic).ok_or_else(|| {
+            Problem::not_found(format!(
+                "{broker} has no message of topic {topic} at {log_offset}; it may have expired"
+            ))
+        })
+    }
+
+    pub async fn tracks(&self, message: &Received) -> Result<Tracks> {
+        let _turn = self.turns.acquire().await;
+        Ok(tracks::tracks(&Search::start(&self.routes).await?, message, &[]).await?)
+    }
+
+    /// Says whether the copy of a dead letter is there. While a broker group is away, "no" cannot be said.
+    pub async fn was_sent_again(&self, search: &Search, letter: &Summary) -> Result<bool> {
+        let _turn = self.turns.acquire().await;
+        let topics = Vec::from_iter(letter.first_topic.clone());
+        let found = search
+            .by_key(&Wanted { topics, key: KeyOf::Message(letter.copy_id.clone()), times: 0..=i64::MAX })
+            .await;
+        match found.silent.into_iter().next() {
+            Some(silent) if found.messages.is_empty() => Err(Problem { may_be_done: false, ..silent.into() }),
+            _ => Ok(!found.messages.is_empty()),
+        }
+    }
+
+    /// Finds the messages whose id, offset id or key is `word`.
+    pub async fn find(&self, word: &str, topic: Option<&str>, times: RangeInclusive<i64>) -> Result<Found> {
+        let (cluster, known) = (self.cluster().await?, self.topic_names().await?);
+        let _turn = self.turns.acquire().await;
+        let mut found = Found::default();
+        if let Some((address, offset)) = read_offset_msg_id(word) {
+            let there = Search::start(&self.routes).await?.by_offset_id(address, offset).await;
+            if let Some(message) = there.messages.first() {
+                return Ok(Found { messages: vec![Summary::of(message)], ..found });
+            }
+        }
+        // Traces carry the keys of other messages, and not every name server lists the topic of delays.
+        let all = known.of_users.iter().chain(&known.of_brokers).map(String::as_str);
+        let all = all.filter(|topic| ![TRACE_TOPIC, SCHEDULE_TOPIC].contains(topic)).chain([SCHEDULE_TOPIC]);
+        let topics = topic.map_or_else(|| all.collect(), |topic| vec![topic]);
+        if topics.len() > MAX_TOPICS {
+            found
+                .gaps
+                .push(format!("only {MAX_TOPICS} of {} topics were searched; name the topic", topics.len()));
+        }
+        let mut is_cut = false;
+        for broker in &cluster.brokers {
+            let mut failed = None;
+            for topic in topics.iter().take(MAX_TOPICS) {
+                let query = &query(topic, word, &times);
+                let ask = |client| async move { search::query(&client, query).await };
+                match broker.ask(self.connections(), "search", ask).await.map_err(Problem::from) {
+                    Ok(records) => {
+                        for (index, message) in each_record(&records, &broker.name).flatten().enumerate() {
+                            is_cut |= index + 1 >= MOST_OF_A_BROKER;
+                            if is_named(&message, word) && times.contains(&message.store_timestamp) {
+                                found.messages.push(Summary::of(&message));
+                            }
+                        }
+                    }
+                    Err(problem) if problem.is_forbidden() => {
+                        failed = Some("topics that you may not read were not searched".to_owned())
+                    }
+                    Err(problem) => {
+                        failed = Some(problem.text);
+                        break;
+                    }
+                }
+                found.messages.sort_by_key(|message| Reverse((message.stored_ms, message.log_offset)));
+                is_cut |= found.messages.len() > MAX_MESSAGES;
+                found.messages.truncate(MAX_MESSAGES);
+            }
+            found.gaps.extend(failed);
+        }
+        found
+            .gaps
+            .extend(is_cut.then(|| "older messages may have this key too; set Until to see them".to_owned()));
+        Ok(found)
+    }
+}
+
+/// Brokers keep ids and keys in one index.
+fn query<'a>(topic: &'a str, word: &'a str, times: &RangeInclusive<i64>) -> QueryMessage<'a> {
+    QueryMessage {
+        topic: topic.into(),
+        key: word.into(),
+        max_num: MOST_OF_A_BROKER as i32,
+        begin_timestamp: *times.start(),
+        end_timestamp: *times.end(),
+        unique_key_query: None,
+        index_type: None,
+    }
+}
+
+/// The index has hashes, so it finds others too.
+fn is_named(message: &Received, word: &str) -> bool {
+    message.id == word
+        || message.property(names::KEYS).is_some_and(|keys| keys.split(' ').any(|key| key == word))
+}

@@ -1,0 +1,283 @@
+//! The front door: checks site and login, then matches the path to its page.
+
+use std::net::IpAddr;
+use std::rc::Rc;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use http_body_util::{BodyExt, Full, Limited};
+use hyper::body::Incoming;
+use hyper::header::{CONTENT_TYPE, HeaderName, HeaderValue, LOCATION, SET_COOKIE};
+use hyper::http::request::Parts;
+use hyper::{Method, Request, StatusCode};
+use maud::Markup;
+use serde_json::{Value, json};
+use tokio::time::timeout;
+
+use crate::origin::{check_host, check_origin};
+use crate::problem::{Problem, Result};
+use crate::run::Console;
+use crate::url::{self, Fields};
+use crate::view::frame;
+use crate::visit::{Page, Session, Visit};
+use crate::{Login, changes, pages};
+
+type Response = hyper::Response<Full<Bytes>>;
+
+const MAX_FORM_BYTES: usize = 64 << 10;
+const FORM_WITHIN: Duration = Duration::from_secs(15);
+const PAGE_WITHIN: Duration = Duration::from_secs(60);
+
+const HEADERS: [(&str, &str); 5] = [
+    (
+        "content-security-policy",
+        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
+         form-action 'self'; frame-ancestors 'none'; base-uri 'none'",
+    ),
+    ("x-content-type-options", "nosniff"),
+    ("cross-origin-resource-policy", "same-origin"),
+    // With `no-referrer` browsers would send `Origin: null` with our own forms.
+    ("referrer-policy", "same-origin"),
+    ("cache-control", "no-store"),
+];
+
+pub async fn answer(console: &Rc<Console>, from: IpAddr, request: Request<Incoming>) -> Response {
+    let (head, body) = request.into_parts();
+    match head.uri.path() {
+        "/healthz" | "/livez" => return respond("text/plain", "ok\n"),
+        "/console.css" => return respond("text/css; charset=utf-8", include_str!("../assets/console.css")),
+        "/console.js" => {
+            return respond("text/javascript; charset=utf-8", include_str!("../assets/console.js"));
+        }
+        "/icon.svg" => return respond("image/svg+xml", include_str!("../assets/icon.svg")),
+        _ => {}
+    }
+    let query = Fields::parse(head.uri.query().unwrap_or_default());
+    let exchange = Exchange { console, from, head, query };
+    exchange.admit(body).await.unwrap_or_else(|problem| {
+        exchange.render(problem.status, &json!({ "error": problem.text }), pages::login::refused(&problem))
+    })
+}
+
+async fn page(visit: &Visit, path: &[&str]) -> Result<Page> {
+    match *path {
+        [] => Ok(pages::overview::show(visit).await),
+        ["topics"] => pages::topics::list(visit).await,
+        ["topics", topic] => pages::topics::show(visit, topic).await,
+        ["messages"] => pages::messages::list(visit).await,
+        ["messages", topic, broker, offset] => pages::message::show(visit, topic, broker, offset).await,
+        ["groups"] => pages::groups::list(visit).await,
+        ["groups", group] => pages::groups::show(visit, group).await,
+        ["dead-letters"] => pages::dead_letters::list(visit).await,
+        ["dead-letters", group] => pages::dead_letters::show(visit, group).await,
+        ["brokers"] => Ok(pages::brokers::list(visit).await),
+        ["brokers", group, id] => pages::brokers::show(visit, group, id).await,
+        ["access"] => pages::access::show(visit).await,
+        ["changes", token] => pages::change::show(visit, token),
+        _ => Err(Problem::not_found("there is no such page")),
+    }
+}
+
+struct Exchange<'a> {
+    console: &'a Rc<Console>,
+    from: IpAddr,
+    head: Parts,
+    query: Fields,
+}
+
+impl Exchange<'_> {
+    async fn admit(&self, body: Incoming) -> Result<Response> {
+        let host = self.header("host").unwrap_or_default();
+        check_host(host, &self.console.options.hosts)?;
+        let fields = match self.head.method {
+            Method::GET | Method::HEAD => self.query.clone(),
+            Method::POST => {
+                check_origin(host, self.header("origin"))?;
+                read_form(body).await?
+            }
+            _ => return Err(Problem::new(StatusCode::METHOD_NOT_ALLOWED, "only GET and POST are served")),
+        };
+        let takes_links = !matches!(self.console.options.login, Login::Users);
+        match (self.is_post(), self.head.uri.path()) {
+            (false, "/") if takes_links && fields.get("key").is_some() => {
+                return Ok(self.log_in(&fields).await);
+            }
+            (true, "/login") => return Ok(self.log_in(&fields).await),
+            (false, "/login") => return Ok(self.login_page(&fields, None)),
+            (true, "/logout") => {
+                self.console.sessions.borrow_mut().close(self.cookie());
+                return Ok(redirect("/login"));
+            }
+            _ => {}
+        }
+        let session = self.console.sessions.borrow_mut().find(self.cookie(), Instant::now());
+        match session {
+            Some(session) => {
+                let console = self.console.clone();
+                Ok(self
+                    .visit(&Visit { console, session, from: self.from, fields, gaps: Default::default() })
+                    .await)
+            }
+            None if self.wants_json() => {
+                Err(Problem::new(StatusCode::UNAUTHORIZED, "log in first: POST /login"))
+            }
+            None if self.is_post() => Ok(redirect("/login")),
+            None => Ok(redirect(&format!("/login?next={}", url::encode(&self.head.uri.to_string())))),
+        }
+    }
+
+    async fn visit(&self, visit: &Visit) -> Response {
+        let path: Vec<String> =
+            self.head.uri.path().split('/').filter(|part| !part.is_empty()).map(url::decode).collect();
+        let path: Vec<&str> = path.iter().map(String::as_str).collect();
+        let framed = |status, mut page: Page| {
+            page.json["not_known"] = json!(*visit.gaps.borrow());
+            self.render(status, &page.json, frame::page(visit, &path, self.is_post(), &page))
+        };
+        let answer = async {
+            Ok(match (self.is_post(), &path[..]) {
+                (true, _) if !visit.may_change() => {
+                    return Err(Problem::forbidden("this console is read-only"));
+                }
+                (true, ["changes"]) => redirect(&url::path(&["changes", &changes::preview(visit).await?])),
+                (true, ["changes", token]) => {
+                    changes::confirm(visit, token).await?;
+                    redirect(&url::path(&path))
+                }
+                (true, _) => return Err(Problem::not_found("there is no such form")),
+                (false, ["messages", topic, broker, offset, "body"]) => {
+                    let message =
+                        visit.reader().message(topic, broker, url::number("offset", offset)?).await?;
+                    respond("application/octet-stream", message.body)
+                }
+                (false, path) => framed(StatusCode::OK, page(visit, path).await?),
+            })
+        };
+        let late = |_| Err(Problem::upstream(format!("the cluster has not answered within {PAGE_WITHIN:?}")));
+        let answer = timeout(PAGE_WITHIN, answer).await.unwrap_or_else(late);
+        answer.unwrap_or_else(|problem| framed(problem.status, frame::problem(&problem)))
+    }
+
+    async fn log_in(&self, form: &Fields) -> Response {
+        let Console { options, attempts, sessions, reader, .. } = &**self.console;
+        // A key cannot be guessed, and a limit would let any page in the browser lock its owner out.
+        if !matches!(options.login, Login::Key(_)) && !attempts.borrow_mut().admit(self.from, Instant::now())
+        {
+            let problem =
+                Problem::new(StatusCode::TOO_MANY_REQUESTS, "too many failed logins; wait a minute");
+            return self.login_page(form, Some(problem));
+        }
+        let verified = options.login.verify(form, &options.routes).await;
+        let name = verified.as_ref().ok().and_then(|user| Some(user.as_ref()?.user.as_str()));
+        tracing::info!(target: "audit", user = name, from = %self.from, accepted = verified.is_ok(), "login");
+        let user = match verified {
+            Ok(user) => user,
+            Err(problem) => return self.login_page(form, Some(problem)),
+        };
+        attempts.borrow_mut().succeeded(self.from);
+        let mut sessions = sessions.borrow_mut();
+        let reader = match (&user, sessions.iter().find(|session| session.user == user)) {
+            (None, _) => reader.clone(),
+            (Some(_), Some(same_user)) => same_user.reader.clone(),
+            (Some(user), None) => Rc::new(reader.signed_by(user.clone())),
+        };
+        sessions.close(self.cookie());
+        let cookie =
+            sessions.open(Rc::new(Session { user, reader, changes: Default::default() }), Instant::now());
+        let scheme = self.header("origin").or(self.header("x-forwarded-proto")).unwrap_or_default();
+        let secure = if scheme.starts_with("https") { "; Secure" } else { "" };
+        let cookie = format!("{}{cookie}; Path=/; HttpOnly; SameSite=Strict{secure}", self.cookie_prefix());
+        with_header(redirect(own_path(form.verbatim("next"))), SET_COOKIE, &cookie)
+    }
+
+    fn login_page(&self, form: &Fields, problem: Option<Problem>) -> Response {
+        let (status, error) =
+            problem.map_or((StatusCode::OK, None), |problem| (problem.status, Some(problem.text)));
+        self.render(
+            status,
+            &json!({ "error": error }),
+            pages::login::form(&self.console.options.login, form, error.as_deref()),
+        )
+    }
+
+    fn render(&self, status: StatusCode, json: &Value, html: Markup) -> Response {
+        let mut response = match self.wants_json() {
+            true => respond("application/json", format!("{json}\n")),
+            false => respond("text/html; charset=utf-8", html.into_string()),
+        };
+        *response.status_mut() = status;
+        response
+    }
+
+    fn is_post(&self) -> bool {
+        self.head.method == Method::POST
+    }
+
+    fn wants_json(&self) -> bool {
+        self.query.get("format") == Some("json")
+            || self.header("accept").is_some_and(|types| types.contains("application/json"))
+    }
+
+    fn header(&self, name: &str) -> Option<&str> {
+        self.head.headers.get(name).map(|value| str::from_utf8(value.as_bytes()).unwrap_or_default())
+    }
+
+    fn cookie(&self) -> &str {
+        let mut cookies = self.header("cookie").unwrap_or_default().split(';');
+        cookies.find_map(|cookie| cookie.trim().strip_prefix(&self.cookie_prefix())).unwrap_or_default()
+    }
+
+    /// Cookies know no ports, and two consoles on one host must not log each other out.
+    fn cookie_prefix(&self) -> String {
+        let port = self.header("host").and_then(|host| host.rsplit_once(':')?.1.parse::<u16>().ok());
+        format!("gantry-{}=", port.unwrap_or(0))
+    }
+}
+
+async fn read_form(body: Incoming) -> Result<Fields> {
+    match timeout(FORM_WITHIN, Limited::new(body, MAX_FORM_BYTES).collect()).await {
+        Ok(Ok(body)) => Ok(Fields::parse(&String::from_utf8_lossy(&body.to_bytes()))),
+        _ => Err(Problem::invalid(format!(
+            "a form must have at most {MAX_FORM_BYTES} bytes and arrive within {FORM_WITHIN:?}"
+        ))),
+    }
+}
+
+/// Keeps a login from leading to another site. Browsers read `\` as `/` and skip tabs.
+fn own_path(next: &str) -> &str {
+    let is_plain = next.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
+    if is_plain && next.starts_with('/') && !next.starts_with("//") { next } else { "/" }
+}
+
+fn respond(content_type: &str, body: impl Into<Bytes>) -> Response {
+    let mut response = Response::new(Full::new(body.into()));
+    for (name, value) in HEADERS {
+        response.headers_mut().insert(name, HeaderValue::from_static(value));
+    }
+    with_header(response, CONTENT_TYPE, content_type)
+}
+
+fn redirect(to: &str) -> Response {
+    let mut response = with_header(respond("text/plain", ""), LOCATION, to);
+    *response.status_mut() = StatusCode::SEE_OTHER;
+    response
+}
+
+fn with_header(mut response: Response, name: HeaderName, value: &str) -> Response {
+    response.headers_mut().insert(name, value.parse().expect("paths are encoded, and tokens are ASCII"));
+    response
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_login_leads_to_no_other_site() {
+        assert_eq!(own_path("/topics?q=a"), "/topics?q=a");
+        assert_eq!(
+            ["", "//a.example", "/\\a.example", "/\t/a.example", "http://a.example"].map(own_path),
+            ["/"; 5]
+        );
+    }
+}

@@ -1,0 +1,115 @@
+//! The server: accepts connections and bounds them.
+
+use std::cell::RefCell;
+use std::convert::Infallible;
+use std::net::IpAddr;
+use std::pin::pin;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioIo, TokioTimer};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{Mutex, Semaphore};
+use tokio::task::{LocalSet, spawn_local};
+use tokio::time::{sleep, timeout};
+
+use crate::reading::Reader;
+use crate::sessions::{Attempts, Sessions};
+use crate::visit::Session;
+use crate::{Options, Shutdown, StartError, router};
+
+const MAX_CONNECTIONS: usize = 256;
+const MAX_HEAD_BYTES: usize = 32 << 10;
+/// How long a connection may take to send the head of its next request.
+const HEAD_WITHIN: Duration = Duration::from_secs(15);
+/// After this a connection gets as long again to finish its answer: a peer that never reads does not stay.
+const CONNECTION_AGE: Duration = Duration::from_secs(120);
+const SAMPLE_EVERY: Duration = Duration::from_secs(10);
+/// How long a stop waits for a change that is under way.
+const STOP_WITHIN: Duration = Duration::from_secs(20);
+const ACCEPT_AGAIN: Duration = Duration::from_millis(100);
+
+/// What all requests share.
+pub struct Console {
+    pub options: Options,
+    /// Asks with the console's own credentials.
+    pub reader: Rc<Reader>,
+    pub sessions: RefCell<Sessions<Rc<Session>>>,
+    pub attempts: RefCell<Attempts>,
+    /// Changes are made one at a time, so that each sees what the one before did.
+    pub changing: Mutex<()>,
+}
+
+/// Serves until the signal to stop. The cluster need not be up.
+///
+/// # Errors
+/// The login is not enough for the listener's address.
+pub async fn run(options: Options, listener: TcpListener, shutdown: Shutdown) -> Result<(), StartError> {
+    let address =
+        listener.local_addr().map_err(|error| StartError(format!("read the listener's address: {error}")))?;
+    options.login.check(address.ip())?;
+    let console = Rc::new(Console {
+        reader: Rc::new(Reader::new(options.routes.clone())),
+        options,
+        sessions: RefCell::new(Sessions::new()),
+        attempts: RefCell::default(),
+        changing: Mutex::default(),
+    });
+    let serve = async {
+        tokio::select! {
+            () = accept(&console, listener) => {}
+            () = tick(&console) => {}
+            () = shutdown.wait() => {}
+        }
+        if timeout(STOP_WITHIN, console.changing.lock()).await.is_err() {
+            tracing::warn!("stopping in the middle of a change");
+        }
+    };
+    LocalSet::new().run_until(serve).await;
+    Ok(())
+}
+
+async fn accept(console: &Rc<Console>, listener: TcpListener) {
+    let places = Arc::new(Semaphore::new(MAX_CONNECTIONS));
+    loop {
+        let Ok((stream, peer)) = listener.accept().await else {
+            sleep(ACCEPT_AGAIN).await;
+            continue;
+        };
+        let Ok(place) = places.clone().try_acquire_owned() else { continue };
+        let console = console.clone();
+        spawn_local(async move {
+            serve(&console, stream, peer.ip()).await;
+            drop(place);
+        });
+    }
+}
+
+/// How a connection ends is of no interest: browsers drop them all the time.
+async fn serve(console: &Rc<Console>, stream: TcpStream, from: IpAddr) {
+    let _ = stream.set_nodelay(true);
+    let service = service_fn(|request| {
+        Box::pin(async move { Ok::<_, Infallible>(router::answer(console, from, request).await) })
+    });
+    let mut http = http1::Builder::new();
+    http.timer(TokioTimer::new()).header_read_timeout(HEAD_WITHIN).max_buf_size(MAX_HEAD_BYTES);
+    let mut connection = pin!(http.serve_connection(TokioIo::new(stream), service));
+    if timeout(CONNECTION_AGE, connection.as_mut()).await.is_err() {
+        connection.as_mut().graceful_shutdown();
+        let _ = timeout(CONNECTION_AGE, connection).await;
+    }
+}
+
+async fn tick(console: &Console) {
+    loop {
+        console.sessions.borrow_mut().expire(Instant::now());
+        if console.options.sample {
+            // A sample that fails is a gap in the chart.
+            let _ = console.reader.health().await;
+        }
+        sleep(SAMPLE_EVERY).await;
+    }
+}

@@ -1,0 +1,121 @@
+//! Who is logged in, and who has tried too often. The time is passed in.
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+use std::time::{Duration, Instant};
+
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
+use ring::rand::{SecureRandom, SystemRandom};
+
+const MAX_AGE: Duration = Duration::from_secs(8 * 3_600);
+const MAX_IDLE: Duration = Duration::from_secs(30 * 60);
+const MAX_SESSIONS: usize = 256;
+/// Failed logins of one address in [`ATTEMPT_WINDOW`].
+const MAX_ATTEMPTS: u32 = 10;
+const ATTEMPT_WINDOW: Duration = Duration::from_secs(60);
+const MAX_ADDRESSES: usize = 4_096;
+
+/// Returns 144 random bits in characters that URLs and cookies take.
+pub fn random_token() -> String {
+    let mut bytes = [0; 18];
+    SystemRandom::new().fill(&mut bytes).expect("the kernel has random numbers");
+    BASE64_URL_SAFE_NO_PAD.encode(bytes)
+}
+
+/// Sessions by their cookies.
+pub struct Sessions<T>(HashMap<String, Entry<T>>);
+
+struct Entry<T> {
+    session: T,
+    opened: Instant,
+    used: Instant,
+}
+
+impl<T: Clone> Sessions<T> {
+    pub fn new() -> Self {
+        Sessions(HashMap::new())
+    }
+
+    /// Returns the cookie. When there are too many, the session that was idle longest ends.
+    pub fn open(&mut self, session: T, now: Instant) -> String {
+        if self.0.len() >= MAX_SESSIONS
+            && let Some((idlest, _)) = self.0.iter().min_by_key(|(_, entry)| entry.used)
+        {
+            self.close(&idlest.clone());
+        }
+        let cookie = random_token();
+        self.0.insert(cookie.clone(), Entry { session, opened: now, used: now });
+        cookie
+    }
+
+    pub fn find(&mut self, cookie: &str, now: Instant) -> Option<T> {
+        self.expire(now);
+        let entry = self.0.get_mut(cookie)?;
+        entry.used = now;
+        Some(entry.session.clone())
+    }
+
+    pub fn close(&mut self, cookie: &str) {
+        self.0.remove(cookie);
+    }
+
+    pub fn expire(&mut self, now: Instant) {
+        self.0.retain(|_, entry| now - entry.opened < MAX_AGE && now - entry.used < MAX_IDLE);
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = &T> {
+        self.0.values().map(|entry| &entry.session)
+    }
+}
+
+/// Logins that failed or are under way, by address.
+#[derive(Default)]
+pub struct Attempts(HashMap<IpAddr, (Instant, u32)>);
+
+impl Attempts {
+    /// Counts an attempt before it is checked, so that many at once gain nothing.
+    pub fn admit(&mut self, from: IpAddr, now: Instant) -> bool {
+        self.0.retain(|_, (first, _)| now - *first < ATTEMPT_WINDOW);
+        if self.0.len() >= MAX_ADDRESSES {
+            return false;
+        }
+        let (_, count) = self.0.entry(from).or_insert((now, 0));
+        *count += 1;
+        *count <= MAX_ATTEMPTS
+    }
+
+    /// Takes back this attempt alone: a valid login must not buy guesses at another.
+    pub fn succeeded(&mut self, from: IpAddr) {
+        self.0.entry(from).and_modify(|(_, count)| *count = count.saturating_sub(1));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_session_ends_when_idle_and_after_eight_hours_of_use() {
+        let (mut sessions, start) = (Sessions::new(), Instant::now());
+        let (idle, busy) = (sessions.open(1, start), sessions.open(2, start));
+        for quarter in 1..32 {
+            let now = start + MAX_IDLE / 2 * quarter;
+            assert_eq!(sessions.find(&busy, now), Some(2));
+            assert!(quarter < 2 || sessions.find(&idle, now).is_none());
+        }
+        assert_eq!(sessions.find(&busy, start + MAX_AGE), None);
+    }
+
+    #[test]
+    fn guesses_are_limited_per_address_whatever_succeeds_between_them() {
+        let (mut attempts, now, from) = (Attempts::default(), Instant::now(), IpAddr::from([127, 0, 0, 1]));
+        for _ in 0..MAX_ATTEMPTS {
+            assert!(attempts.admit(from, now));
+            attempts.succeeded(from);
+            assert!(attempts.admit(from, now));
+        }
+        assert!(!attempts.admit(from, now));
+        assert!(attempts.admit([127, 0, 0, 2].into(), now));
+        assert!(attempts.admit(from, now + ATTEMPT_WINDOW));
+    }
+}

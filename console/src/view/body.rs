@@ -1,0 +1,85 @@
+//! The body of a message as text, as indented JSON or in hexadecimal. Pure.
+
+use serde::de::IgnoredAny;
+
+/// A page shows so many bytes; the download has all.
+pub const MAX_SHOWN: usize = 64 << 10;
+/// Deeper levels are not indented further, which bounds the output.
+const MAX_INDENT: usize = 12;
+
+/// Returns the forms in which a body can be shown, the best first.
+pub fn forms(body: &[u8]) -> &'static [&'static str] {
+    match str::from_utf8(body) {
+        Ok(text) if serde_json::from_str::<IgnoredAny>(text).is_ok() => &["JSON", "Text", "Hex"],
+        Ok(_) => &["Text", "Hex"],
+        Err(_) => &["Hex", "Text"],
+    }
+}
+
+pub fn render(body: &[u8], form: &str) -> String {
+    let body = &body[..body.len().min(MAX_SHOWN)];
+    match form {
+        "JSON" => indent(&String::from_utf8_lossy(body)),
+        "Hex" => body.chunks(16).enumerate().map(|(line, bytes)| hex(line * 16, bytes)).collect(),
+        _ => String::from_utf8_lossy(body).into_owned(),
+    }
+}
+
+/// Changes white space only: parsing would round large numbers and reorder keys.
+fn indent(json: &str) -> String {
+    let (mut out, mut depth, mut in_string, mut is_escaped) = (String::new(), 0_usize, false, false);
+    let new_line = |depth: usize| format!("\n{}", "  ".repeat(depth.min(MAX_INDENT)));
+    for letter in json.chars() {
+        match letter {
+            _ if in_string => {
+                (in_string, is_escaped) = (is_escaped || letter != '"', !is_escaped && letter == '\\');
+                out.push(letter);
+            }
+            '{' | '[' | ',' => {
+                depth += usize::from(letter != ',');
+                out += &format!("{letter}{}", new_line(depth));
+            }
+            '}' | ']' => {
+                depth = depth.saturating_sub(1);
+                out.truncate(out.trim_end().len());
+                out += &format!(
+                    "{}{letter}",
+                    if out.ends_with(['{', '[']) { String::new() } else { new_line(depth) }
+                );
+            }
+            ':' => out += ": ",
+            _ if letter.is_whitespace() => {}
+            _ => {
+                in_string = letter == '"';
+                out.push(letter);
+            }
+        }
+    }
+    out
+}
+
+fn hex(offset: usize, bytes: &[u8]) -> String {
+    let digits: String = bytes.iter().map(|byte| format!("{byte:02x} ")).collect();
+    let text: String =
+        bytes.iter().map(|byte| if (32..127).contains(byte) { char::from(*byte) } else { '.' }).collect();
+    format!("{offset:04x}  {digits:48} {text}\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn json_keeps_its_numbers_its_strings_and_its_order() {
+        let body = br#"{"z":12345678901234567890.10, "a":["\",{\\",[]]}"#;
+        assert_eq!(
+            render(body, forms(body)[0]),
+            "{\n  \"z\": 12345678901234567890.10,\n  \"a\": [\n    \"\\\",{\\\\\",\n    []\n  ]\n}"
+        );
+    }
+
+    #[test]
+    fn what_is_not_text_is_shown_in_hexadecimal() {
+        assert_eq!(render(b"a\xff", forms(b"a\xff")[0]), format!("0000  {:48} a.\n", "61 ff"));
+    }
+}

@@ -1,0 +1,48 @@
+//! Forms and their fields. They work without scripts.
+
+use maud::{Markup, html};
+
+use super::card;
+use crate::visit::Visit;
+
+/// A form that leads to the preview of a change; nothing where the console is read-only.
+pub fn change(visit: &Visit, action: &str, hidden: &[(&str, &str)], content: Markup) -> Markup {
+    html! {
+        @if visit.may_change() {
+            form.fields method="post" action="/changes" {
+                input type="hidden" name="do" value=(action);
+                @for (name, value) in hidden { input type="hidden" name=(name) value=(value); }
+                (content)
+            }
+        }
+    }
+}
+
+/// The same on a card of its own.
+pub fn change_card(
+    visit: &Visit,
+    title: &str,
+    action: &str,
+    hidden: &[(&str, &str)],
+    content: Markup,
+) -> Markup {
+    html! { @if visit.may_change() { (card(title, change(visit, action, hidden, content))) } }
+}
+
+pub fn input(label: &str, name: &str, kind: &str, value: &str) -> Markup {
+    html! { label { (label) input type=(kind) name=(name) value=(value) autocomplete="off" spellcheck="false"; } }
+}
+
+pub fn required(label: &str, name: &str) -> Markup {
+    html! { label { (label) input name=(name) required autocomplete="off" spellcheck="false"; } }
+}
+
+/// `blank` names a first option that sends nothing.
+pub fn select(label: &str, name: &str, blank: Option<&str>, options: &[&str]) -> Markup {
+    html! {
+        label { (label) select name=(name) {
+            @if let Some(blank) = blank { option value="" { (blank) } }
+            @for option in options { option { (option) } }
+        } }
+    }
+}

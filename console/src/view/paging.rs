@@ -1,0 +1,46 @@
+//! Long lists, filtered by name and a page at a time.
+
+use maud::{Markup, html};
+
+use super::digits;
+use crate::problem::Result;
+use crate::url::Fields;
+
+const ROWS: usize = 50;
+
+pub struct Paged<'a, T> {
+    pub rows: Vec<&'a T>,
+    /// Of all pages.
+    pub total: usize,
+    pub links: Markup,
+}
+
+/// Applies the fields `filter` and `page`.
+pub fn paged<'a, T>(fields: &Fields, all: &'a [T], name: impl Fn(&T) -> &str) -> Result<Paged<'a, T>> {
+    let filter = fields.get("filter").map(str::to_lowercase);
+    let matching = Vec::from_iter(
+        all.iter().filter(|row| filter.as_ref().is_none_or(|text| name(row).to_lowercase().contains(text))),
+    );
+    let (total, pages) = (matching.len(), matching.len().div_ceil(ROWS).max(1));
+    let page = fields.number("page")?.unwrap_or(1).clamp(1, pages);
+    let links = html! {
+        @if pages > 1 {
+            nav.pager aria-label="Pages" {
+                span.muted { "Page " (page) " of " (pages) ", " (digits(total as i64)) " in all" }
+                @if page > 1 { a.button href=(fields.with("page", &(page - 1).to_string())) { "Previous" } }
+                @if page < pages { a.button href=(fields.with("page", &(page + 1).to_string())) { "Next" } }
+            }
+        }
+    };
+    Ok(Paged { rows: matching.into_iter().skip((page - 1) * ROWS).take(ROWS).collect(), total, links })
+}
+
+pub fn filter(fields: &Fields, more: Markup) -> Markup {
+    html! {
+        form.fields.filter {
+            input type="search" name="filter" value=(fields.verbatim("filter")) placeholder="Filter by name" aria-label="Filter by name";
+            (more)
+            button { "Filter" }
+        }
+    }
+}
