@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
+use daemon::access::Access;
 use daemon::metrics::RequestMetrics;
 use daemon::tls::Tls;
 use parking_lot::Mutex;
@@ -20,6 +21,7 @@ use store::{Queue, Store};
 use tokio::sync::Notify;
 use tracing::info;
 
+use crate::admission::Followers;
 use crate::attention::Attention;
 use crate::clock::{blocking, now_ms};
 use crate::later::delays::Delays;
@@ -52,6 +54,7 @@ use crate::tables::offsets::{self, Offsets, Queues};
 use crate::tables::persist::{self, LoadError};
 use crate::tables::requesters::Requesters;
 use crate::tables::topics::{self, Topics};
+use crate::tables::users::Users;
 use crate::transactions::verdicts::Transactions;
 
 /// Topics from which on clients make none any more: all of them must fit the frame that registers a broker.
@@ -77,13 +80,19 @@ pub struct Broker {
     pub failover: Option<Arc<Failover>>,
     /// Which slaves a master has refused.
     pub joins: Joins,
+    /// Who is let in,
+    pub access: Arc<Access>,
+    /// who may follow its log,
+    pub followers: Followers,
+    /// and the users that requests have made.
+    pub users: Users,
     /// Its topics.
     pub topics: Topics,
     /// Its subscription groups.
     pub groups: Groups,
     /// How far groups have consumed.
     pub offsets: Offsets,
-    /// Tells slaves of changes of the three, in the log.
+    /// Tells slaves of changes of these tables, in the log.
     pub metadata: MetadataLog,
     /// Messages that wait for a delay level,
     pub delays: Delays,
@@ -141,7 +150,7 @@ pub struct Broker {
 impl Broker {
     /// Returns how it calls other members.
     pub fn client_options(&self) -> ClientOptions {
-        ClientOptions { tls: self.tls.connector(), ..ClientOptions::default() }
+        ClientOptions { tls: self.tls.connector(), signer: self.access.signer(), ..ClientOptions::default() }
     }
 
     /// Makes a broker of an open store and the tables in its folder. `address` is where clients reach it unless
@@ -171,7 +180,12 @@ impl Broker {
         let delay_queues = levels.max(held).max(18) as i32;
         let system =
             topics::system_topics(&config.cluster, &config.name, config.default_queues, delay_queues);
+        let server = access::Server::Broker { cluster: config.cluster.clone() };
+        let access = Access::open(&config.access, server).map_err(LoadError::Access)?;
         Ok(Broker {
+            users: Users::load(&folder, &config.cluster, access.clone())?,
+            access,
+            followers: Followers::default(),
             topics: Topics::load(
                 &folder,
                 system,

@@ -19,6 +19,7 @@ use protocol::requests::{DecodeExt, ForwardedFor};
 use remoting::Peer;
 use tokio::sync::watch;
 
+use crate::admission;
 use crate::broker::Broker;
 use crate::caller::Caller;
 use crate::clock::sleep_until;
@@ -113,7 +114,8 @@ impl Forwarder {
             }
             if let Route::To { epoch, address } = &route
                 && *epoch > self.came_for
-                && let Some(master) = self.upstream.to(*epoch, address, peer.addr)
+                && let Some(master) =
+                    self.upstream.to(*epoch, address, peer.addr, admission::source(&self.broker, peer))
             {
                 let Held { frame, begun, .. } = self.pop()?;
                 self.failover.forwarded.fetch_add(1, Relaxed);
@@ -153,8 +155,15 @@ impl Forwarder {
     }
 
     fn on_introduction(&mut self, frame: &FrameView<'_>, peer: &mut Peer) {
-        let Ok(ForwardedFor { client, epoch, .. }) = ForwardedFor::decode(&frame.header.ext) else { return };
+        let Ok(ForwardedFor { client, source, epoch }) = ForwardedFor::decode(&frame.header.ext) else {
+            return;
+        };
         self.came_for = epoch as u64;
+        if peer.tls.may_act_as_member() && admission::is_inner(&self.broker, peer, frame) {
+            peer.addr = client.parse().unwrap_or(peer.addr);
+            peer.socket_ip = source.and_then(|source| source.parse().ok()).unwrap_or(peer.socket_ip);
+            return;
+        }
         // Whose address a message is stored with, those may say who may say it by a PROXY header.
         if peer.tls.may_act_as_member()
             && self.broker.config.limits.proxy_protocol_from.contain(peer.addr.ip())

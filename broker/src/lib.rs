@@ -4,11 +4,12 @@
 //!   [`stats`]: by topic and group; [`attention`]: what needs a person
 //! - [`settings`]: what it is told; [`member`]: how whoever looks after it sees it, also before there is a broker
 //! - [`session`]: one connection: every frame comes in there, and sends are gathered into batches
+//! - [`admission`]: what access control must know of the log
 //! - [`router`]: the one match from request code to handler; [`owed`]: what a handler may say, now or later;
 //!   [`refusal`]: what it says instead; [`owing`]: how answers wait; [`caller`]: who asked
 //! - [`handlers`]: a file per data request; `handlers/admin`: a file per noun
 //! - [`relay`]: what a client is asked on behalf of somebody else; `forward`: what an elected master is asked on behalf of a client
-//! - [`tables`]: topics, groups, offsets, clients, locks
+//! - [`tables`]: topics, groups, offsets, users, clients, locks
 //! - [`writes`]: what an answer waits for; [`reads`]: how messages are found
 //! - [`metadata`]: changes of topics, groups and offsets as records of the log, for slaves
 //! - [`later`]: messages that wait for their time, retries and dead letters
@@ -21,6 +22,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 #![warn(missing_docs)]
 
+pub mod admission;
 pub mod attention;
 pub mod broker;
 pub mod caller;

@@ -55,6 +55,9 @@ pub fn requests() -> RequestMetrics {
 
 /// Adds everything a broker shows.
 pub fn register(metrics: &Metrics, broker: &Arc<Broker>, stats: &Arc<Stats>) {
+    broker.access.register(metrics);
+    let (owner, help) = (broker.clone(), "Users whose password no secret of the inner user opens.");
+    metrics.gauge("gantry_users_locked", help, move || owner.users.locked() as f64);
     metrics.collector(broker.requests.clone());
     let gauge = |name: &'static str, help: &'static str, read: fn(&Broker) -> f64| {
         let broker = broker.clone();

@@ -57,9 +57,26 @@ impl Refusal {
         )
     }
 
+    /// What access control forbids.
+    pub fn no_permission(remark: impl Into<String>) -> Refusal {
+        Refusal::new(ResponseCode::NO_PERMISSION, remark)
+    }
+
     /// An internal failure.
     pub fn failed(error: impl std::fmt::Display) -> Refusal {
         Refusal::new(ResponseCode::SYSTEM_ERROR, error.to_string())
+    }
+}
+
+impl From<access::Refused> for Refusal {
+    fn from(refused: access::Refused) -> Refusal {
+        Refusal::no_permission(refused.to_string())
+    }
+}
+
+impl From<access::Invalid> for Refusal {
+    fn from(invalid: access::Invalid) -> Refusal {
+        Refusal::new(invalid.code, invalid.remark)
     }
 }
 

@@ -12,7 +12,7 @@ use crate::caller::Caller;
 use crate::clock::{blocking, now_ms};
 use crate::handlers::admin::{
     cleaning, connections, consumers, groups, ha, lacking, messages, offsets, queues, replication, runtime,
-    settings, stats, topics,
+    settings, stats, topics, users,
 };
 use crate::handlers::{
     clients, consumer_offset, lock_queues, pull_message, queue_offset, recall_message, send_back,
@@ -181,6 +181,11 @@ pub fn answer(
             Answer::body(&groups::forbidden(broker, decode(frame)?)?).once(broker.metadata.promise(broker))
         }
 
+        code if access::changes_users(code) => users::change(broker, peer, frame)?,
+        RequestCode::GET_USER | RequestCode::LIST_USER => users::users(broker, peer, frame),
+        RequestCode::GET_ACL => users::acl(broker, frame),
+        RequestCode::LIST_ACL => users::acls(broker, frame),
+
         RequestCode::GET_CONSUMER_CONNECTION_LIST => {
             Answer::body(&connections::consumers(broker, &decode(frame)?)?)
         }
@@ -242,7 +247,9 @@ pub fn answer(
         // Always done already: index entries go with their segment, and queues with their topic.
         RequestCode::CLEAN_EXPIRED_CONSUMEQUEUE | RequestCode::CLEAN_UNUSED_TOPIC => Answer::done(),
 
-        RequestCode::EXCHANGE_BROKER_HA_INFO if !peer.tls.may_act_as_member() => {
+        RequestCode::GET_SEALED_USERS | RequestCode::EXCHANGE_BROKER_HA_INFO
+            if !peer.tls.may_act_as_member() =>
+        {
             return Err(Refusal::new(
                 ResponseCode::NO_PERMISSION,
                 daemon::tls::Reason::NotMember.to_string(),
@@ -260,6 +267,7 @@ pub fn answer(
             decode::<ResetMasterFlushOffset>(frame)?;
             Answer::done()
         }
+        RequestCode::GET_SEALED_USERS => Answer::body(&access::StoredUsers { users: broker.users.all() }),
         RequestCode::GET_ALL_DELAY_OFFSET => Answer::body(&replication::delay_offsets(broker)?),
         RequestCode::GET_ALL_MESSAGE_REQUEST_MODE => Answer::body(&broker.request_modes.all()),
         RequestCode::GET_TIMER_CHECK_POINT => Answer::bytes(replication::timer_checkpoint(broker)?.encode()),

@@ -278,6 +278,7 @@ impl Process {
         self.tasks.spawn(self.health.clone().keep_beating(self.shutdown.clone()));
         let stats = Arc::<Stats>::default();
         metrics::register(&self.metrics, &broker, &stats);
+        self.tasks.spawn(broker.access.clone().watch());
         // Before anything is removed.
         tokio::task::block_in_place(|| later::hold::look(&broker));
         store.start().map_err(RunError::Start)?;
@@ -359,6 +360,7 @@ async fn serve(
     let mut failover = elected::start(broker);
     let mut chores = JoinSet::new();
     chores.spawn(persist_offsets(broker.clone()));
+    chores.spawn(crate::admission::keep_sealed(broker.clone()));
     chores.spawn(watch_clients(broker.clone()));
     chores.spawn(crate::lite::expiry::run(broker.clone()));
     chores.spawn(tell_offsets(broker.clone()));

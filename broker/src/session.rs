@@ -6,11 +6,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
+use access::Visitor;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::FrameView;
 use remoting::{Peer, Service, Session};
 use store::{Batch, Stored};
 
+use crate::admission;
 use crate::broker::Broker;
 use crate::caller::Caller;
 use crate::forward::{Forwarder, Released};
@@ -42,6 +44,7 @@ impl Service for BrokerService {
 pub struct BrokerSession {
     broker: Arc<Broker>,
     peer: Peer,
+    visitor: Visitor,
     batch: Batch,
     /// Sends whose records are in the batch.
     sends: Vec<PendingSend>,
@@ -67,6 +70,7 @@ impl BrokerSession {
             address: broker.address(),
             broker,
             peer,
+            visitor: Visitor::default(),
             batch: Batch::default(),
             sends: Vec::new(),
             begun: None,
@@ -74,6 +78,15 @@ impl BrokerSession {
             stored: Vec::new(),
             producer_version: 0,
         }
+    }
+
+    /// Asks the gate, and answers its refusal. Out of line, so that a broker without rights pays for none of it.
+    #[inline(never)]
+    fn admit(&mut self, frame: &FrameView<'_>, out: &mut Vec<u8>) -> bool {
+        let from = admission::source(&self.broker, &self.peer);
+        let Err(refused) = self.broker.access.admit(&mut self.visitor, from, frame) else { return true };
+        self.owing.refuse(&Caller::of(frame), &refused.into(), Instant::now(), out);
+        false
     }
 
     fn serve(&mut self, frame: &FrameView<'_>, out: &mut Vec<u8>) {
@@ -86,6 +99,9 @@ impl BrokerSession {
         let answer = if send_reply::is_reply(caller.code) {
             let is_forwarded = self.forwarder.as_ref().is_some_and(|forwarder| forwarder.serves_a_member());
             send_reply::send(&self.broker, &self.peer, is_forwarded, frame)
+        } else if self.broker.access.gate.is_on() || access::changes_users(caller.code) {
+            let handle = || router::answer(&self.broker, &self.peer, &caller, frame);
+            admission::serve(&self.broker, &self.peer, frame, handle)
         } else {
             router::answer(&self.broker, &self.peer, &caller, frame)
         };
@@ -193,6 +209,9 @@ impl Session for BrokerSession {
         // Every frame of every client passes here, and nothing has looked at it before.
         if frame.header.is_response() {
             return router::on_answer(&self.broker, &self.peer, &frame);
+        }
+        if self.broker.access.gate.is_on() && !self.admit(&frame, out) {
+            return;
         }
         if send_message::is_send(RequestCode(frame.header.code)) {
             self.producer_version = frame.header.version;

@@ -55,8 +55,7 @@ async fn every_request_code_is_answered_and_every_refusal_has_words() {
     let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let master = Member::start(dirs[0].path(), &[]).await;
     let slave = Member::follow(dirs[1].path(), &[], &master).await;
-    let lacking =
-        |code| matches!(code, 50..=54 | 354 | 355 | 513 | 902 | 903 | 2001..=2004 | 3001..=3010 | 5001);
+    let lacking = |code| matches!(code, 50..=54 | 354 | 355 | 513 | 902 | 903 | 2001..=2004 | 5001);
     for member in [&master, &slave] {
         let mut wire = member.connect().await;
         let ranges = [0..1_100, 2_000..2_020, 3_000..3_020, 5_000..5_020, 200_000..200_200];

@@ -49,6 +49,16 @@ pub struct Peer {
 }
 
 impl Peer {
+    /// Returns the address that rights go by. A PROXY header counts only once `proxies` were named: by default every host
+    /// of a private network may send one.
+    pub fn source(&self, proxies: &crate::Networks) -> IpAddr {
+        if self.addr.ip() == self.socket_ip || proxies.are_private() {
+            self.socket_ip
+        } else {
+            self.addr.ip()
+        }
+    }
+
     /// Returns a peer that is connected directly and in plain text.
     pub fn new(id: u64, addr: SocketAddr, local: SocketAddr, mailbox: Arc<Mailbox>) -> Peer {
         Peer { id, addr, local, mailbox, socket_ip: addr.ip(), tls: Admission::default() }

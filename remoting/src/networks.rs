@@ -29,6 +29,12 @@ impl Networks {
         Self::PRIVATE.parse().expect("a constant list, which a test reads")
     }
 
+    /// Says whether this is [`Networks::PRIVATE`], the default of `proxyProtocolFrom`.
+    pub(crate) fn are_private(&self) -> bool {
+        static PRIVATE: std::sync::LazyLock<Networks> = std::sync::LazyLock::new(Networks::private);
+        *self == *PRIVATE
+    }
+
     /// Says whether one of them holds `address`.
     pub fn contain(&self, address: IpAddr) -> bool {
         let address = address.to_canonical();

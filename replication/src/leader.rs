@@ -2,7 +2,7 @@
 //! reports meanwhile. A follower that does not read holds up nobody but itself.
 
 use std::io::ErrorKind;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -118,15 +118,17 @@ impl Leader {
 
     /// As [`Leader::serve_with`], in plain text only.
     pub async fn serve(self: Arc<Self>, listener: Arc<TcpListener>, stop: watch::Receiver<bool>) {
-        self.serve_with(listener, Acceptor::default(), stop).await;
+        self.serve_with(listener, Acceptor::default(), |_| true, stop).await;
     }
 
     /// Serves followers until `stop` becomes true; they are disconnected then, and it may be called again. Needs a runtime
     /// of several threads, because what is not in memory is waited for on the spot.
+    /// `admits` decides about followers that show no certificate.
     pub async fn serve_with(
         self: Arc<Self>,
         listener: Arc<TcpListener>,
         acceptor: Acceptor,
+        admits: impl Fn(IpAddr) -> bool + Clone + Send + 'static,
         mut stop: watch::Receiver<bool>,
     ) {
         let mut connections = JoinSet::new();
@@ -141,7 +143,13 @@ impl Leader {
             match accepted {
                 Ok((stream, addr)) if connections.len() < self.config.max_followers => {
                     let addr = SocketAddr::new(addr.ip().to_canonical(), addr.port());
-                    connections.spawn(self.clone().send_to(stream, acceptor.clone(), addr, stop.clone()));
+                    connections.spawn(self.clone().send_to(
+                        stream,
+                        acceptor.clone(),
+                        admits.clone(),
+                        addr,
+                        stop.clone(),
+                    ));
                 }
                 Ok((_, addr)) => warn!(
                     follower = %addr,
@@ -175,6 +183,7 @@ impl Leader {
         self: Arc<Self>,
         stream: TcpStream,
         acceptor: Acceptor,
+        admits: impl Fn(IpAddr) -> bool,
         addr: SocketAddr,
         mut stop: watch::Receiver<bool>,
     ) {
@@ -193,6 +202,9 @@ impl Leader {
             Err(e) => return debug!(peer = %addr, "connection ended: {e}"),
         };
         let is_plain = socket.kind() == Kind::Plain;
+        if is_plain && !admits(addr.ip()) {
+            return;
+        }
         let (reader, writer) = tokio::io::split(socket);
         tokio::select! {
             biased;

@@ -1,7 +1,7 @@
 //! The connection to the master on behalf of one client: made when it is first needed, and anew for each epoch. A
 //! request is sent once. If its answer does not come, the client decides about sending it again.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
 use protocol::codes::RequestCode;
@@ -46,7 +46,7 @@ impl Upstream {
     }
 
     /// Returns the connection to the master of an epoch, or begins to make it.
-    pub fn to(&mut self, epoch: u64, address: &str, client: SocketAddr) -> Option<Client> {
+    pub fn to(&mut self, epoch: u64, address: &str, client: SocketAddr, source: IpAddr) -> Option<Client> {
         if self.epoch != epoch {
             (self.epoch, self.client, self.connecting) = (epoch, None, JoinSet::new());
         }
@@ -55,7 +55,7 @@ impl Upstream {
         }
         self.client.take_if(|client| client.is_lost() || client.is_outdated());
         if self.client.is_none() && self.connecting.is_empty() {
-            self.connecting.spawn(connect(address.to_owned(), epoch, client, self.options.clone()));
+            self.connecting.spawn(connect(address.to_owned(), epoch, client, source, self.options.clone()));
         }
         self.client.clone()
     }
@@ -66,7 +66,8 @@ impl Upstream {
         let (request, size) = (frame.view(), frame.size());
         let caller = Caller::of(&request);
         // One-way requests are answered too, to nobody: so they count against the bounds until they have arrived.
-        let call = master.start_call(caller.code, &request.header.ext, request.body, PATIENCE);
+        // The client's own signature goes along: the master judges again, with the latest rights and the whole log.
+        let call = master.start_verbatim(caller.code, &request.header.ext, request.body, PATIENCE);
         let (mut standing, ours) = (self.standing.clone(), self.epoch);
         let replaced = async move {
             let _ = standing.wait_for(|s| !matches!(s.route, Route::To { epoch, .. } if epoch == ours)).await;
@@ -111,12 +112,22 @@ impl Drop for Upstream {
     }
 }
 
-async fn connect(address: String, epoch: u64, client: SocketAddr, options: ClientOptions) -> Option<Client> {
+async fn connect(
+    address: String,
+    epoch: u64,
+    client: SocketAddr,
+    source: IpAddr,
+    options: ClientOptions,
+) -> Option<Client> {
     let Ok(master) = Client::connect(&address, options).await else {
         sleep(RETRY).await;
         return None;
     };
-    let introduction = ForwardedFor { client: client.to_string().into(), source: None, epoch: epoch as i64 };
+    let introduction = ForwardedFor {
+        client: client.to_string().into(),
+        source: Some(source.to_string().into()),
+        epoch: epoch as i64,
+    };
     master.oneway(RequestCode::FORWARDED_FOR, &introduction, &[]).ok().map(|()| master)
 }
 

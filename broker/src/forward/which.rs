@@ -5,6 +5,7 @@ use protocol::frame::FrameView;
 use protocol::requests::{DecodeExt, PULL_SUBSCRIPTION, PullMessage};
 
 use crate::broker::Broker;
+use crate::handlers::admin::users;
 use crate::handlers::send_message::is_send;
 use crate::router::check_on_slave;
 
@@ -22,6 +23,7 @@ pub(super) fn need(broker: &Broker, frame: &FrameView<'_>) -> Option<Need> {
     let leads = broker.terms.leads();
     let is_preferred = match RequestCode(frame.header.code) {
         code if is_send(code) || check_on_slave(code).is_err() => return Some(Need::Required),
+        code if access::changes_users(code) && users::is_for_master(frame) => return Some(Need::Required),
         RequestCode::INVOKE_BROKER_TO_RESET_OFFSET | RequestCode::CLONE_GROUP_OFFSET => {
             return Some(Need::Required);
         }

@@ -58,6 +58,8 @@ fn replay_offsets(broker: &Broker) -> io::Result<()> {
                 // Durable before their records were written.
                 Change::PutTopic(_)
                 | Change::PutGroup(_)
+                | Change::PutUser(_)
+                | Change::DeleteUser { .. }
                 | Change::DeleteGroup { .. }
                 | Change::PutRequestMode(_) => {}
             }
@@ -181,6 +183,8 @@ fn apply(broker: &Broker, change: Change) -> io::Result<()> {
             broker.wake_pulls(&key, &queues);
         }
         Change::PutRequestMode(mode) => broker.request_modes.put(mode)?,
+        Change::PutUser(user) => _ = broker.users.set(&user.name.clone(), Some(user))?,
+        Change::DeleteUser { name } => _ = broker.users.set(&name, None)?,
         Change::Lock(r) => {
             _ = broker.locks.lock(&r.consumer_group, &r.client_id, r.mq_set.into_iter(), Instant::now())
         }

@@ -1,4 +1,4 @@
-//! Changes of topics, groups and offsets as records of the log, so that slaves get them in order with the messages: a
+//! Changes of topics, groups, offsets and users as records of the log, so that slaves get them in order with the messages: a
 //! slave that has a message knows everything that was acknowledged before it. Here: what a record says, pure.
 //!
 //! - [`log`]: a master writes them; [`apply`]: a slave takes them over
@@ -15,6 +15,8 @@
 //! | `offsets` | `{"key": "topic@group", "queues": {"0": 8}}`: these queues; null: none of the key's queues has one |
 //! | `resetOffsets` | `{"key": "topic@group", "queues": {"0": 8}}`: consumers that run have to go on from there, too |
 //! | `putRequestMode` | `SetMessageRequestMode` |
+//! | `putUser` | `StoredUser`: a user with all rights, passwords sealed |
+//! | `deleteUser` | `{"name"}` |
 //! | `lock`, `unlock` | `LockBatch`: an orderly consumer holds these queues, or no more; only where masters are elected |
 //!
 //! A kind or version that is not known is passed over by who reads it: it comes from a newer master, and what it says
@@ -22,6 +24,7 @@
 
 use std::collections::BTreeMap;
 
+use access::StoredUser;
 use protocol::bodies::assignment::SetMessageRequestMode;
 use protocol::bodies::lock::LockBatch;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
@@ -81,6 +84,13 @@ pub enum Change {
     },
     /// A group is to pull or pop a topic.
     PutRequestMode(SetMessageRequestMode),
+    /// A user was made, or it or its rights were changed.
+    PutUser(StoredUser),
+    /// A user is no more, nor are its rights.
+    DeleteUser {
+        /// The user.
+        name: String,
+    },
     /// A client has got or renewed the locks of these queues.
     Lock(LockBatch),
     /// It has given them up.

@@ -25,6 +25,8 @@ pub(super) struct Registration {
     ha_address: String,
     /// Where it is reached by other listeners.
     listeners: Option<String>,
+    /// A master's users who may administer name servers.
+    administrators: Option<access::Sealed>,
     /// That of the topics in the body, or an older one.
     pub(super) generation: u64,
     pub(super) body: RegisterBrokerBody,
@@ -45,7 +47,7 @@ impl Registration {
             compressed: false,
             body_crc32: 0,
             zone_name: None,
-            administrators: None,
+            administrators: self.administrators.as_ref().map(|sealed| Cow::Borrowed(&*sealed.0)),
             listeners: self.listeners.as_deref().map(Cow::Borrowed),
         }
     }
@@ -103,6 +105,7 @@ impl Registrations {
             address,
             ha_address: self.broker.ha_address(),
             listeners,
+            administrators: self.broker.users.administrators().filter(|_| self.broker.terms.id() == 0),
             generation,
             body: RegisterBrokerBody {
                 filter_server_list: Vec::new(),

@@ -120,7 +120,12 @@ async fn stream(
             let pops = tokio::spawn(pop::run(broker.clone(), ended.clone()));
             match port {
                 Some(port) => {
-                    leader.clone().serve_with(port.clone(), broker.tls.acceptor(Port::Members), ended).await
+                    let master = broker.clone();
+                    let admits = move |from| crate::admission::may_follow(&master, from);
+                    leader
+                        .clone()
+                        .serve_with(port.clone(), broker.tls.acceptor(Port::Members), admits, ended)
+                        .await
                 }
                 None => turn_away(None, ended).await,
             }

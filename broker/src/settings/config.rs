@@ -19,15 +19,10 @@ use crate::settings::live::{LiveSettings, is_address};
 
 /// Settings of the Java broker that promise what this one does not do: who turns them on relies on it, so they are refused
 /// and not merely unknown.
-const PROMISES_NOT_KEPT: [(&str, &str); 4] = [
-    ("aclEnable", "false: there is no access control, every client may do everything"),
-    ("authenticationEnabled", "false: there is no access control, every client may do everything"),
-    ("authorizationEnabled", "false: there is no access control, every client may do everything"),
-    (
-        "enableDLegerCommitLog",
-        "false: there is no DLedger; for failover, set enableControllerMode and controllerAddr",
-    ),
-];
+const PROMISES_NOT_KEPT: [(&str, &str); 1] = [(
+    "enableDLegerCommitLog",
+    "false: there is no DLedger; for failover, set enableControllerMode and controllerAddr",
+)];
 
 /// How often an elected master and its slaves say something at least. Reads from slaves lag by as much.
 pub const ELECTED_HEARTBEAT: Duration = Duration::from_millis(100);
@@ -56,6 +51,8 @@ pub struct Config {
     pub secure_port: u16,
     /// `tls.*`: modes and certificates.
     pub tls: daemon::tls::Config,
+    /// `acl*`, `innerUserFile`, `superUserFile`: access control.
+    pub access: daemon::access::Settings,
     /// `healthPort`: the HTTP port for probes and metrics, 0 for none. Default 0.
     pub health_port: u16,
     /// `adminPort`: the HTTP port for live settings and the broker's own status, 0 for none. Default 0.
@@ -257,6 +254,7 @@ impl Config {
             ),
             secure_port: read.number("secureListenPort", 0, 0..=u16::MAX),
             tls: daemon::tls::Config::read(&mut read),
+            access: daemon::access::Settings::read(&mut read),
             health_port: read.number("healthPort", 0, 0..=u16::MAX),
             admin_port: read.number("adminPort", 0, 0..=u16::MAX),
             admin_token_file: read.optional("adminTokenFile").map(PathBuf::from),
@@ -541,7 +539,9 @@ mod tests {
     }
 
     #[test]
-    fn access_control_and_dledger_are_refused_and_not_ignored() {
+    fn acl_1_and_dledger_are_refused_and_not_ignored() {
+        assert!(read(&[("aclEnable", "true")]).unwrap_err().to_string().contains("gantry access import"));
+        assert_eq!(read(&[("authenticationEnabled", "true")]).unwrap().access.mode, access::Mode::Enforce);
         for (key, _) in PROMISES_NOT_KEPT {
             let error = read(&[(key, "true")]).unwrap_err().to_string();
             assert!(error.starts_with(&format!("{key}=true: allowed is false: there is no ")), "{error}");

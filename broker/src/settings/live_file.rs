@@ -99,6 +99,9 @@ fn read(basis: &Basis, own_store: Option<&str>, parsed: Parsed, text: &str) -> R
     if let Some((key, _)) = pairs.iter().find(|(key, _)| daemon::tls::is_key(key)) {
         return Err(format!("{key}: TLS is changed in the file of tls.config.file"));
     }
+    if let Some((key, _)) = pairs.iter().find(|(key, _)| daemon::access::Settings::is_key(key)) {
+        return Err(format!("{key}: access control is changed in aclFile, innerUserFile and superUserFile"));
+    }
     if let Some((key, value)) = pairs.iter().find(|(key, _)| is_of_the_start(basis, key)) {
         return Err(format!(
             "{key}={value}: cannot be changed while the broker runs; put it into the file of --config and restart"

@@ -1,5 +1,5 @@
-//! What a broker knows besides messages: [`topics`], [`groups`], [`offsets`], and, while it runs, [`clients`], [`locks`],
-//! [`requesters`] and [`resets`] of offsets. [`persist`] keeps the first three on disk.
+//! What a broker knows besides messages: [`topics`], [`groups`], [`offsets`], [`users`], and, while it runs, [`clients`], [`locks`],
+//! [`requesters`] and [`resets`] of offsets. [`persist`] keeps the first four on disk.
 
 pub mod clients;
 pub mod groups;
@@ -9,3 +9,4 @@ pub mod persist;
 pub mod requesters;
 pub mod resets;
 pub mod topics;
+pub mod users;

@@ -41,6 +41,9 @@ pub enum LoadError {
     /// The folder is another broker's.
     #[error(transparent)]
     Identity(#[from] crate::member::identity::IdentityError),
+    /// The files of access control cannot be used.
+    #[error("{0}")]
+    Access(String),
     /// A line in the middle is damaged.
     #[error("{path}, line {line}: {error}; mend or remove that line, the broker will not guess")]
     Damaged {

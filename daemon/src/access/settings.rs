@@ -59,6 +59,12 @@ impl Settings {
         }
     }
 
+    /// Says whether a key is one of them, in our spelling or in Java's.
+    pub fn is_key(key: &str) -> bool {
+        ["authenticationEnabled", "authorizationEnabled", JAVA_SUPER, JAVA_INNER].contains(&key)
+            || Settings::default().to_properties().iter().any(|(known, _)| *known == key)
+    }
+
     /// Returns those that hold no secret.
     pub fn to_properties(&self) -> Vec<(&'static str, String)> {
         let path =
@@ -165,4 +171,35 @@ fn read_file(path: &Path) -> io::Result<String> {
         return Err(io::Error::other(format!("it has more than {MAX_FILE} bytes")));
     }
     Ok(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_that_is_missing_empty_or_wrong_never_switches_rights_off() {
+        let file = std::env::temp_dir().join(format!("gantry-acl-{}", std::process::id()));
+        let inner_user = Some(Secret::new(r#"{"accessKey":"inner","secretKey":"hidden"}"#));
+        let settings = Settings { file: Some(file.clone()), inner_user, ..Settings::default() };
+        let mut policy = Policy::default();
+        for (text, problems) in
+            [(Some("aclMode=enforce"), 0), (Some(""), 0), (Some("aclMode=of"), 1), (None, 1)]
+        {
+            text.map_or_else(|| std::fs::remove_file(&file), |text| std::fs::write(&file, text)).unwrap();
+            assert_eq!(
+                (settings.load(&mut policy).len(), policy.mode),
+                (problems, Mode::Enforce),
+                "{text:?}"
+            );
+        }
+        assert!(!format!("{settings:?} {policy:?} {:?}", settings.to_properties()).contains("hidden"));
+    }
+
+    #[test]
+    fn rights_need_an_inner_user_and_a_bad_one_is_not_repeated() {
+        let settings = Settings { inner_user: Some(Secret::new("inner:hidden")), ..Settings::default() };
+        let problems = settings.load(&mut Policy { mode: Mode::Report, ..Policy::default() }).join("; ");
+        assert!(problems.contains("needs an inner user") && !problems.contains("hidden"), "{problems}");
+    }
 }

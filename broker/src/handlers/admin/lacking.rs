@@ -8,7 +8,7 @@ use crate::refusal::Refusal;
 pub fn refusal(code: RequestCode) -> Refusal {
     let refuse = |remark| Refusal::new(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, remark);
     let why = match code.0 {
-        50..=54 | 3001..=3010 => "there is no access control yet; restrict access in the network",
+        50..=54 => "there is no ACL 1.0; use createUser and createAcl, or `gantry access import`",
         354 | 355 => "Gantry does not use RocksDB; to export topics and groups, use exportMetadata",
         513 => "there are no static topics; create an ordinary topic with updateTopic",
         902 | 903 => "there are no broker containers; change brokers.groups in the manifest",

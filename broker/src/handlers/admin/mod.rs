@@ -15,3 +15,4 @@ pub mod runtime;
 pub mod settings;
 pub mod stats;
 pub mod topics;
+pub mod users;

@@ -16,7 +16,9 @@ pub fn update(broker: &Broker, text: &[u8]) -> Result<(), Refusal> {
 
 /// Returns every setting as it holds now, sorted by key.
 pub fn show(broker: &Broker) -> Result<(BrokerConfigReply<'static>, Vec<u8>), Refusal> {
-    let mut pairs: std::collections::BTreeMap<_, _> = broker.config.to_properties().into_iter().collect();
+    let mut fixed = broker.config.to_properties();
+    broker.access.show(&mut fixed);
+    let mut pairs: std::collections::BTreeMap<_, _> = fixed.into_iter().collect();
     pairs.extend(broker.live.load().to_properties().map(|(key, value)| (key.to_owned(), value)));
     // Tools take 0 for the master, also where masters are elected.
     pairs.insert("brokerId".to_owned(), broker.terms.id().to_string());

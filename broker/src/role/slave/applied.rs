@@ -13,6 +13,7 @@ pub struct Applied {
     topics: AtomicU64,
     groups: AtomicU64,
     offsets: AtomicU64,
+    users: AtomicU64,
     unknown_told: AtomicBool,
 }
 
@@ -25,6 +26,8 @@ pub enum Table {
     Groups,
     /// Consumer offsets.
     Offsets,
+    /// Users and their rights.
+    Users,
 }
 
 impl Applied {
@@ -48,6 +51,7 @@ impl Applied {
             Change::PutGroup(_) | Change::PutRequestMode(_) => self.add(&[Table::Groups]),
             Change::DeleteGroup { .. } => self.add(&[Table::Groups, Table::Offsets]),
             Change::Offsets { .. } | Change::ResetOffsets { .. } => self.add(&[Table::Offsets]),
+            Change::PutUser(_) | Change::DeleteUser { .. } => self.add(&[Table::Users]),
             Change::Lock(_) | Change::Unlock(_) => {}
         }
     }
@@ -67,6 +71,7 @@ impl Applied {
             Table::Topics => &self.topics,
             Table::Groups => &self.groups,
             Table::Offsets => &self.offsets,
+            Table::Users => &self.users,
         }
     }
 

@@ -4,7 +4,10 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use client::{Client, RequestError, replica};
+use access::{StoredUser, StoredUsers};
+use client::{Client, RequestError, replica, users};
+use protocol::bodies::acl;
+use protocol::codes::ResponseCode;
 use protocol::names::{METADATA_GROUP, METADATA_TOPIC, SYSTEM_GROUPS};
 
 use super::applied::Table;
@@ -50,8 +53,9 @@ pub(super) async fn sync_all(
         sync_topics(broker, link, client, dropped).await?,
         sync_groups(broker, link, client).await?,
         sync_offsets(broker, link, client).await?,
+        sync_users(broker, link, client).await?,
     ];
-    if synced == [Synced::TakenOver; 3] {
+    if synced == [Synced::TakenOver; 4] {
         link.applied.tables_reach(end);
     }
     Ok(())
@@ -118,6 +122,48 @@ async fn sync_groups(broker: &Broker, link: &SlaveLink, client: &Client) -> Resu
         })?);
     }
     Ok(Synced::Overtaken)
+}
+
+async fn sync_users(broker: &Broker, link: &SlaveLink, client: &Client) -> Result<Synced, SyncError> {
+    for _ in 0..MAX_ATTEMPTS {
+        let before = link.applied.changes(Table::Users);
+        let masters = match users::sealed_users::<StoredUsers>(client, replica::TIMEOUT).await {
+            Err(e) if e.refusal() == Some(ResponseCode::REQUEST_CODE_NOT_SUPPORTED) => {
+                java_users(broker, client).await?
+            }
+            answer => answer?.map(|all| all.users),
+        };
+        if link.applied.changes(Table::Users) == before {
+            masters.map_or(Ok(()), |all| blocking(|| broker.users.replace(all)))?;
+            return Ok(Synced::TakenOver);
+        }
+    }
+    Ok(Synced::Overtaken)
+}
+
+/// Returns the users of a Java master; `None` if it keeps none, or if they could not be sealed here.
+async fn java_users(broker: &Broker, client: &Client) -> Result<Option<Vec<StoredUser>>, RequestError> {
+    let (keys, configured) = (broker.access.keys(), broker.access.gate.configured());
+    if keys.is_empty() {
+        return Ok(None);
+    }
+    let listed = tokio::try_join!(
+        users::list_users(client, replica::TIMEOUT),
+        users::list_acls(client, replica::TIMEOUT)
+    );
+    let (all, acls) = match listed {
+        Err(e) if e.refusal().is_some() => return Ok(None),
+        listed => listed?,
+    };
+    let acls: BTreeMap<_, _> = acls.iter().map(|acl| (&acl.subject, acl)).collect();
+    let stored = all.iter().filter(|user| !configured.contains(&user.username)).filter_map(|user| {
+        StoredUser::from_wire(user, acls.get(&acl::subject(&user.username)).copied(), &keys)
+            .inspect_err(|why| {
+                tracing::warn!(user = user.username, "a user of the master is not taken over: {why}")
+            })
+            .ok()
+    });
+    Ok(Some(stored.collect()))
 }
 
 /// Takes over the offsets, and hands the master those that clients have moved further here.

@@ -65,6 +65,7 @@ impl Config {
         pairs.extend(self.transactions.to_properties());
         pairs.extend(self.ha.to_properties());
         pairs.extend(self.limits.to_properties());
+        pairs.extend(self.access.to_properties());
         pairs.extend(self.pop.to_properties());
         pairs.extend(self.live.to_properties());
         pairs
@@ -154,6 +155,7 @@ mod tests {
             controllerAddr=c:1;d:2 enableControllerMode=true haAddress=h:2 memberAddress=h:3 \
             listeners=internal=h:1 podIP=::2 autoCreateSubscriptionGroup=false autoCreateTopicEnable=false \
             defaultMessageRequestMode=POP enableRetryTopicV2=true maxPopInflightMessages=9 maxPopPollingSize=8 \
+            aclMode=report aclDefaultPolicy=allow aclFile=/a innerUserFile=/i superUserFile=/s \
             popInflightMessageThreshold=7 popPollingSize=6 \
             bindAddress=::1 brokerClusterName=c brokerIP1=::1 brokerId=3 brokerName=n brokerRole=SLAVE \
             channelExpiredTimeout=1001 defaultTopicQueueNums=9 deleteWhen=05 diskMaxUsedSpaceRatio=76 \

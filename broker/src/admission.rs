@@ -1,0 +1,149 @@
+//! The part of access control that needs a broker: requests that name a place in the log, and who may follow the log.
+//! Everything else is judged by the gate, in the first lines of [`crate::session`].
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use access::{Actions, Mode, Need, Rank, Refused};
+use parking_lot::Mutex;
+use protocol::codes::RequestCode;
+use protocol::frame::FrameView;
+use protocol::message::{self, Decoded, Record, read_offset_msg_id};
+use protocol::names::{CHECK_MAX_TIME_TOPIC, HALF_TOPIC, SCHEDULE_TOPIC, TIMER_TOPIC};
+use protocol::requests::{
+    ConsumeDirectly, DecodeExt, EndTransaction, ResumeCheckHalfMessage, SendMessageBack, ViewMessage,
+};
+use remoting::Peer;
+
+use crate::broker::Broker;
+use crate::clock::blocking;
+use crate::handlers::admin::messages;
+use crate::later::park;
+use crate::owed::Answer;
+use crate::refusal::Refusal;
+
+/// How long an address may open the log's port after the inner user has spoken from it. Java's slaves do so every 10 s.
+const VOUCHED_FOR: Duration = Duration::from_secs(60);
+/// How often passwords that could not be written are sealed again.
+const RESEAL_AGAIN: Duration = Duration::from_secs(10);
+
+/// Returns the address that the rights of a connection go by.
+pub fn source(broker: &Broker, peer: &Peer) -> IpAddr {
+    peer.source(&broker.config.limits.proxy_protocol_from)
+}
+
+/// Serves a request that the gate has admitted, unless its record forbids it, and writes its audit line.
+#[cold]
+pub fn serve(
+    broker: &Broker,
+    peer: &Peer,
+    frame: &FrameView<'_>,
+    handle: impl FnOnce() -> Result<Answer, Refusal>,
+) -> Result<Answer, Refusal> {
+    let (code, from) = (RequestCode(frame.header.code), source(broker, peer));
+    let is_of_slaves =
+        matches!(code, RequestCode::EXCHANGE_BROKER_HA_INFO | RequestCode::GET_ALL_CONSUMER_OFFSET);
+    if is_of_slaves && is_inner(broker, peer, frame) {
+        broker.followers.vouch_for(peer.socket_ip);
+    }
+    let audit = broker.access.audit(from, frame);
+    let answer = check_record(broker, from, frame).and_then(|()| handle());
+    if let Some(audit) = audit {
+        audit.finish(match &answer {
+            Err(refusal) => refusal.code.name(),
+            Ok(_) if access::changes_users(code) && !broker.terms.leads() => "LEFT_TO_MASTER",
+            Ok(_) => "SUCCESS",
+        });
+    }
+    answer
+}
+
+/// Says whether the inner user has signed a request, in any mode.
+pub fn is_inner(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> bool {
+    broker.access.identify(peer.socket_ip, frame).is_ok_and(|who| who.account.rank == Rank::Inner)
+}
+
+/// Says whether an address may follow the log without a member's certificate. That protocol has no credentials.
+pub fn may_follow(broker: &Broker, from: IpAddr) -> bool {
+    let is_vouched_for = || broker.followers.0.lock().get(&from).is_some_and(|at| at.elapsed() < VOUCHED_FOR);
+    !broker.access.gate.is_on()
+        || is_vouched_for()
+        || !broker.access.refuses(&Refused::unsigned(), from, "FOLLOW_LOG")
+}
+
+/// The addresses from which the inner user has lately asked what slaves ask.
+#[derive(Default)]
+pub struct Followers(Mutex<HashMap<IpAddr, Instant>>);
+
+impl Followers {
+    fn vouch_for(&self, address: IpAddr) {
+        let mut known = self.0.lock();
+        known.retain(|_, at| at.elapsed() < VOUCHED_FOR);
+        known.insert(address, Instant::now());
+    }
+}
+
+/// Keeps passwords sealed with the inner user's first secret, for ever.
+pub async fn keep_sealed(broker: Arc<Broker>) {
+    let mut keys = broker.access.key_changes();
+    loop {
+        while !blocking(|| broker.users.reseal()) {
+            tokio::time::sleep(RESEAL_AGAIN).await;
+        }
+        let Ok(()) = keys.changed().await else { return };
+        broker.changed.notify_one();
+    }
+}
+
+/// Judges a request by the record at the place that it names.
+fn check_record(broker: &Broker, from: IpAddr, frame: &FrameView<'_>) -> Result<(), Refusal> {
+    let (access, code) = (&broker.access, RequestCode(frame.header.code));
+    let Some((offset, actions)) = place(frame) else { return Ok(()) };
+    let if_enforced = |refusal| if access.gate.mode() == Mode::Enforce { Err(refusal) } else { Ok(()) };
+    let who = match access.identify(from, frame) {
+        Ok(who) if who.account.rank >= Rank::Super => return Ok(()),
+        Ok(who) => who,
+        Err(refused) => return if_enforced(refused.into()),
+    };
+    // Not left to the handler: by then a record may have been appended there.
+    let bytes = match messages::by_offset(broker, &ViewMessage { topic: None, offset }) {
+        Ok(bytes) => bytes,
+        Err(missing) => return if_enforced(missing),
+    };
+    let need = match message::decode(&bytes, bytes.len()) {
+        Decoded::Record(record) if code == RequestCode::CONSUMER_SEND_MSG_BACK => {
+            Need::delivered(record.topic, &frame.header.ext.get("group").unwrap_or_default())
+        }
+        Decoded::Record(record) => Need::topic(real_topic(&record), actions),
+        _ => Need::Rank(Rank::Super),
+    };
+    match access.gate.authorize(&who.account, &need, who.from) {
+        Err(refused) if access.refuses(&refused, who.from, code.name()) => Err(refused.into()),
+        _ => Ok(()),
+    }
+}
+
+/// Reads the place exactly as the request's handler does, which refuses what cannot be read.
+fn place(frame: &FrameView<'_>) -> Option<(i64, Actions)> {
+    let (ext, read) = (&frame.header.ext, Actions::SUB | Actions::GET);
+    Some(match RequestCode(frame.header.code) {
+        RequestCode::VIEW_MESSAGE_BY_ID => (ViewMessage::decode(ext).ok()?.offset, read),
+        RequestCode::CONSUME_MESSAGE_DIRECTLY => {
+            (read_offset_msg_id(&ConsumeDirectly::decode(ext).ok()?.msg_id)?.1, read)
+        }
+        RequestCode::CONSUMER_SEND_MSG_BACK => (SendMessageBack::decode(ext).ok()?.offset, Actions::SUB),
+        RequestCode::END_TRANSACTION => (EndTransaction::decode(ext).ok()?.commit_log_offset, Actions::PUB),
+        RequestCode::RESUME_CHECK_HALF_MESSAGE => {
+            (ResumeCheckHalfMessage::decode(ext).ok()?.physical_offset()?, Actions::UPDATE)
+        }
+        _ => return None,
+    })
+}
+
+/// Only in these topics has the broker written `REAL_TOPIC`; elsewhere a sender may have.
+fn real_topic<'r>(record: &Record<'r>) -> &'r str {
+    let waits = [SCHEDULE_TOPIC, TIMER_TOPIC, HALF_TOPIC, CHECK_MAX_TIME_TOPIC].contains(&record.topic);
+    park::target(record).filter(|_| waits).map_or(record.topic, |(topic, _)| topic)
+}
