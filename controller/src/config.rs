@@ -27,6 +27,8 @@ pub struct Config {
     pub listen_port: u16,
     /// `tls.*`: modes and certificates.
     pub tls: daemon::tls::Config,
+    /// `acl*`, `innerUserFile`, `superUserFile`: access control.
+    pub access: daemon::access::Settings,
     /// `healthPort`: the HTTP port for probes and metrics, 0 for none. Default 0.
     pub health_port: u16,
     /// `adminPort`: the HTTP port for status, live settings and orders, 0 for none. Default 0.
@@ -78,6 +80,7 @@ impl Config {
             bind_address: read.parsed("bindAddress", everywhere, "an IP address", |text| text.parse().ok()),
             listen_port,
             tls: daemon::tls::Config::read(&mut read),
+            access: daemon::access::Settings::read(&mut read),
             health_port: read.number("healthPort", 0, 0..=65535),
             admin_port: read.number("adminPort", 0, 0..=65535),
             token_file: read.optional("adminTokenFile").map(PathBuf::from),
@@ -107,7 +110,8 @@ impl Config {
             ("controllerAddress", self.address.clone()),
             ("logFormat", word(LOG_FORMATS, self.log_format)),
         ]);
-        [own, self.tls.to_properties()].concat()
+        let access = self.access.to_properties().into_iter().map(|(key, value)| (key.to_owned(), value));
+        [own, self.tls.to_properties(), access.collect()].concat()
     }
 }
 

@@ -16,6 +16,8 @@ pub enum Refusal {
     NoGroup(String),
     #[error("the request lacks the token of adminTokenFile")]
     NoToken,
+    #[error(transparent)]
+    Gate(#[from] access::Refused),
     #[error(
         "Gantry's controllers serve only Gantry's brokers; run Java brokers in a fixed mode or with their own controllers"
     )]
@@ -42,7 +44,7 @@ impl Refusal {
             Refusal::NotLeader(_) => ResponseCode::CONTROLLER_NOT_LEADER,
             Refusal::NotRegistered => ResponseCode::CONTROLLER_BROKER_NEED_TO_BE_REGISTERED,
             Refusal::NoGroup(_) => ResponseCode::CONTROLLER_BROKER_METADATA_NOT_EXIST,
-            Refusal::NoToken => ResponseCode::NO_PERMISSION,
+            Refusal::NoToken | Refusal::Gate(_) => ResponseCode::NO_PERMISSION,
             Refusal::Unsupported(_) => ResponseCode::REQUEST_CODE_NOT_SUPPORTED,
             Refusal::NotElected(_) => ResponseCode::CONTROLLER_ELECT_MASTER_FAILED,
             Refusal::NotForgotten(_) => ResponseCode::CONTROLLER_INVALID_CLEAN_BROKER_METADATA,

@@ -4,6 +4,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Instant;
 
+use access::Visitor;
+use daemon::access::Audit;
 use daemon::metrics::{RequestMetrics, Sample};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{self, CommandHead, FrameView};
@@ -32,6 +34,7 @@ impl Service for Router {
         Connection {
             router: self.clone(),
             peer: peer.clone(),
+            visitor: Visitor::default(),
             trusted: false,
             waiting: JoinSet::new(),
             due: None,
@@ -42,6 +45,7 @@ impl Service for Router {
 pub struct Connection {
     router: Router,
     peer: Peer,
+    visitor: Visitor,
     /// It has shown the token. That lasts, because members learn of a new token at different times.
     trusted: bool,
     waiting: JoinSet<(Asked, Handled)>,
@@ -55,6 +59,7 @@ struct Asked {
     head: Option<CommandHead<'static>>,
     bytes: usize,
     at: Instant,
+    audit: Option<Audit>,
 }
 
 enum Answer {
@@ -134,12 +139,15 @@ impl Connection {
         self.trusted.then_some(()).ok_or(Refusal::NoToken)
     }
 
-    fn answer(&self, asked: &Asked, handled: Handled, out: &mut Vec<u8>) {
+    fn answer(&self, asked: Asked, handled: Handled, out: &mut Vec<u8>) {
         let reply = handled.unwrap_or_else(|refusal| {
             let mut reply = Reply::default();
             reply.refuse(refusal.code(), refusal.to_string());
             reply
         });
+        if let Some(audit) = asked.audit {
+            audit.finish(reply.code.name());
+        }
         if let Some(head) = asked.head {
             let head = CommandHead { code: reply.code.0, remark: reply.remark.as_deref(), ..head };
             frame::encode(out, &head, &reply, &reply.body);
@@ -163,16 +171,19 @@ impl Session for Connection {
         if frame.header.is_response() {
             return;
         }
+        let (access, from) = (&self.router.controller.settings.access, self.peer.socket_ip);
+        let admitted = access.admit(&mut self.visitor, from, &frame);
         let asked = Asked {
+            audit: admitted.is_ok().then(|| access.audit(from, &frame)).flatten(),
             code: RequestCode(frame.header.code),
             head: (!frame.header.is_oneway()).then(|| CommandHead::answer(&frame.header, 0, None)),
             bytes: frame.body.len(),
             at: Instant::now(),
         };
-        match self.route(&frame) {
-            Ok(Answer::Now(reply)) => self.answer(&asked, Ok(reply), out),
+        match admitted.map_err(Refusal::from).and_then(|()| self.route(&frame)) {
+            Ok(Answer::Now(reply)) => self.answer(asked, Ok(reply), out),
             Ok(Answer::Later(work)) => _ = self.waiting.spawn(async move { (asked, work.await) }),
-            Err(refusal) => self.answer(&asked, Err(refusal), out),
+            Err(refusal) => self.answer(asked, Err(refusal), out),
         }
     }
 
@@ -187,7 +198,7 @@ impl Session for Connection {
 
     fn on_progress(&mut self, out: &mut Vec<u8>) -> bool {
         if let Some((asked, handled)) = self.due.take() {
-            self.answer(&asked, handled, out);
+            self.answer(asked, handled, out);
         }
         false
     }

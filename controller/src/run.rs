@@ -5,6 +5,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use daemon::access::Access;
 use daemon::addresses::{BindError, bind, bind_optional};
 use daemon::health::Health;
 use daemon::metrics::Metrics;
@@ -27,6 +28,9 @@ pub enum RunError {
     /// A port cannot be used.
     #[error(transparent)]
     Bind(#[from] BindError),
+    /// The files of access control cannot be used.
+    #[error("{0}")]
+    Access(String),
     /// The TLS settings cannot be used.
     #[error(transparent)]
     Tls(#[from] tls::StartError),
@@ -89,8 +93,11 @@ pub async fn run(
     let (path, token_file) = (config.store.clone(), config.token_file.clone());
     let (health, metrics) = (Health::new(), Metrics::new());
     let tls = tls::start(&config.tls, &metrics)?;
-    let controller =
-        open(config, live_file, tls.clone()).await.map_err(|source| RunError::Store { path, source })?;
+    let access = Access::open(&config.access, access::Server::Controller).map_err(RunError::Access)?;
+    access.register(&metrics);
+    let controller = open(config, live_file, tls.clone(), access)
+        .await
+        .map_err(|source| RunError::Store { path, source })?;
     let node = &controller.node;
     let router =
         Router { controller: controller.clone(), requests: metrics::register(&metrics, &controller) };
@@ -145,9 +152,14 @@ pub async fn run(
     ended.inspect(|()| info!("controller stopped"))
 }
 
-async fn open(config: Config, live_file: Option<PathBuf>, tls: Tls) -> io::Result<Arc<Controller>> {
+async fn open(
+    config: Config,
+    live_file: Option<PathBuf>,
+    tls: Tls,
+    access: Arc<Access>,
+) -> io::Result<Arc<Controller>> {
     let disk = Disk::open(&config.store).await?;
-    let settings = Settings::load(config, live_file, tls, disk.clone()).await?;
+    let settings = Settings::load(config, live_file, tls, access, disk.clone()).await?;
     let node = Node::start(disk, settings.clone()).await?;
     Ok(Arc::new(Controller::new(settings, node)))
 }

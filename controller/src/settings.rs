@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use daemon::access::Access;
 use daemon::admin::{MAX_CONFIG, are_equal, read_token};
 use daemon::config::{self, Problem, Reader};
 use daemon::tls::Tls;
@@ -25,6 +26,7 @@ pub struct Settings {
     pub config: Config,
     pub file: Option<PathBuf>,
     pub tls: Tls,
+    pub access: Arc<Access>,
     disk: Arc<Disk>,
     /// The revision, once a text was taken over, and what holds.
     current: RwLock<(Option<u64>, Arc<Live>)>,
@@ -39,6 +41,7 @@ impl Settings {
         config: Config,
         file: Option<PathBuf>,
         tls: Tls,
+        access: Arc<Access>,
         disk: Arc<Disk>,
     ) -> io::Result<Arc<Settings>> {
         // Without a live file the settings of the start are the owner's latest word.
@@ -49,6 +52,7 @@ impl Settings {
             config,
             file,
             tls,
+            access,
             disk,
             current,
             text: Mutex::default(),
@@ -123,8 +127,12 @@ impl Settings {
         Ok(revision)
     }
 
-    /// Looks at both files for ever. By their content: in a mounted ConfigMap neither times nor inodes tell anything.
+    /// Looks at all files for ever. By their content: in a mounted ConfigMap neither times nor inodes tell anything.
     pub async fn watch(self: Arc<Self>) {
+        tokio::join!(self.access.clone().watch(), self.watch_own_files());
+    }
+
+    async fn watch_own_files(self: Arc<Self>) {
         let mut told = Vec::new();
         loop {
             let looks = [self.look_at_token().await, self.look_at_file().await];

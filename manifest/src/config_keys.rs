@@ -73,6 +73,9 @@ const fn key(name: &'static str, class: KeyClass) -> ConfigKey {
 
 /// The keys of `spec.nameServers.config`.
 pub const NAME_SERVER_KEYS: &[ConfigKey] = &[
+    key("aclDefaultPolicy", Field("spec.acl")),
+    key("aclFile", Field("spec.acl")),
+    key("aclMode", Field("spec.acl")),
     key("bindAddress", Forbidden),
     key("configBlackList", Restart(Text)),
     key("configStorePath", Forbidden),
@@ -81,6 +84,7 @@ pub const NAME_SERVER_KEYS: &[ConfigKey] = &[
     key("enableTopicList", Live(Flag)),
     key("frameTimeoutMillis", Restart(Number(100, 3_600_000))),
     key("healthPort", Forbidden),
+    key("innerUserFile", Field("spec.acl")),
     key("kvConfigPath", Forbidden),
     key("kvConfigWaitMillis", Restart(Number(0, 60_000))),
     key("listenPort", Forbidden),
@@ -99,6 +103,7 @@ pub const NAME_SERVER_KEYS: &[ConfigKey] = &[
     key("returnOrderTopicConfigToBroker", Live(Flag)),
     key("scanNotActiveBrokerInterval", Restart(Number(10, 3_600_000))),
     key("serverChannelMaxIdleTimeSeconds", Restart(Number(1, 86_400))),
+    key("superUserFile", Field("spec.acl")),
     key("supportActingMaster", Live(Flag)),
     key("waitSecondsForService", Live(Number(0, 3_600))),
     key("warmUpMillis", Field("spec.nameServers.warmUp")),

@@ -26,6 +26,8 @@ pub struct Config {
     pub listener_ports: Vec<(String, u16)>,
     /// `tls.*`: modes and certificates.
     pub tls: daemon::tls::Config,
+    /// `acl*`, `innerUserFile`, `superUserFile`: access control.
+    pub access: daemon::access::Settings,
     /// `healthPort`: the HTTP port for probes and metrics, 0 for none. Default 0.
     pub health_port: u16,
     /// `warmUpMillis`: how long the server waits for brokers at most before it says that it is ready; when brokers have
@@ -110,6 +112,7 @@ impl Config {
             listen_port: read.number("listenPort", 9876, 0..=u16::MAX),
             listener_ports: read.parsed("listenerPorts", Vec::new(), LISTENER_PORTS, listener_ports),
             tls: daemon::tls::Config::read(&mut read),
+            access: daemon::access::Settings::read(&mut read),
             health_port: read.number("healthPort", 0, 0..=u16::MAX),
             warm_up: read.duration("warmUpMillis", Unit::Milliseconds, 0, 0..=600_000),
             kv_config_path: read.optional("kvConfigPath").map_or_else(default_kv_config_path, PathBuf::from),
@@ -185,6 +188,7 @@ impl Config {
             ("maxBufferedBytes", self.max_buffered_bytes.to_string()),
             ("maxUnansweredBytes", self.max_unanswered_bytes.to_string()),
         ];
+        pairs.extend(self.access.to_properties());
         pairs.extend(self.live.to_properties());
         let own = pairs.into_iter().map(|(key, value)| (key.to_owned(), value));
         self.tls.to_properties().into_iter().chain(own).collect()

@@ -12,6 +12,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 #![warn(missing_docs)]
 
+mod administrators;
 pub mod config;
 pub mod handlers;
 pub mod kv_config;

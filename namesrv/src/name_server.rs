@@ -4,12 +4,14 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Instant;
 
+use daemon::access::Access;
 use daemon::tls::Tls;
 use parking_lot::{Mutex, RwLock};
 use remoting::{Mailbox, Peer};
 use tokio::sync::mpsc;
 use tracing::{info, warn};
 
+use crate::administrators::Administrators;
 use crate::config::{Config, Live};
 use crate::kv_config::KvConfig;
 use crate::routes::{ConnectionId, Departed, MinBrokerIdChange, Routes, Rules};
@@ -27,6 +29,9 @@ pub struct NameServer {
     pub kv: KvConfig,
     /// How its connections are encrypted.
     pub tls: Tls,
+    /// Who is let in.
+    pub access: Arc<Access>,
+    pub(crate) administrators: Administrators,
     /// When the server started.
     pub started: Instant,
     settings: RwLock<Arc<Config>>,
@@ -42,6 +47,7 @@ impl NameServer {
         config: Config,
         kv: KvConfig,
         tls: Tls,
+        access: Arc<Access>,
         started: Instant,
     ) -> (Self, mpsc::Receiver<MinBrokerIdChange>) {
         let (changes, waiting) = mpsc::channel(MAX_WAITING_CHANGES);
@@ -49,6 +55,8 @@ impl NameServer {
             routes: RwLock::default(),
             kv,
             tls,
+            access,
+            administrators: Administrators::default(),
             started,
             settings: RwLock::new(Arc::new(config)),
             connections: Mutex::default(),
@@ -115,6 +123,7 @@ impl NameServer {
 
     /// Takes out the brokers of a connection that is gone.
     pub fn on_connection_closed(&self, connection: ConnectionId) {
+        self.administrators.set(&self.access, connection.0, None);
         if self.connections.lock().remove(&connection).is_none() {
             return;
         }

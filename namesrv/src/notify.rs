@@ -8,6 +8,7 @@ use protocol::codes::RequestCode;
 use protocol::frame::{self, CommandHead};
 use protocol::header::Serialization;
 use protocol::requests::NotifyMinBrokerIdChange;
+use protocol::signature::{self, Signer};
 use tokio::io::AsyncWriteExt;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -20,9 +21,9 @@ use crate::routes::MinBrokerIdChange;
 const TIMEOUT: Duration = Duration::from_millis(300);
 
 /// Sends what is put into the channel until its other end is dropped. Safe to cancel.
-pub async fn run(mut changes: mpsc::Receiver<MinBrokerIdChange>, tls: Connector) {
+pub async fn run(mut changes: mpsc::Receiver<MinBrokerIdChange>, tls: Connector, signer: Signer) {
     while let Some(change) = changes.recv().await {
-        let frame = encode(&change);
+        let frame = encode(&change, &signer);
         let mut sending = JoinSet::new();
         for addr in change.notify {
             let (frame, tls) = (frame.clone(), tls.clone());
@@ -45,7 +46,7 @@ async fn send(tls: &Connector, addr: &str, frame: &[u8]) -> std::io::Result<()> 
     stream.shutdown().await
 }
 
-fn encode(change: &MinBrokerIdChange) -> Vec<u8> {
+fn encode(change: &MinBrokerIdChange, signer: &Signer) -> Vec<u8> {
     let fields = NotifyMinBrokerIdChange {
         min_broker_id: Some(change.min_broker_id),
         broker_name: Some(change.broker_name.as_str().into()),
@@ -56,7 +57,10 @@ fn encode(change: &MinBrokerIdChange) -> Vec<u8> {
     let head =
         CommandHead::request(Serialization::Json, RequestCode::NOTIFY_MIN_BROKER_ID_CHANGE.0, 0).oneway();
     let mut out = Vec::new();
-    frame::encode(&mut out, &head, &fields, b"");
+    match signer.get() {
+        Some(inner) => signature::encode(&mut out, &head, &fields, b"", &inner),
+        None => frame::encode(&mut out, &head, &fields, b""),
+    }
     out
 }
 
@@ -77,7 +81,7 @@ mod tests {
         let unreachable = gone.local_addr().unwrap().to_string();
         drop(gone);
         let (changes, waiting) = mpsc::channel(1);
-        let task = tokio::spawn(run(waiting, Connector::default()));
+        let task = tokio::spawn(run(waiting, Connector::default(), Signer::default()));
         let change = MinBrokerIdChange {
             broker_name: "a".to_owned(),
             min_broker_id: 1,

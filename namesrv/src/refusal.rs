@@ -43,6 +43,9 @@ pub enum Refusal {
     /// A request of brokers, from somebody who has not shown to be one.
     #[error("{}", daemon::tls::Reason::NotMember)]
     NotMember,
+    /// Access control forbids it.
+    #[error(transparent)]
+    Gate(#[from] access::Refused),
     /// Too early: brokers have not had time to register.
     #[error("name server not ready")]
     NotReady,
@@ -91,7 +94,7 @@ impl Refusal {
             Self::Unsupported(_) => ResponseCode::REQUEST_CODE_NOT_SUPPORTED,
             Self::TopicUnknown(_) | Self::TopicNotKnownYet(_) => ResponseCode::TOPIC_NOT_EXIST,
             Self::NoConfigItem { .. } | Self::NoNamespace(_) => ResponseCode::QUERY_NOT_FOUND,
-            Self::BlackListed | Self::NotMember => ResponseCode::NO_PERMISSION,
+            Self::BlackListed | Self::NotMember | Self::Gate(_) => ResponseCode::NO_PERMISSION,
             Self::Missing(_)
             | Self::BadBody(_)
             | Self::ChecksumMismatch

@@ -4,10 +4,12 @@
 use std::sync::Arc;
 use std::time::Instant;
 
+use access::Visitor;
 use daemon::metrics::{RequestMetrics, Sample};
 use protocol::bodies::data_version::DataVersion;
 use protocol::bodies::route::TopicRouteData;
 use protocol::codes::RequestCode;
+use protocol::frame::FrameView;
 use protocol::json::{self, JsonBody};
 use protocol::requests::{DecodeExt, EncodeExt, KvNamespace};
 use remoting::{Handler, Peer, Reply, Request};
@@ -61,6 +63,21 @@ impl Router {
     #[must_use]
     pub fn new(server: Arc<NameServer>, metrics: RequestMetrics, listener: Option<String>) -> Self {
         Self { server, metrics, listener }
+    }
+
+    fn admit_and_answer(&self, peer: &Peer, request: &Request<'_>, now: Instant) -> Result<Reply, Refusal> {
+        let access = &self.server.access;
+        if !access.gate.is_on() {
+            return self.answer(peer, request, now);
+        }
+        let frame = FrameView { header: request.header.clone(), body: request.body };
+        let from = peer.source(&self.server.settings().proxy_protocol_from);
+        access.admit(&mut Visitor::default(), from, &frame)?;
+        let (audit, answer) = (access.audit(from, &frame), self.answer(peer, request, now));
+        if let Some(audit) = audit {
+            audit.finish(answer.as_ref().map_or_else(Refusal::code, |reply| reply.code).name());
+        }
+        answer
     }
 
     fn answer(&self, peer: &Peer, request: &Request<'_>, now: Instant) -> Result<Reply, Refusal> {
@@ -166,7 +183,7 @@ impl Handler for Router {
         let begun = Instant::now();
         // The clock of the runtime, so that tests can hold it.
         let now = tokio::time::Instant::now().into_std();
-        match self.answer(peer, request, now) {
+        match self.admit_and_answer(peer, request, now) {
             Ok(answer) => *reply = answer,
             Err(refusal) => {
                 debug!(peer = %peer.addr, request = %request.code(), "refused: {refusal}");

@@ -4,6 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use daemon::access::Access;
 use daemon::addresses::{BindError, bind, bind_optional};
 use daemon::health::Health;
 use daemon::metrics::Metrics;
@@ -32,6 +33,9 @@ pub enum RunError {
     /// A port cannot be used.
     #[error(transparent)]
     Bind(#[from] BindError),
+    /// The files of access control cannot be used.
+    #[error("{0}")]
+    Access(String),
     /// The TLS settings cannot be used.
     #[error(transparent)]
     Tls(#[from] tls::StartError),
@@ -82,14 +86,17 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
     let kv = KvConfig::load(config.kv_config_path.clone())?;
     let (health, metrics) = (Health::new(), Metrics::new());
     let tls = tls::start(&config.tls, &metrics)?;
-    let (server, changes) = NameServer::new(config, kv, tls, tokio::time::Instant::now().into_std());
+    let access = Access::open(&config.access, access::Server::NameServer).map_err(RunError::Access)?;
+    access.register(&metrics);
+    let (server, changes) = NameServer::new(config, kv, tls, access, tokio::time::Instant::now().into_std());
     let (server, stats) = (Arc::new(server), Arc::<Stats>::default());
     let requests = metrics::register(&metrics, &server, &stats);
 
     // Dropped, and with it aborted, when this function returns.
     let mut tasks = JoinSet::new();
     tasks.spawn(scan(server.clone()));
-    tasks.spawn(notify::run(changes, server.tls.connector()));
+    tasks.spawn(notify::run(changes, server.tls.connector(), server.access.signer()));
+    tasks.spawn(server.access.clone().watch());
     health.set_started();
     tasks.spawn(health.clone().keep_beating(shutdown.clone()));
 

@@ -121,7 +121,9 @@ pub fn clean(
 /// `getControllerConfig`.
 pub fn get_config(controller: &Controller) -> Reply {
     let all = [controller.settings.config.static_properties(), controller.settings.live().to_properties()];
-    with_body(config::write(&all.concat()).into_bytes())
+    let mut all = all.concat();
+    controller.settings.access.show(&mut all);
+    with_body(config::write(&all).into_bytes())
 }
 
 /// `updateControllerConfig`: changes live settings of this controller until it stops.

@@ -135,6 +135,7 @@ async fn exchange(
             let options = ClientOptions {
                 connect_timeout: CALL_WITHIN,
                 tls: settings.tls.connector(),
+                signer: settings.access.signer(),
                 ..ClientOptions::default()
             };
             slot.insert(Client::connect(&address, options).await.map_err(io::Error::other)?).clone()

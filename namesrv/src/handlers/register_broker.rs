@@ -51,6 +51,7 @@ pub fn handle(
     let RegisterBroker { cluster_name, broker_name, broker_id, broker_addr, .. } = request;
     match registered {
         Registered::Accepted { is_new, master, change } => {
+            server.administrators.set(&server.access, peer.id, request.administrators.as_deref());
             if is_new {
                 info!(%cluster_name, %broker_name, broker_id, %broker_addr, "broker registered");
             }
@@ -61,6 +62,7 @@ pub fn handle(
             server.announce(change);
         }
         Registered::Superseded { by } => {
+            server.administrators.set(&server.access, peer.id, None);
             warn!(%cluster_name, %broker_name, broker_id, %broker_addr, by, "registration ignored: a later epoch has the id");
         }
     }

@@ -29,10 +29,11 @@ pub fn update(server: &NameServer, text: &[u8]) -> Result<(), Refusal> {
         )));
     }
     let mut pairs = settings.to_properties();
+    pairs.extend(settings.access.secret_properties());
     pairs.extend(wanted.iter().cloned());
     let changed = Config::from_properties(&pairs).map_err(|error| setting(&error))?;
     if let Some(path) = &changed.config_store_path {
-        let text = config::write(&changed.to_properties());
+        let text = config::write(&[changed.access.secret_properties(), changed.to_properties()].concat());
         persist::blocking(|| persist::replace(path, text.as_bytes())).map_err(|error| setting(&error))?;
     }
     server.set_settings(changed);
@@ -44,5 +45,7 @@ pub fn update(server: &NameServer, text: &[u8]) -> Result<(), Refusal> {
 
 /// 319: every setting as text.
 pub fn show(server: &NameServer) -> String {
-    config::write(&server.settings().to_properties())
+    let mut pairs = server.settings().to_properties();
+    server.access.show(&mut pairs);
+    config::write(&pairs)
 }
