@@ -43,7 +43,7 @@ chaos: ## the rings `wire`, `crash`, `replication`, `waiting`, `failover`, both 
 	WIRE_FRAMES=100000 CRASH_KILLS=200 REPLICATION_KILLS=30 SLAVE_FAULTS=10 MESSAGES=200000 CUTS=10 WAITING_KILLS=20 POP_KILLS=20 \
 	  cargo test --workspace --test wire --test crash --test replication --test waiting -- --nocapture
 	FAILOVER_KILLS=50 FAILOVER_ROUNDS=5 FAILOVER_SWITCHOVERS=100 FAILOVER_TABLES=200 FAILOVER_FAULTS=150 FAILOVER_RATE=5000 \
-	  FAILOVER_MESSAGES=3500 cargo test --workspace --test failover -- --nocapture --test-threads 1
+	  FAILOVER_MESSAGES=3500 FAILOVER_USERS=200 cargo test --workspace --test failover -- --nocapture --test-threads 1
 	FEATURES_SEEDS=10000 LOST_MASTERS=20 cargo test --package broker --test features --test lost_master -- --nocapture
 	POP_SEEDS=3000 cargo test --package broker --test pop
 	MODEL_SEEDS=2000 FIELDS=all cargo test --package planner --test model --test fields -- --nocapture

@@ -19,6 +19,8 @@ mod refused;
 mod resource;
 mod rights;
 mod sealed;
+#[cfg(test)]
+mod tests;
 mod user;
 
 pub use account::{Account, Rank};

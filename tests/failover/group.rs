@@ -6,7 +6,7 @@ use std::path::Path;
 
 use protocol::bodies::controller_status::GroupStatus;
 use tempfile::TempDir;
-use tests::group::{name_server, owned};
+use tests::group::{name_server_with, owned};
 use tests::ports::Slot;
 use tests::relay::{Relay, Way};
 use tests::replica::{Replica, runtime_info};
@@ -30,6 +30,7 @@ pub struct Setup<'a> {
     pub sync_flush: bool,
     pub config: &'a [(&'a str, &'a str)],
     pub controller_config: &'a [(&'a str, &'a str)],
+    pub names_config: &'a [(&'a str, &'a str)],
     /// Each store is on a disk of its own with this many MiB, which is empty at every start.
     pub small_disks: Option<u32>,
     /// Each broker and controller has a wall clock that can be set.
@@ -44,6 +45,7 @@ impl Default for Setup<'_> {
             sync_flush: false,
             config: &[],
             controller_config: &[],
+            names_config: &[],
             small_disks: None,
             own_clocks: false,
         }
@@ -76,7 +78,7 @@ impl Group {
         let folder = tempfile::Builder::new().prefix("gantry-test-").tempdir().expect("a temporary folder");
         let token_file = folder.path().join("token").display().to_string();
         fs::write(&token_file, TOKEN).expect("a file in our own folder");
-        let names = name_server(folder.path(), slot.offset);
+        let names = name_server_with(folder.path(), slot.offset, setup.names_config);
         let quorum = Quorum::new(folder.path(), slot.offset, &token_file, setup);
         let mut settings = owned(&[
             ("brokerClusterName", CLUSTER),

@@ -8,6 +8,7 @@
 //! | `FAILOVER_KILLS` | 3 | kills of a master |
 //! | `FAILOVER_SWITCHOVERS` | 4 | switchovers |
 //! | `FAILOVER_TABLES` | 3 | kills right after an answered change of topics, groups and offsets |
+//! | `FAILOVER_USERS` | 2 | kills right after the answered deletion of a user |
 //! | `FAILOVER_ROUNDS` | 1 | repetitions of each other fault |
 //! | `FAILOVER_FAULTS`, `FAILOVER_SEED` | 3, 1 | faults in each random mix, and its seed |
 //! | `FAILOVER_RATE` | 300 | messages offered per second |
@@ -27,6 +28,7 @@ mod masters;
 mod mix;
 mod quorum;
 mod replies;
+mod rights;
 mod run;
 mod slaves;
 mod state;

@@ -217,6 +217,11 @@ impl Group {
 
 /// Prepares a name server below `folder`, with `offset` added to its ports.
 pub fn name_server(folder: &Path, offset: u16) -> Server {
+    name_server_with(folder, offset, &[])
+}
+
+/// As [`name_server`], with further settings.
+pub fn name_server_with(folder: &Path, offset: u16, config: &[(&str, &str)]) -> Server {
     let names = [9876, 9776].map(|port| port + offset);
     let kv = folder.join("names/kvConfig.json").display().to_string();
     let settings = owned(&[
@@ -226,7 +231,7 @@ pub fn name_server(folder: &Path, offset: u16) -> Server {
         ("kvConfigPath", &kv),
         ("logFormat", "json"),
     ]);
-    Server::new(folder, "names", Program::NameServer, names, None, &settings)
+    Server::new(folder, "names", Program::NameServer, names, None, &[settings, owned(config)].concat())
 }
 
 fn settings_of(

@@ -57,7 +57,8 @@ pub fn bounds(addr: &str) -> Result<(u64, u64)> {
 /// # Errors
 /// The broker does not serve.
 pub fn runtime_info(addr: &str) -> Result<BTreeMap<String, String>> {
-    let answer = Talk::connect(addr)?.call(RequestCode::GET_BROKER_RUNTIME_INFO, &Fields(&[]), b"")?;
+    let mut talk = Talk::connect(addr)?.signing(Some(crate::talk::tester()));
+    let answer = talk.call(RequestCode::GET_BROKER_RUNTIME_INFO, &Fields(&[]), b"")?;
     Ok(KvTable::decode(&answer.body).map_err(|e| Error::other(format!("{e}: {answer:?}")))?.table)
 }
 

@@ -2,22 +2,30 @@
 //! so that the rings judge servers by the protocol alone.
 
 use std::io::{self, ErrorKind, Read, Write};
-use std::net::TcpStream;
+use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{self, CommandHead, Decoded};
 use protocol::header::{ExtFields, FLAG_RESPONSE, Serialization};
 use protocol::requests::{EncodeExt, NoFields};
+use protocol::signature::{self, Credentials};
+use rustix::net::{self, AddressFamily, SocketFlags, SocketType};
 
 /// How long one answer may take before the server counts as not serving.
 pub const PATIENCE: Duration = Duration::from_secs(5);
+
+/// The super user of tests with access control. Servers without it ignore signatures.
+pub fn tester() -> Credentials {
+    Credentials::new("tester", "tester-s3cr3t")
+}
 
 /// A connection to a server.
 pub struct Talk {
     stream: TcpStream,
     buffer: Vec<u8>,
     opaque: i32,
+    user: Option<Credentials>,
     /// How headers are written.
     pub serialization: Serialization,
 }
@@ -54,15 +62,36 @@ impl Talk {
     /// Connects to `host:port`.
     pub fn connect(addr: &str) -> io::Result<Talk> {
         let addr = addr.parse().map_err(|_| io::Error::new(ErrorKind::InvalidInput, addr.to_string()))?;
-        let stream = TcpStream::connect_timeout(&addr, PATIENCE)?;
+        Talk::over(TcpStream::connect_timeout(&addr, PATIENCE)?)
+    }
+
+    /// Connects from another loopback address than 127.0.0.1.
+    pub fn connect_from(source: [u8; 4], addr: &str) -> io::Result<Talk> {
+        let socket = net::socket_with(AddressFamily::INET, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
+        net::bind(&socket, &SocketAddr::from((source, 0)))?;
+        net::connect(&socket, &addr.parse::<SocketAddr>().map_err(io::Error::other)?)?;
+        Talk::over(socket.into())
+    }
+
+    /// Signs its requests as this user.
+    pub fn signing(self, user: Option<Credentials>) -> Talk {
+        Talk { user, ..self }
+    }
+
+    /// Waits so long for each answer.
+    pub fn waiting(self, patience: Duration) -> io::Result<Talk> {
+        self.stream.set_read_timeout(Some(patience)).map(|()| self)
+    }
+
+    fn over(stream: TcpStream) -> io::Result<Talk> {
         stream.set_nodelay(true)?;
         stream.set_read_timeout(Some(PATIENCE))?;
         stream.set_write_timeout(Some(PATIENCE))?;
-        Ok(Talk { stream, buffer: Vec::new(), opaque: 0, serialization: Serialization::Json })
+        Ok(Talk { stream, buffer: Vec::new(), opaque: 0, user: None, serialization: Serialization::Json })
     }
 
     /// Returns this end's address.
-    pub fn local_addr(&self) -> io::Result<std::net::SocketAddr> {
+    pub fn local_addr(&self) -> io::Result<SocketAddr> {
         self.stream.local_addr()
     }
 
@@ -81,7 +110,7 @@ impl Talk {
     pub fn send(&mut self, code: RequestCode, ext: &impl EncodeExt, body: &[u8]) -> io::Result<i32> {
         self.opaque += 1;
         let mut out = Vec::with_capacity(body.len() + 512);
-        frame::encode(&mut out, &CommandHead::request(self.serialization, code.0, self.opaque), ext, body);
+        self.encode(&mut out, &CommandHead::request(self.serialization, code.0, self.opaque), ext, body);
         self.stream.write_all(&out)?;
         Ok(self.opaque)
     }
@@ -91,7 +120,7 @@ impl Talk {
         self.opaque += 1;
         let mut out = Vec::new();
         let head = CommandHead::request(self.serialization, code.0, self.opaque).oneway();
-        frame::encode(&mut out, &head, ext, body);
+        self.encode(&mut out, &head, ext, body);
         self.stream.write_all(&out)
     }
 
@@ -118,6 +147,13 @@ impl Talk {
         let mut out = Vec::new();
         frame::encode(&mut out, &head, &NoFields, b"");
         self.write(&out).map(|()| request)
+    }
+
+    fn encode(&self, out: &mut Vec<u8>, head: &CommandHead<'_>, ext: &impl EncodeExt, body: &[u8]) {
+        match &self.user {
+            Some(user) => signature::encode(out, head, ext, body, user),
+            None => frame::encode(out, head, ext, body),
+        }
     }
 
     fn next(&mut self, answers: bool) -> io::Result<(i32, Answer)> {
