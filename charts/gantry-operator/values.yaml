@@ -32,6 +32,8 @@ rbac:
   storage: true
   # Makes PodMonitors and PrometheusRules for clusters that ask for them.
   monitoring: true
+  # Makes cert-manager's Certificates for clusters that have it as their issuer.
+  certificates: true
 
 serviceAccount:
   create: true

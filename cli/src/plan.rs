@@ -8,6 +8,7 @@ use anyhow::Context;
 use clap::Args;
 use manifest::{Problems, Validated};
 use planner::Timestamp;
+use planner::access::Issue;
 use planner::facts::{Facts, Observed, OperatorSettings};
 use planner::object::ObjectRef;
 use planner::rehearse::{Moment, Rehearsal, new_cluster, rehearse, settled};
@@ -132,7 +133,7 @@ fn now() -> anyhow::Result<Timestamp> {
 
 /// An operator as it usually is, where nobody is asked.
 fn usual_operator() -> OperatorSettings {
-    OperatorSettings { monitoring_kinds: true, ..OperatorSettings::default() }
+    OperatorSettings { monitoring_kinds: true, certificate_kind: true, ..OperatorSettings::default() }
 }
 
 /// A cluster that is made anew.
@@ -258,7 +259,12 @@ async fn find_foreign(
     let mut found = false;
     for moment in &rehearsal.moments {
         let Moment::Step(step) = moment else { continue };
-        let (Action::Create(object) | Action::CreateSecret { object, .. }) = &step.action else { continue };
+        let (Action::Create(object)
+        | Action::CreateSecret { object, .. }
+        | Action::Issue(Issue { object, .. })) = &step.action
+        else {
+            continue;
+        };
         let reference = object.reference.clone();
         if facts.objects.contains_key(&reference) {
             continue;

@@ -9,9 +9,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use clap::Args;
+use client::Connections;
 use client::health::{Row, judge, observe};
 use client::routes::Routes;
-use client::{ClientOptions, Connections};
 use local::{Cluster, Event, LocalOptions, StartError};
 use manifest::Validated;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -40,6 +40,9 @@ pub struct Arguments {
     /// Adds this to every port
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u16).range(0..=i64::from(local::ports::LARGEST_OFFSET)))]
     port_offset: u16,
+    /// Makes the files of a folder the keys of a Secret that the manifest refers to; changes are followed
+    #[arg(long = "secret", value_name = "NAME=DIR", value_parser = named_folder)]
+    secrets: Vec<(String, PathBuf)>,
     /// Writes lines for people, or one JSON object per line
     #[arg(long, value_enum, default_value_t = Format::Text)]
     output: Format,
@@ -64,8 +67,15 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     };
     let mut options = LocalOptions::new(std::env::current_exe().context("find this command's own file")?);
     options.data = arguments.data.clone();
+    options.secrets = arguments.secrets.iter().cloned().collect();
     options.port_offset = arguments.port_offset;
     runtime()?.block_on(run_cluster(&manifest, file, options, arguments))
+}
+
+fn named_folder(text: &str) -> Result<(String, PathBuf), &'static str> {
+    let pair = text.split_once('=').filter(|(name, folder)| !name.is_empty() && !folder.is_empty());
+    pair.map(|(name, folder)| (name.to_owned(), folder.into()))
+        .ok_or("must be NAME=DIR, such as admin=./admin")
 }
 
 fn read_manifest(which: &str, text: &str) -> anyhow::Result<Validated> {
@@ -107,7 +117,7 @@ async fn run_cluster(
         };
         if failed.is_none() && stop.asked_at.is_none() {
             let closed = closed(&cluster).await;
-            tell(&lines, Line::ClusterReady(Summary::of(&cluster, &effective, kept, closed)));
+            tell(&lines, Line::ClusterReady(Summary::of(&cluster, manifest, kept, closed)));
             failed = tokio::select! {
                 failed = cluster.failed() => Some(failed),
                 () = stop.asked() => None,
@@ -131,7 +141,7 @@ async fn run_cluster(
 
 /// Returns why masters take no messages though they run.
 async fn closed(cluster: &Cluster) -> Vec<String> {
-    let routes = Routes::new(Connections::new(ClientOptions::default()), &cluster.name_server_address());
+    let routes = Routes::new(Connections::new(cluster.caller().options()), &cluster.name_server_address());
     // Who does not answer now is heard of by other lines.
     let Ok(observed) = observe(&routes, None).await else { return Vec::new() };
     let masters = judge(observed).rows.into_iter().filter(|row| row.takes_messages == Some(false));

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod place;
+mod secured;
 
 use std::collections::BTreeSet;
 use std::time::Instant;

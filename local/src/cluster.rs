@@ -5,6 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use manifest::{Role, Validated};
+use members::{Caller, Secret};
+use planner::access::SERVER;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
@@ -28,6 +30,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 pub struct Cluster {
     board: Board,
     data: PathBuf,
+    access: PathBuf,
     name: String,
     listener: Listener,
     orders: watch::Sender<Orders>,
@@ -67,10 +70,10 @@ impl Cluster {
             Arc::new(members::Real::new()),
             calls,
         )?;
-        let data = machine.data().to_owned();
+        let (data, access) = (machine.data().to_owned(), machine.access_folder());
         let (orders, told) = watch::channel(Orders::default());
         let owner = tokio::spawn(look_after(machine, told, called));
-        Ok(Cluster { board, data, name: manifest.name().to_owned(), listener, orders, owner })
+        Ok(Cluster { board, data, access, name: manifest.name().to_owned(), listener, orders, owner })
     }
 
     /// Waits until every member is ready, but for slaves that still catch up when their time is over; a note
@@ -121,6 +124,16 @@ impl Cluster {
     /// Returns the folder that data and logs are in.
     pub fn data(&self) -> &Path {
         &self.data
+    }
+
+    /// Returns the file with the authority that clients are to trust, if there is one.
+    pub fn authority(&self) -> Option<PathBuf> {
+        Some(self.access.join(SERVER.authorities)).filter(|file| file.exists())
+    }
+
+    /// Returns what members are called with now, whatever they ask of clients.
+    pub fn caller(&self) -> Caller {
+        Caller::of(&Secret::read_folder(&self.access).unwrap_or_default())
     }
 
     /// Stops masters, then slaves, which so get the last messages too, then controllers and name servers; each member has its

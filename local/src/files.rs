@@ -96,7 +96,7 @@ pub(crate) fn remove_folder(path: &Path) -> Result<(), StartError> {
     }
 }
 
-/// Writes the word that opens members' admin ports, for nobody else to read.
+/// Writes a secret, for nobody else to read.
 pub(crate) fn write_token(path: &Path, token: &str) -> Result<(), StartError> {
     let written = || {
         let mut file = OpenOptions::new().create(true).truncate(true).write(true).mode(0o600).open(path)?;

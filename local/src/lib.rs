@@ -22,6 +22,7 @@
 //! | `start_error.rs` | why a cluster did not start, with the remedy |
 //! | `free_ports.rs`, `port_holder.rs` | is a port free, and if not, who has it |
 //! | `files.rs`, `kept_file.rs` | the data folder: lock, members' folders and settings; what outlives the runner |
+//! | `secrets.rs` | Secrets as folders: those that are given, and the one that members read |
 //! | `child.rs` | one process: spawn, ask to end, end; its last words |
 //! | `kept_ports.rs` | a broker's ports for clients stay open from its death to its restart |
 //! | `health.rs` | asks a member's health port whether it is ready |
@@ -48,6 +49,7 @@ mod port_holder;
 pub mod ports;
 mod questions;
 pub mod restart;
+mod secrets;
 mod settings;
 mod start_error;
 mod supervisor;

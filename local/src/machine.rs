@@ -2,13 +2,13 @@
 //! became of them. One task owns it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::SystemTime;
 
 use manifest::units::ByteSize;
 use manifest::{Role, Validated};
-use members::{Answers, Members};
+use members::{Answers, Members, Secret};
 use planner::Timestamp;
 use planner::facts::Answer;
 use planner::world::Errand;
@@ -25,6 +25,7 @@ use crate::options::LocalOptions;
 use crate::placement::{Placement, Site, store};
 use crate::ports::{NAME_SERVER, loopback};
 use crate::questions::{admin_port, groups, questions};
+use crate::secrets;
 use crate::start_error::StartError;
 use crate::supervisor::{Listener, Supervisor};
 use crate::told::Told;
@@ -47,6 +48,8 @@ pub(crate) struct Machine {
     members: Arc<dyn Members>,
     /// What members said when they were asked last.
     answers: Answers,
+    /// What the folder holds that members read their certificates and users from.
+    mounted: Secret,
     running: BTreeMap<String, Running>,
     /// Ends with the name of the member.
     supervisors: JoinSet<String>,
@@ -107,6 +110,7 @@ impl Machine {
             listener,
             members,
             answers: Answers::default(),
+            mounted: Secret::default(),
             running: BTreeMap::new(),
             supervisors: JoinSet::new(),
             told,
@@ -128,7 +132,17 @@ impl Machine {
     }
 
     fn begin(&mut self, manifest: &Validated) -> Result<(), StartError> {
-        self.world.settle(&self.answers, now());
+        secrets::read(&self.options.secrets).try_for_each(|secret| secret.map(drop))?;
+        self.world.secrets = self.given_secrets();
+        // Stores that are found without the kept file need the inner user that sealed their passwords.
+        self.mounted = Secret::read_folder(&self.access_folder()).unwrap_or_default();
+        self.world.secrets.insert(self.world.names().access_secret(), self.mounted.clone());
+        let waiting = self.world.settle(&self.answers, now()).plan.waiting;
+        if let Some(waiting) =
+            waiting.into_iter().find(|waiting| ["SecretMissing", "SecretUnusable"].contains(&waiting.reason))
+        {
+            return Err(StartError::Secret(waiting.message));
+        }
         let placements = self.new_placements()?;
         let in_use = ports_in_use(&placements);
         if !in_use.is_empty() {
@@ -136,6 +150,7 @@ impl Machine {
         }
         files::write_token(&self.site.token_file(manifest.name()), &self.world.kept.token)?;
         self.keep()?;
+        self.mount()?;
         if let Some(note) = self.small_disk() {
             (self.listener)(Event::Note(note));
         }
@@ -149,6 +164,7 @@ impl Machine {
     pub(crate) async fn pass(&mut self) -> bool {
         self.answers = questions(&self.world, &self.site).ask(&*self.members).await;
         self.observe();
+        self.world.secrets = self.given_secrets();
         let settled = self.world.settle(&self.answers, now());
         for event in self.told.of(&settled) {
             (self.listener)(event);
@@ -157,7 +173,7 @@ impl Machine {
         self.freed.extend(settled.freed);
         self.unkept |= settled.wrote;
         if self.unkept
-            && let Err(error) = self.keep()
+            && let Err(error) = self.keep().and_then(|()| self.mount())
         {
             // What is not kept is not done: the next pass tries again.
             self.note(error.to_string());
@@ -263,6 +279,23 @@ impl Machine {
     /// Returns the data folder.
     pub(crate) fn data(&self) -> &Path {
         &self.data.path
+    }
+
+    /// Returns the folder with the Secret that all members read.
+    pub(crate) fn access_folder(&self) -> PathBuf {
+        self.site.access_folder(self.world.manifest().name())
+    }
+
+    /// Returns the user's Secrets as they are now. One that cannot be read is missing, which the plan reports.
+    fn given_secrets(&self) -> BTreeMap<String, Secret> {
+        secrets::read(&self.options.secrets).flatten().collect()
+    }
+
+    fn mount(&mut self) -> Result<(), StartError> {
+        let secret = self.world.access();
+        secrets::mount(&self.access_folder(), &self.mounted, &secret)?;
+        self.mounted = secret;
+        Ok(())
     }
 
     fn observe(&mut self) {

@@ -1,5 +1,6 @@
 //! Where and how a cluster runs on this machine, with every bound by name.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -13,6 +14,8 @@ pub struct LocalOptions {
     pub data: Option<PathBuf>,
     /// Added to every port, 0 to 48000: several clusters, or something else on RocketMQ's ports.
     pub port_offset: u16,
+    /// Folders that stand for the Secrets that the manifest refers to, by name; each file is a key.
+    pub secrets: BTreeMap<String, PathBuf>,
     /// The command each member runs as: `<gantry_bin> member <role> ...`.
     pub gantry_bin: PathBuf,
     pub restart: RestartPolicy,
@@ -33,6 +36,7 @@ impl LocalOptions {
         LocalOptions {
             data: None,
             port_offset: 0,
+            secrets: BTreeMap::new(),
             gantry_bin,
             restart: RestartPolicy::default(),
             ready_within: Duration::from_secs(120),

@@ -105,6 +105,11 @@ impl Site {
         self.data.join(format!("{cluster}-token"))
     }
 
+    /// Returns the folder with the Secret that all members read.
+    pub(crate) fn access_folder(&self, cluster: &str) -> PathBuf {
+        self.data.join(format!("{cluster}-access"))
+    }
+
     /// Returns what a member is on this machine.
     ///
     /// # Errors
@@ -122,6 +127,7 @@ impl Site {
             ports_of: &ports_of,
             folder: &folder,
             token_file: &self.token_file(world.manifest().name()),
+            access_folder: &self.access_folder(world.manifest().name()),
             stops_within: self.stops_within,
         };
         let properties = static_settings(&world.static_settings(pod).unwrap_or_default(), &whereabouts);

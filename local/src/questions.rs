@@ -1,7 +1,9 @@
 //! Where members are reached, so that they can be asked before a plan is made.
 
 use manifest::Role;
-use members::{AdminPort, Groups, Questions, Token};
+use manifest::cluster::TopicInheritance;
+use members::{AdminPort, Caller, Groups, Questions, Token};
+use planner::access::is_server;
 use planner::facts::PodFacts;
 
 use crate::placement::Site;
@@ -14,13 +16,20 @@ pub(crate) fn questions(world: &World, site: &Site) -> Questions {
         let pods = world.pods().values().filter(|pod| role(pod) == wanted);
         pods.map(|pod| (pod.name.clone(), admin_port(world, site, &pod.name))).collect()
     };
-    Questions { controllers: all(Role::Controller), ..Questions::of(all(Role::Broker), &groups(world, site)) }
+    let delivers = world.delivers();
+    let health =
+        |pod: &PodFacts| (pod.name.clone(), site.ports(world, &pod.name).map(|ports| loopback(ports.health)));
+    Questions {
+        mounted: world.pods().values().filter(|pod| delivers && is_server(pod)).map(health).collect(),
+        controllers: all(Role::Controller),
+        ..Questions::of(all(Role::Broker), &groups(world, site))
+    }
 }
 
 /// Returns where a broker or a controller is asked.
 pub(crate) fn admin_port(world: &World, site: &Site, member: &str) -> Option<AdminPort> {
     let address = loopback(site.ports(world, member)?.admin?);
-    Some(AdminPort { address, token: Token(world.kept.token.clone()) })
+    Some(AdminPort { address, token: Token(world.kept.token.clone()), caller: Caller::of(&world.access()) })
 }
 
 /// Returns where groups are reached.
@@ -29,7 +38,11 @@ pub(crate) fn groups(world: &World, site: &Site) -> Groups {
     let master = |group: u32| world.master(group).map(|pod| (pod, address(pod)));
     let name_servers = world.pods().values().filter(|pod| role(pod) == Role::NameServer).filter_map(address);
     let cluster = world.manifest().name().to_owned();
-    Groups::of(cluster, &world.kept.world.cluster.status.brokers.group_statuses, master, name_servers)
+    Groups {
+        caller: Caller::of(&world.access()),
+        only_users: world.manifest().cluster().spec.brokers.topic_inheritance == TopicInheritance::None,
+        ..Groups::of(cluster, &world.kept.world.cluster.status.brokers.group_statuses, master, name_servers)
+    }
 }
 
 #[cfg(test)]
@@ -61,6 +74,7 @@ mod tests {
             other_masters: vec![master("dev-broker-1", 10931), master("dev-broker-2", 10951)],
             heirs: vec![master("dev-broker-1", 10931), master("dev-broker-2", 10951)],
             name_servers: vec![loopback(9876).to_string()],
+            caller: Caller::of(&world.access()),
         };
         assert_eq!(questions(&world, &site).drains, [(0, Some(draining))]);
         world.pod_has_gone("dev-broker-2-0");

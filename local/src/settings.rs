@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-use planner::properties;
+use planner::{access, properties};
 
 use crate::ports::{Ports, loopback};
 
@@ -23,6 +23,8 @@ pub(crate) struct Whereabouts<'a> {
     pub(crate) folder: &'a Path,
     /// Holds the word that opens its admin port.
     pub(crate) token_file: &'a Path,
+    /// Holds what members mount on Kubernetes for TLS and access control.
+    pub(crate) access_folder: &'a Path,
     /// How long it may take to stop.
     pub(crate) stops_within: Duration,
 }
@@ -47,6 +49,13 @@ pub(crate) fn static_settings(text: &str, place: &Whereabouts) -> Settings {
         Some(admin) => {
             set("adminPort", admin.to_string());
             set("adminTokenFile", place.token_file.display().to_string());
+        }
+    }
+    // No Service leads there: the one listener has the main port.
+    settings.remove("secureListenPort");
+    for value in settings.values_mut() {
+        if let Ok(file) = Path::new(value).strip_prefix(access::FOLDER) {
+            *value = place.access_folder.join(file).display().to_string();
         }
     }
     let own = loopback(place.ports.remoting).to_string();
@@ -122,6 +131,7 @@ mod tests {
             ports_of: &ports_of,
             folder: &folder,
             token_file: Path::new("/data/dev-token"),
+            access_folder: Path::new("/data/dev-access"),
             stops_within: Duration::from_secs(30),
         };
         settings(text, &place).iter().map(|(key, value)| format!("{key}={value}")).collect()

@@ -24,6 +24,9 @@ pub enum StartError {
     /// The manifest cannot follow what the data folder holds; the user changes it, or takes another folder.
     #[error("{}", refused(.0))]
     Refused(Vec<String>),
+    /// A Secret that the manifest refers to is missing or cannot be used; the user gives it.
+    #[error("{0}; --secret NAME=DIR makes the files of a folder a Secret")]
+    Secret(String),
     /// The offset is too large; the user takes a smaller one.
     #[error("{member}: {source}")]
     Port { member: String, source: PortTooLarge },

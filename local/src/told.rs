@@ -41,7 +41,10 @@ impl Told {
     pub(crate) fn of(&mut self, settled: &Settled) -> Vec<Event> {
         // An election is no step of an edit, and has its own event.
         let done = settled.done.iter().filter(|(reason, _)| *reason != "MasterElected");
-        let done = done.map(|(reason, text)| Event::Step { reason, text: text.clone() });
+        let done = done.map(|(reason, text)| match *reason {
+            "CertificateRenewed" => Event::Note(text.clone()),
+            _ => Event::Step { reason, text: text.clone() },
+        });
         let mut events: Vec<Event> = done.collect();
         for group in &settled.plan.status.brokers.group_statuses {
             if let (Some(member), Some(epoch)) = (&group.master, group.epoch)

@@ -16,6 +16,7 @@
 //! | `validate.rs` | ranges and rules between fields; returns [`Validated`], the only usable form |
 //! | `controller_rules.rs` | the rules of mode `Controller` |
 //! | `listener_rules.rs` | rules between fields that only Kubernetes has |
+//! | `security_rules.rs` | the rules of TLS and access control |
 //! | `kubernetes_rules.rs`, `embedded.rs`, `pod_template.rs` | what Kubernetes would refuse in what is made from a manifest |
 //! | `without_effect.rs` | settings that do nothing |
 //! | `transition.rs` | what a change may not do to a cluster that runs |
@@ -50,6 +51,7 @@ pub mod reference;
 mod resolve;
 mod rules;
 pub mod schedule;
+mod security_rules;
 mod spelling;
 mod structure;
 mod support;
@@ -61,6 +63,7 @@ mod without_effect;
 
 pub use changes::{FieldChange, changes};
 pub use cluster::RocketMQCluster;
+pub use listener_rules::has_secure_port;
 pub use members::{BrokerRole, REFUSING_AFTER_FORCED, Role, broker, controller};
 pub use parse::{API_VERSION, Bundle, KIND, load, load_all, read, read_for_deletion, to_yaml};
 pub use problem::{Problem, Problems, Reason};

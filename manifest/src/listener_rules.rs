@@ -98,6 +98,22 @@ fn check_listener(index: usize, listener: &Listener, earlier: &[Listener], probl
     }
 }
 
+/// Whether the port one below the brokers' own is free for clients that must use TLS, in every group.
+pub fn has_secure_port(spec: &ClusterSpec) -> bool {
+    let Some(on_host) = spec.listeners.iter().find(|listener| listener.kind == ListenerType::HostNetwork)
+    else {
+        let taken = [HEALTH_PORT, HEALTH_PORT + 1, REPLICATION_PORT];
+        return !spec
+            .listeners
+            .iter()
+            .any(|it| it.name == "internal" && taken.contains(&it.port.saturating_sub(1)));
+    };
+    // It lies between two ports that meet none of health and administration, which leave no gaps.
+    let distance = on_host.port.abs_diff(REPLICATION_PORT + 1);
+    let step = CLIENT_STEP.unsigned_abs();
+    !distance.is_multiple_of(step) || distance > step * HIGHEST_GROUP.unsigned_abs()
+}
+
 /// Whether two groups on one node could want the same port, or one a port that does not exist.
 fn meets_another_group(port: i32) -> bool {
     let groups = || 0..=HIGHEST_GROUP;

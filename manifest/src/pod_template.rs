@@ -24,7 +24,7 @@ const OURS_IN_CONTAINER: [(&str, &str); 8] = [
 const OUR_ENVIRONMENT: [&str; 5] = ["NODE_NAME", "POD_IP", "POD_NAME", "POD_NAMESPACE", "POD_UID"];
 /// Such variables are settings, and stronger than the file: two members of a group could become masters.
 const SETTINGS: &str = "GANTRY_";
-const OUR_VOLUMES: [&str; 4] = ["data", "static", "live", "internal"];
+const OUR_VOLUMES: [&str; 5] = ["data", "static", "live", "internal", "gantry-access"];
 const OUR_FOLDERS: [&str; 2] = ["/data", "/etc/gantry"];
 /// Selectors stand on them.
 const OUR_LABELS: &str = "gantry.rs/";

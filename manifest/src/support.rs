@@ -13,18 +13,15 @@ use crate::validate::{Validated, validate};
 
 /// Fields whose feature does not exist, and why. `[]` is every entry of a list.
 const LATER: &[(&str, &str)] = &[
-    ("spec.acl", "there is no access control yet"),
     ("spec.brokers.fenced", "members cannot be fenced yet"),
     ("spec.brokers.rollout.preferredMaster", "no master moves back by itself"),
     ("spec.brokers.scaleIn.migrateRemaining", "a group goes only when its consumers have read everything"),
     ("spec.brokers.storage.commitLog", "a broker keeps everything in one directory"),
     ("spec.controllers.config", "all settings of controllers are fields"),
     ("spec.image.overrides.proxy", "there is no gRPC proxy yet"),
-    ("spec.listeners[].tls", "connections are not encrypted yet"),
     ("spec.logging.targets", "one level holds for the whole member"),
     ("spec.nameServers.external", "brokers register only at the cluster's own name servers"),
     ("spec.proxy", "there is no gRPC proxy yet"),
-    ("spec.tls", "connections are not encrypted yet"),
 ];
 
 /// Names that are kept for features to come, and why they cannot be given.
@@ -38,7 +35,7 @@ pub(crate) const RESERVED: &[(&str, &str)] = &[
 ];
 
 /// Fields that only matter on Kubernetes. `paused` and `stopped` are among them: a cluster on one machine is stopped by
-/// stopping its runner.
+/// stopping its runner. Of listeners, the TLS of `internal` matters everywhere.
 const KUBERNETES: &[&str] = &[
     "spec.allowedNamespaces",
     "spec.brokers.podTemplate",
@@ -96,7 +93,16 @@ pub(crate) fn refuse_later(spec: &Value) -> Vec<Problem> {
 
 /// Returns the paths of the settings that only matter on Kubernetes.
 pub(crate) fn only_on_kubernetes(spec: &Value) -> Vec<String> {
-    KUBERNETES.iter().flat_map(|place| differences(place, spec)).map(|(path, _)| path).collect()
+    let mut spec = spec.clone();
+    let listeners = spec.get_mut("listeners").and_then(Value::as_array_mut).into_iter().flatten();
+    let with_tls = listeners.filter_map(|listener| listener.as_object_mut()?.remove("tls"));
+    let has_tls = with_tls.filter(|tls| tls["mode"] != "Disabled").count() > 0;
+    let paths = KUBERNETES.iter().flat_map(|place| differences(place, &spec));
+    let named = paths.map(|(path, _)| match path.as_str() {
+        "spec.listeners" if has_tls => format!("{path} (but for the tls of internal)"),
+        _ => path,
+    });
+    named.collect()
 }
 
 impl Validated {
@@ -109,6 +115,10 @@ impl Validated {
         let spec = without_kubernetes(serde_json::to_value(&cluster.spec).unwrap_or_default());
         cluster.spec = serde_json::from_value(spec)
             .map_err(|error| Problems(vec![Problem::plain("spec", format!("read it again: {error}"))]))?;
+        for listener in &mut cluster.spec.listeners {
+            let given = self.cluster().spec.listeners.iter().find(|given| given.name == listener.name);
+            listener.tls = given.map(|given| given.tls.clone()).unwrap_or_default();
+        }
         validate(cluster)
     }
 }

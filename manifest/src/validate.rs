@@ -14,6 +14,7 @@ use crate::controller_rules;
 use crate::kubernetes_rules;
 use crate::listener_rules;
 use crate::problem::{Problem, Problems};
+use crate::security_rules;
 use crate::structure;
 use crate::support::{only_on_kubernetes, refuse_later};
 use crate::units::{ByteSize, DURATION_FORM, QUANTITY_FORM, parse_duration, parse_quantity};
@@ -67,13 +68,20 @@ pub struct Times {
     pub drain_timeout: Duration,
     /// `spec.brokers.scaleIn.ignoreIdleGroupsAfter`; zero is never.
     pub ignore_idle_groups_after: Duration,
+    /// `spec.tls.validity`
+    pub certificate_validity: Duration,
+    /// `spec.tls.renewBefore`
+    pub renew_before: Duration,
 }
 
 impl Times {
     /// `structure` has said already which of them cannot be read.
     fn read(spec: &ClusterSpec) -> Option<Times> {
         let brokers = &spec.brokers;
+        let tls = spec.tls.clone().unwrap_or_default();
         Some(Times {
+            certificate_validity: parse_duration(&tls.validity)?,
+            renew_before: parse_duration(&tls.renew_before)?,
             warm_up: parse_duration(&spec.name_servers.warm_up)?,
             grace_period: parse_duration(&brokers.termination_grace_period)?,
             pause_between: parse_duration(&brokers.rollout.pause_between)?,
@@ -123,6 +131,7 @@ pub fn validate(cluster: RocketMQCluster) -> Result<Validated, Problems> {
     found.0.0.extend(controller_rules::check(&cluster.spec));
     found.0.0.extend(listener_rules::check(&cluster.spec));
     found.0.0.extend(kubernetes_rules::check(&cluster.spec));
+    found.0.0.extend(security_rules::check(&cluster.spec));
     check_metadata(&cluster.metadata, &mut found);
     check_spec(&cluster, &mut found);
     match check_brokers(&cluster, &mut found) {

@@ -254,14 +254,14 @@ fn bad_cluster_settings_are_refused() {
             &["spec.proxy.enabled: true: not supported yet: there is no gRPC proxy yet; remove it"],
         ),
         (
-            spec("tls: { internal: Required }"),
+            spec("tls: { issuer: { type: Secret } }"),
             &[
-                r#"spec.tls.internal: "Required": not supported yet: connections are not encrypted yet; remove it"#,
+                "spec.tls.issuer.secretName: required with type Secret",
             ],
         ),
         (
             spec("acl: { enabled: true }"),
-            &["spec.acl.enabled: true: not supported yet: there is no access control yet; remove it"],
+            &["spec.acl.superUserSecretRef: required with acl.enabled: without a super user nobody could administer the cluster"],
         ),
         (
             spec("listeners: [{ name: internal, port: 10911 }]"),
@@ -272,7 +272,7 @@ fn bad_cluster_settings_are_refused() {
         (
             spec("listeners: [{ name: internal, type: PodIP, port: 10911, tls: { mode: Required } }]"),
             &[
-                r#"spec.listeners[0].tls.mode: "Required": not supported yet: connections are not encrypted yet; remove it"#,
+                r#"spec.listeners[0].tls.mode: "Required": needs spec.tls, which says who issues certificates; `tls: {}` is enough"#,
             ],
         ),
         (

@@ -2,16 +2,16 @@
 //! that is kept takes 28 KiB, which for the nine hundred brokers of a hundred clusters is more than all else an operator
 //! keeps, and a settled cluster is asked only every ten seconds.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use client::admin_status::{self, AdminStatus};
+use client::tls::Connector;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Bytes;
 use hyper::{Method, Request, StatusCode};
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::TokioExecutor;
+use hyper_util::rt::TokioIo;
 use planner::facts::{Answer, ControllerFacts, MemberFacts, StoreState};
 use planner::step::Order;
 use tokio::sync::Semaphore;
@@ -20,7 +20,7 @@ use tracing::debug;
 
 use crate::{AdminPort, TellError, controllers};
 
-/// How long a pod may take to accept a connection.
+/// How long a pod may take to accept a connection, its handshake included.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a broker may take to say how it is: it answers from memory.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
@@ -30,23 +30,22 @@ const PUSH_TIMEOUT: Duration = Duration::from_secs(5);
 const HELD_TIMEOUT: Duration = Duration::from_secs(10);
 /// Bytes of an answer; a broker's status has about one thousand, a controller's as many for each group.
 const LONGEST_ANSWER: usize = 256 * 1024;
+/// The same of metrics, which grow with topics and consumer groups.
+const LONGEST_METRICS: usize = 32 << 20;
+/// The gauge with the revision of the settings in force.
+const REVISION: &str = "gantry_tls_revision ";
 /// Characters of a refusal that are handed on.
 const LONGEST_REFUSAL: usize = 500;
 
 /// A client of all admin ports; clones share the bounds.
 #[derive(Clone)]
 pub(super) struct AdminPorts {
-    client: Client<HttpConnector, Full<Bytes>>,
     calls: Arc<Semaphore>,
 }
 
 impl AdminPorts {
     pub(super) fn new(calls_at_once: usize) -> Self {
-        let mut connector = HttpConnector::new();
-        connector.set_connect_timeout(Some(CONNECT_TIMEOUT));
-        connector.set_nodelay(true);
-        let client = Client::builder(TokioExecutor::new()).pool_max_idle_per_host(0).build(connector);
-        Self { client, calls: Arc::new(Semaphore::new(calls_at_once)) }
+        Self { calls: Arc::new(Semaphore::new(calls_at_once)) }
     }
 
     pub(super) async fn status(&self, at: AdminPort) -> Answer<MemberFacts> {
@@ -59,6 +58,18 @@ impl AdminPorts {
             None => ("status".to_owned(), STATUS_TIMEOUT),
         };
         self.ask(&at, &path, time, |body| serde_json::from_slice(body).map(controllers::facts)).await
+    }
+
+    /// Asks the health port: name servers have no other, and it answers whatever has become of certificates.
+    pub(super) async fn mounted(&self, at: SocketAddr) -> Answer<i64> {
+        let request = Request::get("/metrics");
+        let exchange = self.exchange(at, Connector::default(), request, Bytes::new(), LONGEST_METRICS);
+        let Ok(Ok((StatusCode::OK, body))) = timeout(STATUS_TIMEOUT, exchange).await else {
+            return Answer::Unknown;
+        };
+        let text = String::from_utf8_lossy(&body);
+        let revision = text.lines().find_map(|line| line.strip_prefix(REVISION)?.parse::<f64>().ok());
+        revision.map_or(Answer::Unknown, |revision| Answer::Known(revision as i64))
     }
 
     pub(super) async fn push(&self, at: AdminPort, text: String) -> Result<(), TellError> {
@@ -112,20 +123,38 @@ impl AdminPorts {
     ) -> Result<(StatusCode, Bytes), String> {
         let request = Request::builder()
             .method(method)
-            .uri(format!("http://{}/admin/v1/{what}", at.address))
-            .header("authorization", format!("Bearer {}", at.token.0))
-            // The broker closes it, and waits for what is late on the way.
-            .header("connection", "close")
-            .body(Full::new(body))
-            .map_err(|error| error.to_string())?;
-        let exchange = async {
-            let _turn = self.calls.acquire().await.map_err(|error| error.to_string())?;
-            let response = self.client.request(request).await.map_err(|error| causes(&error))?;
+            .uri(format!("/admin/v1/{what}"))
+            .header("authorization", format!("Bearer {}", at.token.0));
+        let exchange = self.exchange(at.address, at.caller.connector(), request, body, LONGEST_ANSWER);
+        timeout(time, exchange).await.map_err(|_| format!("no answer within {}s", time.as_secs()))?
+    }
+
+    async fn exchange(
+        &self,
+        address: SocketAddr,
+        connector: Connector,
+        request: hyper::http::request::Builder,
+        body: Bytes,
+        longest: usize,
+    ) -> Result<(StatusCode, Bytes), String> {
+        let address = address.to_string();
+        // The member closes it, and waits for what is late on the way.
+        let request = request.header("host", &address).header("connection", "close").body(Full::new(body));
+        let request = request.map_err(|error| error.to_string())?;
+        let _turn = self.calls.acquire().await.map_err(|error| error.to_string())?;
+        let socket = timeout(CONNECT_TIMEOUT, connector.connect(&address)).await;
+        let socket =
+            socket.unwrap_or_else(|late| Err(late.into())).map_err(|error| format!("connect: {error}"))?;
+        let opened = hyper::client::conn::http1::handshake(TokioIo::new(socket)).await;
+        let (mut sender, connection) = opened.map_err(|error| causes(&error))?;
+        let answer = async move {
+            let response = sender.send_request(request).await.map_err(|error| causes(&error))?;
             let code = response.status();
-            let body = Limited::new(response.into_body(), LONGEST_ANSWER).collect().await;
+            let body = Limited::new(response.into_body(), longest).collect().await;
             Ok((code, body.map_err(|error| error.to_string())?.to_bytes()))
         };
-        timeout(time, exchange).await.map_err(|_| format!("no answer within {}s", time.as_secs()))?
+        // What goes wrong with the connection shows in the answer.
+        futures::future::join(answer, connection).await.0
     }
 }
 
@@ -161,7 +190,7 @@ fn words(body: &[u8]) -> String {
     String::from_utf8_lossy(body).trim().chars().take(LONGEST_REFUSAL).collect()
 }
 
-/// Returns an error with everything behind it: "client error (Connect)" alone helps nobody.
+/// Returns an error with everything behind it: "connection error" alone helps nobody.
 fn causes(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
@@ -224,7 +253,7 @@ mod tests {
     }
 
     fn at(address: SocketAddr) -> AdminPort {
-        AdminPort { address, token: Token("secret".to_owned()) }
+        AdminPort { address, token: Token("secret".to_owned()), caller: Default::default() }
     }
 
     #[tokio::test]

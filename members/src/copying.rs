@@ -1,4 +1,4 @@
-//! Topics, subscription groups and request modes that some brokers have and another lacks, and making them there through the requests that
+//! Topics, subscription groups, request modes and users that some brokers have and another lacks, and making them there through the requests that
 //! any client may send. Only what people made is copied: brokers make their own topics, and retry and dead-letter topics
 //! when they need them.
 
@@ -10,6 +10,7 @@ use protocol::bodies::assignment::{MessageRequestModes, SetMessageRequestMode};
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
 
+use crate::accounts::{self, Account};
 use crate::held::{Kind, is_retry, is_system_group, kind};
 use crate::look::{LookError, each, open};
 use crate::{Copying, Draining, Master};
@@ -21,11 +22,13 @@ pub(crate) struct Lacking {
     pub(crate) groups: Vec<SubscriptionGroupConfig>,
     /// Consumers ask any broker whether to pull or pop, so all must agree.
     modes: Vec<SetMessageRequestMode>,
+    accounts: Vec<Account>,
 }
 
 impl Lacking {
     pub(crate) fn count(&self) -> u32 {
-        u32::try_from(self.topics.len() + self.groups.len() + self.modes.len()).unwrap_or(u32::MAX)
+        u32::try_from(self.topics.len() + self.groups.len() + self.modes.len() + self.accounts.len())
+            .unwrap_or(u32::MAX)
     }
 
     /// Returns some of the names, for people.
@@ -33,7 +36,8 @@ impl Lacking {
         let topics = self.topics.iter().map(|topic| format!("topic {}", topic.topic_name));
         let groups = self.groups.iter().map(|group| format!("group {}", group.group_name));
         let modes = self.modes.iter().map(|mode| format!("request mode of {}", mode.consumer_group));
-        topics.chain(groups).chain(modes).take(3).collect::<Vec<_>>().join(", ")
+        let users = self.accounts.iter().map(|account| format!("user {}", account.user.username));
+        topics.chain(groups).chain(modes).chain(users).take(3).collect::<Vec<_>>().join(", ")
     }
 }
 
@@ -52,26 +56,28 @@ struct Lists {
     topics: BTreeMap<String, TopicConfig>,
     groups: BTreeMap<String, SubscriptionGroupConfig>,
     modes: MessageRequestModes,
+    accounts: Vec<Account>,
     /// Topics that it made for itself.
     own: BTreeSet<String>,
 }
 
 /// Reads all lists and compares them.
 pub(crate) async fn lacking(connections: &Connections, copying: &Copying) -> Result<Lacking, LookError> {
-    let from = read_all(connections, &copying.from).await?;
+    let from = read_sources(connections, copying).await?;
     let to = open(connections, &copying.to).await?;
-    Ok(compare(&from, &read(&to).await?))
+    Ok(compare(&from, &read_inherited(&to, copying).await?))
 }
 
 /// Makes what is lacking, reads it back, and returns how many there were.
 pub(crate) async fn copy(connections: &Connections, copying: &Copying) -> Result<u32, CopyError> {
-    let from = read_all(connections, &copying.from).await?;
+    let from = read_sources(connections, copying).await?;
     let to = open(connections, &copying.to).await?;
-    let wanted = compare(&from, &read(&to).await?);
+    let wanted = compare(&from, &read_inherited(&to, copying).await?);
     each(wanted.topics.iter().map(|topic| broker::create_topic(&to, topic))).await?;
     each(wanted.groups.iter().map(|group| broker::create_group(&to, group))).await?;
     each(wanted.modes.iter().map(|mode| broker::set_request_mode(&to, mode))).await?;
-    let left = compare(&from, &read(&to).await?);
+    each(wanted.accounts.iter().map(|account| account.put(&to))).await?;
+    let left = compare(&from, &read_inherited(&to, copying).await?);
     match left.count() {
         0 => Ok(wanted.count()),
         _ => Err(CopyError::NotTaken(left.names())),
@@ -109,12 +115,27 @@ async fn read_all(connections: &Connections, masters: &[Master]) -> Result<Vec<L
     each(clients.iter().map(read)).await
 }
 
+async fn read_sources(connections: &Connections, copying: &Copying) -> Result<Vec<Lists>, LookError> {
+    let clients = each(copying.from.iter().map(|master| open(connections, master))).await?;
+    each(clients.iter().map(|client| read_inherited(client, copying))).await
+}
+
+/// Reads what a group that joins has to have.
+async fn read_inherited(client: &Client, copying: &Copying) -> Result<Lists, LookError> {
+    let mut lists = if copying.only_users { Lists::default() } else { read(client).await? };
+    if copying.caller.user().is_some() {
+        lists.accounts = accounts::read(client).await?;
+    }
+    Ok(lists)
+}
+
 async fn read(client: &Client) -> Result<Lists, LookError> {
     Ok(Lists {
         own: survey::system_topics(client).await?.into_iter().collect(),
         topics: replica::topics(client).await?.topic_config_table.into_iter().collect(),
         groups: replica::groups(client).await?.subscription_group_table.into_iter().collect(),
         modes: replica::request_modes(client).await?,
+        accounts: Vec::new(),
     })
 }
 
@@ -149,6 +170,7 @@ fn compare(from: &[Lists], to: &Lists) -> Lacking {
         topics: topics.into_values().cloned().collect(),
         groups: groups.into_values().cloned().collect(),
         modes: modes.into_values().cloned().collect(),
+        accounts: accounts::lacking(from.iter().flat_map(|lists| &lists.accounts), &to.accounts),
     }
 }
 

@@ -26,6 +26,8 @@ pub struct Says {
     pub status: BTreeMap<SocketAddr, MemberFacts>,
     /// By admin address.
     pub controllers: BTreeMap<SocketAddr, ControllerFacts>,
+    /// By health address.
+    pub mounted: BTreeMap<SocketAddr, i64>,
     /// By name of the group's master.
     pub drains: BTreeMap<String, DrainFacts>,
     /// By name of the master that lacks something.
@@ -44,6 +46,10 @@ pub enum Told {
 impl Members for Fake {
     fn status(&self, at: &AdminPort) -> BoxFuture<'_, Answer<MemberFacts>> {
         ready(answer(self.says.lock().status.get(&at.address))).boxed()
+    }
+
+    fn mounted(&self, at: SocketAddr) -> BoxFuture<'_, Answer<i64>> {
+        ready(answer(self.says.lock().mounted.get(&at))).boxed()
     }
 
     /// Holds no request.

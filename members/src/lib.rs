@@ -8,23 +8,28 @@
 //! | `admin_port` | status and settings, by HTTP                                            |
 //! | `controllers` | their status and orders, between the wire's words and the planner's      |
 //! | `look`, `held`, `idle` | what a draining group holds: asked, decided, and for how long nobody reads |
-//! | `copying` | topics and subscription groups for a group that joins                      |
 //! | [`documents`] | declared topics, groups and users: read from masters, and told to them |
+//! | `copying`, `accounts` | topics, subscription groups and users for a group that joins               |
+//! | `secret`, [`issue`], `caller` | what is in Secrets; certificates and users for them; calling members with those |
 //! | [`fake`] | members whose answers are set, for tests of what is made of them            |
 //!
 //! An answer that did not come is [`Answer::Unknown`], never a zero and never the answer of before.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+mod accounts;
 mod admin_port;
+mod caller;
 mod controllers;
 mod copying;
 pub mod documents;
 pub mod fake;
 mod held;
 mod idle;
+pub mod issue;
 mod look;
 mod questions;
 pub mod real;
+mod secret;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -34,8 +39,10 @@ use futures::future::BoxFuture;
 use planner::facts::{Answer, ControllerFacts, DrainFacts, MemberFacts, OnlyHere};
 use planner::step::Order;
 
+pub use caller::Caller;
 pub use questions::{Answers, Group, Groups, Questions};
 pub use real::Real;
+pub use secret::Secret;
 
 /// A broker's or a controller's admin port and what opens it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,6 +51,7 @@ pub struct AdminPort {
     pub address: SocketAddr,
     /// `token` of the secret `<c>-internal`.
     pub token: Token,
+    pub caller: Caller,
 }
 
 /// A secret; its text is nowhere but in requests.
@@ -79,6 +87,7 @@ pub struct Draining {
     pub heirs: Vec<Master>,
     /// Every name server that clients may ask as `host:port`, also those that are not ready, and external ones.
     pub name_servers: Vec<String>,
+    pub caller: Caller,
 }
 
 /// The masters that have the topics and the one that is to have them.
@@ -87,6 +96,9 @@ pub struct Copying {
     /// What one of them has is copied; of what several have, the first one's.
     pub from: Vec<Master>,
     pub to: Master,
+    /// Whether topics and subscription groups are left out.
+    pub only_users: bool,
+    pub caller: Caller,
 }
 
 /// Why a member was not told something.
@@ -105,6 +117,9 @@ pub enum TellError {
 pub trait Members: Send + Sync {
     /// Asks a broker about itself.
     fn status(&self, at: &AdminPort) -> BoxFuture<'_, Answer<MemberFacts>>;
+
+    /// Asks a server, at its health port, which revision of the Secret `<c>-access` it runs with.
+    fn mounted(&self, at: SocketAddr) -> BoxFuture<'_, Answer<i64>>;
 
     /// Asks a controller about itself and the groups. With `after`, it answers when its revision is another than that, or
     /// after some seconds.

@@ -4,22 +4,25 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use futures::StreamExt;
-use futures::future::{BoxFuture, OptionFuture, join, join_all};
+use futures::future::{BoxFuture, OptionFuture, join, join_all, join3};
 use planner::facts::{Answer, ControllerFacts, DrainFacts, GroupState, GroupStatus, MemberFacts, PodFacts};
 
-use crate::{AdminPort, Copying, Draining, Master, Members};
+use crate::{AdminPort, Caller, Copying, Draining, Master, Members};
 
 /// How many members of a cluster are asked at a time how they are.
 const MOST_ASKED_AT_A_TIME: usize = 32;
 
 /// A cluster's groups, as they are recorded and reached.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Groups {
     /// See [`Draining::cluster`].
     pub cluster: String,
     pub groups: Vec<Group>,
     /// See [`Draining::name_servers`].
     pub name_servers: Vec<String>,
+    /// See [`Copying::only_users`].
+    pub only_users: bool,
+    pub caller: Caller,
 }
 
 /// One of them.
@@ -39,6 +42,8 @@ pub struct Questions {
     pub status: Vec<(String, Option<AdminPort>)>,
     /// By controller.
     pub controllers: Vec<(String, Option<AdminPort>)>,
+    /// Health ports by pod, while a revision of the Secret `<c>-access` is on its way.
+    pub mounted: Vec<(String, Option<SocketAddr>)>,
     /// By group that drains.
     pub drains: Vec<(u32, Option<Draining>)>,
     /// By group that joins.
@@ -52,6 +57,8 @@ pub struct Answers {
     pub members: BTreeMap<String, Answer<MemberFacts>>,
     /// By controller.
     pub controllers: BTreeMap<String, Answer<ControllerFacts>>,
+    /// By pod.
+    pub mounted: BTreeMap<String, Answer<i64>>,
     /// By group.
     pub drains: BTreeMap<u32, Answer<DrainFacts>>,
     pub copies: BTreeMap<u32, Answer<u32>>,
@@ -82,6 +89,7 @@ impl Groups {
             cluster,
             groups: recorded.iter().filter_map(group).collect(),
             name_servers: name_servers.map(|address| address.to_string()).collect(),
+            ..Groups::default()
         }
     }
 
@@ -89,7 +97,7 @@ impl Groups {
     pub fn copying(&self, from: &[u32], to: u32) -> Option<Copying> {
         let master = |index| self.groups.iter().find(|group| group.index == index)?.master.clone();
         let from = from.iter().map(|index| master(*index)).collect::<Option<_>>()?;
-        Some(Copying { from, to: master(to)? })
+        Some(Copying { from, to: master(to)?, only_users: self.only_users, caller: self.caller.clone() })
     }
 
     /// Returns from where a group that joins gets its topics: all groups that take messages. One whose master does not run
@@ -121,6 +129,7 @@ impl Groups {
             other_masters: other_masters?,
             heirs: heirs?,
             name_servers: self.name_servers.clone(),
+            caller: self.caller.clone(),
         })
     }
 }
@@ -131,6 +140,7 @@ impl Questions {
         let in_state = |state| of.groups.iter().filter(move |group| group.state == state);
         Questions {
             status: brokers,
+            mounted: Vec::new(),
             controllers: Vec::new(),
             drains: in_state(GroupState::Draining).map(|group| (group.index, of.draining(group))).collect(),
             copies: in_state(GroupState::Joining)
@@ -145,13 +155,16 @@ impl Questions {
         let status = asked(&self.status, |at| members.status(at));
         let status = futures::stream::iter(status).buffer_unordered(MOST_ASKED_AT_A_TIME).collect();
         let controllers = join_all(asked(&self.controllers, |at| members.controller(at, None)));
-        let (status, controllers) = join(status, controllers).await;
+        let mounted = asked(&self.mounted, |at| members.mounted(*at));
+        let mounted = futures::stream::iter(mounted).buffer_unordered(MOST_ASKED_AT_A_TIME).collect();
+        let (status, controllers, mounted) = join3(status, controllers, mounted).await;
         // All at once: one that does not answer takes its whole time.
         let drains = join_all(asked(&self.drains, |draining| members.drain(draining)));
         let copies = join_all(asked(&self.copies, |copying| members.copies(copying)));
         let (drains, copies) = join(drains, copies).await;
         Answers {
             members: status,
+            mounted,
             controllers: controllers.into_iter().collect(),
             drains: drains.into_iter().collect(),
             copies: copies.into_iter().collect(),
@@ -200,6 +213,10 @@ mod tests {
             self.say("status?", "status")
         }
 
+        fn mounted(&self, _: SocketAddr) -> BoxFuture<'_, Answer<i64>> {
+            unreachable!()
+        }
+
         fn controller(&self, _: &AdminPort, _: Option<u64>) -> BoxFuture<'_, Answer<ControllerFacts>> {
             unreachable!()
         }
@@ -237,7 +254,7 @@ mod tests {
             Group { index, state, master: Some(master), master_is_ready: ready }
         };
         let of = |groups: Vec<Group>| {
-            let groups = Groups { cluster: String::new(), groups, name_servers: Vec::new() };
+            let groups = Groups { groups, ..Groups::default() };
             let questions = Questions::of(Vec::new(), &groups);
             let of =
                 |copying: Copying| copying.from.into_iter().map(|master| master.name).collect::<Vec<_>>();
@@ -259,17 +276,28 @@ mod tests {
     #[tokio::test]
     async fn what_a_group_holds_is_looked_for_after_it_said_whether_it_takes_messages() {
         let master = Master { name: "g".to_owned(), address: String::new() };
-        let copying = Copying { from: vec![master.clone()], to: master.clone() };
+        let copying = Copying {
+            from: vec![master.clone()],
+            to: master.clone(),
+            only_users: false,
+            caller: Caller::default(),
+        };
         let draining = Draining {
             cluster: String::new(),
             master,
             other_masters: vec![],
             heirs: vec![],
             name_servers: vec![],
+            caller: Caller::default(),
         };
-        let port = AdminPort { address: ([127, 0, 0, 1], 1).into(), token: Token(String::new()) };
+        let port = AdminPort {
+            address: ([127, 0, 0, 1], 1).into(),
+            token: Token(String::new()),
+            caller: Caller::default(),
+        };
         let questions = Questions {
             controllers: Vec::new(),
+            mounted: Vec::new(),
             status: vec![("g-0".to_owned(), Some(port)), ("nowhere".to_owned(), None)],
             drains: vec![(0, Some(draining)), (1, None)],
             copies: vec![(2, Some(copying.clone())), (3, Some(copying)), (4, None)],

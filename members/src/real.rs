@@ -1,6 +1,7 @@
 //! The members of real clusters: HTTP to admin ports, the remoting protocol for everything else, and a bound on each.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,7 +20,7 @@ use crate::copying::{self, CopyError};
 use crate::held::{Held, held};
 use crate::idle::IdleTimes;
 use crate::look::{self, Led, LookError, Seen};
-use crate::{AdminPort, Copying, Draining, Members, TellError};
+use crate::{AdminPort, Caller, Copying, Draining, Members, TellError};
 
 /// How long a look at a drain or a comparison may take, waiting for its turn included.
 const LOOK_TIMEOUT: Duration = Duration::from_secs(30);
@@ -59,18 +60,19 @@ impl Real {
     /// another pod's by then.
     async fn bounded<T>(
         &self,
+        caller: &Caller,
         time: Duration,
         work: impl AsyncFnOnce(Connections) -> T,
     ) -> Result<T, String> {
         let turn = async {
             let _turn = self.looks.acquire().await.map_err(|error| error.to_string())?;
-            Ok(work(Connections::default()).await)
+            Ok(work(Connections::new(caller.options())).await)
         };
         timeout(time, turn).await.map_err(|_| format!("not done within {}s", time.as_secs()))?
     }
 
     async fn drain_facts(&self, draining: Draining) -> Answer<DrainFacts> {
-        let looked = self.bounded(LOOK_TIMEOUT, async |connections| {
+        let looked = self.bounded(&draining.caller, LOOK_TIMEOUT, async |connections| {
             let held = at_rest(|| look::look(&connections, &draining));
             let held = held.await.map_err(|error| error.to_string())?;
             let only_here = copying::only_here(&connections, &draining).await;
@@ -138,6 +140,10 @@ impl Members for Real {
         self.ports.status(at).boxed()
     }
 
+    fn mounted(&self, at: SocketAddr) -> BoxFuture<'_, Answer<i64>> {
+        self.ports.mounted(at).boxed()
+    }
+
     fn controller(&self, at: &AdminPort, after: Option<u64>) -> BoxFuture<'_, Answer<ControllerFacts>> {
         let ports = if after.is_some() { &self.held } else { &self.ports };
         ports.controller(at.clone(), after).boxed()
@@ -162,7 +168,7 @@ impl Members for Real {
     fn copies(&self, copying: &Copying) -> BoxFuture<'_, Answer<u32>> {
         let copying = copying.clone();
         async move {
-            let compared = self.bounded(LOOK_TIMEOUT, async |connections| {
+            let compared = self.bounded(&copying.caller, LOOK_TIMEOUT, async |connections| {
                 copying::lacking(&connections, &copying).await.map_err(|error| error.to_string())
             });
             match compared.await.flatten() {
@@ -181,8 +187,9 @@ impl Members for Real {
         async move {
             let from = copying.from.iter().map(|master| master.name.as_str()).collect::<Vec<_>>().join(", ");
             let what = format!("copy topics and groups from {from} to {}", copying.to.name);
-            let copied =
-                self.bounded(COPY_TIMEOUT, async |connections| copying::copy(&connections, &copying).await);
+            let copied = self.bounded(&copying.caller, COPY_TIMEOUT, async |connections| {
+                copying::copy(&connections, &copying).await
+            });
             told(what, copied.await)
         }
         .boxed()
@@ -191,7 +198,7 @@ impl Members for Real {
     fn hand_over(&self, draining: &Draining, what: &OnlyHere) -> BoxFuture<'_, Result<u32, TellError>> {
         let (draining, what) = (draining.clone(), what.clone());
         async move {
-            let made = self.bounded(COPY_TIMEOUT, async |connections| {
+            let made = self.bounded(&draining.caller, COPY_TIMEOUT, async |connections| {
                 Ok(copying::hand_over(&connections, &draining, &what).await?)
             });
             told(format!("make what only {} has on other groups", draining.master.name), made.await)

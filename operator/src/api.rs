@@ -21,7 +21,7 @@ pub const CHILD_MANAGER: &str = "gantry-operator/role";
 pub const STATUS_MANAGER: &str = "gantry-operator/status";
 
 /// The kinds of the Prometheus operator.
-const MONITORS: [Kind; 2] = [Kind::PodMonitor, Kind::PrometheusRule];
+pub const MONITORS: [Kind; 2] = [Kind::PodMonitor, Kind::PrometheusRule];
 
 /// Makes a client that counts its requests.
 ///
@@ -36,9 +36,10 @@ pub fn client(mut config: Config, counters: Counters) -> Result<Client, kube::Er
     Ok(ClientBuilder::try_from(config)?.with_layer(&count).build())
 }
 
-/// Returns the kinds of children, those of the Prometheus operator only where there are any.
-pub fn kinds(monitoring: bool) -> impl Iterator<Item = Kind> {
-    Kind::ALL.into_iter().filter(move |kind| monitoring || !MONITORS.contains(kind))
+/// Returns the kinds of children, those of the Prometheus operator and of cert-manager only where there are any.
+pub fn kinds(monitoring: bool, certificates: bool) -> impl Iterator<Item = Kind> {
+    let kinds = Kind::ALL.into_iter().filter(move |kind| monitoring || !MONITORS.contains(kind));
+    kinds.filter(move |kind| certificates || *kind != Kind::Certificate)
 }
 
 /// Returns where a kind of child is found.
@@ -85,19 +86,23 @@ pub fn typed(object: DynamicObject, resource: &ApiResource) -> DynamicObject {
     DynamicObject { types: Some(types), ..object }
 }
 
-/// Whether the kinds of the Prometheus operator are served here and may be read in a namespace, or in all. Asked once, at
+/// Whether these kinds of another operator are served here and may be read in a namespace, or in all. Asked once, at
 /// the start.
 ///
 /// # Errors
 /// The API server did not answer.
-pub async fn has_monitoring_kinds(client: &Client, namespace: Option<&str>) -> Result<bool, kube::Error> {
-    for kind in MONITORS {
+pub async fn has_kinds(
+    client: &Client,
+    kinds: &[Kind],
+    namespace: Option<&str>,
+) -> Result<bool, kube::Error> {
+    for &kind in kinds {
         let one = ListParams::default().limit(1);
         match objects(client, &resource(kind), namespace).list(&one).await {
             Ok(_) => {}
             Err(kube::Error::Api(status)) if status.code == 404 => return Ok(false),
             Err(kube::Error::Api(status)) if status.code == 403 => {
-                tracing::info!("no monitors are made: {kind} may not be read: {}", status.message);
+                tracing::info!("no {kind} is made: they may not be read: {}", status.message);
                 return Ok(false);
             }
             Err(error) => return Err(error),

@@ -7,6 +7,7 @@ use std::time::Duration;
 use kube::api::{ApiResource, DeleteParams, DynamicObject, Patch, PatchParams, PostParams, Preconditions};
 use kube::{Api, Client};
 use manifest::cluster::ClusterStatus;
+use planner::Timestamp;
 use planner::facts::ClusterFacts;
 use planner::labels::{FINALIZER, OPERATED_BY};
 use planner::object::{Kind, Object, ObjectRef};
@@ -19,6 +20,7 @@ use crate::caches::{Caches, ClusterKey, Entry};
 use crate::failure::Failure;
 use crate::leader::Leads;
 use crate::members::Members;
+use crate::members::issue::fill;
 use crate::observe::View;
 use crate::whole;
 
@@ -67,6 +69,11 @@ impl Executor {
             Action::Create(object) => self.create(view, &object.reference, object.json.clone()).await,
             Action::CreateSecret { object, keys } => {
                 self.create(view, &object.reference, with_tokens(object, keys)).await
+            }
+            Action::Issue(issue) => {
+                let filled = fill(issue, &view.secrets, Timestamp::now());
+                let write = filled.map_err(|error| Failure::Unreadable(error.to_string()))?;
+                Box::pin(self.take(view, &write)).await
             }
             Action::Apply { object, uid, resource_version } => {
                 self.apply(view, object, uid, resource_version.as_deref()).await

@@ -76,7 +76,11 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_cluster_is_queued_when_its_controllers_have_news_or_fall_silent_and_not_before() {
-        let at = AdminPort { address: ([127, 0, 0, 1], 1).into(), token: Token(String::new()) };
+        let at = AdminPort {
+            address: ([127, 0, 0, 1], 1).into(),
+            token: Token(String::new()),
+            caller: Default::default(),
+        };
         let says = |revision| (at.address, ControllerFacts { revision, ..ControllerFacts::default() });
         for then in [Some(8), None] {
             let (members, queue, key) =

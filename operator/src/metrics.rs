@@ -167,6 +167,7 @@ pub fn name(action: &Action) -> &'static str {
         Action::RemoveFinalizer => "RemoveFinalizer",
         Action::RecordStatus(_) => "RecordStatus",
         Action::Create(_) => "Create",
+        Action::Issue(_) => "Issue",
         Action::CreateSecret { .. } => "CreateSecret",
         Action::Apply { .. } => "Apply",
         Action::Delete { .. } => "Delete",

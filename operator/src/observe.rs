@@ -1,7 +1,7 @@
 //! From caches, or from the API server where caches could be old, and from the members themselves, to the facts that
 //! plans are made from. Nothing is decided here.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
@@ -9,6 +9,7 @@ use k8s_openapi::ByteString;
 use kube::Client;
 use kube::api::{ApiResource, DynamicObject, ListParams};
 use planner::accepted;
+use planner::access::{Record, is_server, sources};
 use planner::facts::{
     Answer, ClaimFacts, ClusterFacts, Facts, NodeFacts, Observed, OperatorSettings, StorageClassFacts,
 };
@@ -20,10 +21,11 @@ use serde_json::Value;
 use crate::api::{self, REQUEST_TIMEOUT};
 use crate::caches::{self, Caches, ClusterKey, Entry, Json, PodEntry};
 use crate::failure::Failure;
-use crate::members::{AdminPort, Answers, Groups, Members, Questions, Token};
+use crate::members::{AdminPort, Answers, Caller, Groups, Members, Questions, Secret, Token};
 
 /// Names of ports in pods.
 const ADMIN: &str = "admin";
+const HEALTH: &str = "health";
 const REMOTING: &str = "remoting";
 const NAME_SERVER: &str = "mq-internal";
 
@@ -41,6 +43,11 @@ pub struct Observer {
 pub struct Addresses {
     pub cluster: ClusterFacts,
     token: Option<Token>,
+    caller: Caller,
+    /// Whether a revision of the Secret that members mount is on its way to them.
+    delivers: bool,
+    /// Whether new groups start without topics.
+    only_users: bool,
     pods: BTreeMap<String, Arc<Entry<PodEntry>>>,
 }
 
@@ -53,6 +60,10 @@ pub struct View {
     pub objects: BTreeMap<ObjectRef, Observed>,
     /// Where the last manifest is kept that was accepted.
     pub kept: Option<Observed>,
+    /// What is in the cluster's Secrets, and in those that its manifest refers to.
+    pub secrets: BTreeMap<String, Secret>,
+    /// The names of the latter, found or not.
+    sources: BTreeSet<String>,
     claims: Vec<ClaimFacts>,
     nodes: Answer<BTreeMap<String, NodeFacts>>,
     storage_classes: Answer<BTreeMap<String, StorageClassFacts>>,
@@ -66,11 +77,12 @@ impl Observer {
     /// Its status cannot be read.
     pub fn addresses(&self, key: &ClusterKey) -> Result<Option<Addresses>, Failure> {
         let Some(entry) = self.caches.clusters.get(key, &key.name) else { return Ok(None) };
-        let cluster = cluster_facts(&entry.facts.tree())?;
-        let mut addresses = Addresses { cluster, token: None, pods: self.caches.pods.of(key) };
-        let secret = self.caches.children_of(Kind::Secret).get(key, &addresses.names().internal_secret());
-        if let Some(secret) = secret {
-            addresses.learn(&Observed::read(secret.facts.tree(), &addresses.cluster.uid));
+        let mut addresses =
+            Addresses { pods: self.caches.pods.of(key), ..Addresses::of(&entry.facts.tree())? };
+        for name in [addresses.names().internal_secret(), addresses.names().access_secret()] {
+            if let Some(secret) = self.caches.children_of(Kind::Secret).get(key, &name) {
+                addresses.learn(&name, &Observed::read(secret.facts.tree(), &addresses.cluster.uid));
+            }
         }
         Ok(Some(addresses))
     }
@@ -103,7 +115,7 @@ impl Observer {
         let read =
             |object| Entry::<Json>::read(object).map(|entry| entry.facts.tree()).map_err(Failure::Unreadable);
         let mut view = self.view(read(cluster)?)?;
-        for kind in api::kinds(self.settings.monitoring_kinds) {
+        for kind in api::kinds(self.settings.monitoring_kinds, self.settings.certificate_kind) {
             let resource = api::resource(kind);
             for object in self.list(key, &resource).await? {
                 let name = object.metadata.name.clone().unwrap_or_default();
@@ -142,6 +154,30 @@ impl Observer {
         Ok(Some(read.facts.tree()))
     }
 
+    /// Adds the Secrets that the manifest refers to, and those of the last one that was accepted. They are asked for by
+    /// name at each look: they have no label of ours, and a watch would bring every Secret of the namespace.
+    ///
+    /// # Errors
+    /// The API server did not answer.
+    pub async fn add_sources(&self, view: &mut View) -> Result<(), Failure> {
+        let (names, accepted) = (view.addresses.names(), view.accepted().unwrap_or_default());
+        view.sources =
+            [&view.json["spec"], &accepted].into_iter().flat_map(|spec| sources(&names, spec)).collect();
+        // The name becomes part of a path.
+        let is_name = |name: &str| {
+            name.starts_with(|first: char| first.is_ascii_alphanumeric())
+                && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.".contains(&byte))
+        };
+        for name in &view.sources {
+            if is_name(name)
+                && let Some(json) = self.child(&names.namespace, &ObjectRef::new(Kind::Secret, name)).await?
+            {
+                view.secrets.insert(name.clone(), Secret::of_json(&json));
+            }
+        }
+        Ok(())
+    }
+
     fn view(&self, json: Value) -> Result<View, Failure> {
         let nobody = ClusterKey::nobody();
         let nodes =
@@ -149,10 +185,12 @@ impl Observer {
         let classes =
             || self.caches.storage_classes.of(&nobody).into_iter().map(|(name, class)| (name, class.facts));
         Ok(View {
-            addresses: Addresses { cluster: cluster_facts(&json)?, token: None, pods: BTreeMap::new() },
+            addresses: Addresses::of(&json)?,
             json,
             objects: BTreeMap::new(),
             kept: None,
+            secrets: BTreeMap::new(),
+            sources: BTreeSet::new(),
             claims: Vec::new(),
             nodes: if self.nodes { Answer::Known(nodes().collect()) } else { Answer::Unknown },
             storage_classes: if self.storage { Answer::Known(classes().collect()) } else { Answer::Unknown },
@@ -174,6 +212,12 @@ impl Observer {
             nodes: std::mem::take(&mut view.nodes),
             drains: answers.drains,
             copies: answers.copies,
+            mounted: answers.mounted,
+            secrets: view
+                .sources
+                .iter()
+                .map(|name| (name.clone(), view.secrets.get(name).map(Secret::facts)))
+                .collect(),
         }
     }
 }
@@ -196,8 +240,9 @@ impl View {
             self.kept = Some(observed);
             return;
         }
-        if kind == Kind::Secret && reference.name == self.addresses.names().internal_secret() {
-            self.addresses.learn(&observed);
+        if kind == Kind::Secret {
+            self.addresses.learn(&reference.name, &observed);
+            self.secrets.insert(reference.name.clone(), Secret::of_json(&observed.json));
         }
         self.objects.insert(reference, observed);
     }
@@ -215,14 +260,32 @@ impl View {
 }
 
 impl Addresses {
-    fn learn(&mut self, secret: &Observed) {
-        self.token = if secret.foreign { None } else { token(&secret.json) };
+    fn of(cluster: &Value) -> Result<Addresses, Failure> {
+        Ok(Addresses {
+            cluster: cluster_facts(cluster)?,
+            token: None,
+            caller: Caller::default(),
+            delivers: false,
+            only_users: cluster["spec"]["brokers"]["topicInheritance"] == "None",
+            pods: BTreeMap::new(),
+        })
+    }
+
+    fn learn(&mut self, name: &str, secret: &Observed) {
+        if name == self.names().internal_secret() {
+            self.token = if secret.foreign { None } else { token(&secret.json) };
+        } else if name == self.names().access_secret() && !secret.foreign {
+            self.caller = Caller::of(&Secret::of_json(&secret.json));
+            self.delivers = Record::read(&secret.json).is_some_and(|record| record.delivered.is_none());
+        }
     }
 
     /// Returns what there is to ask.
     pub fn questions(&self) -> Questions {
         let ports = |part| self.pods_of(part).map(|pod| (pod.clone(), self.admin_port(pod))).collect();
+        let servers = self.pods.iter().filter(|(_, pod)| self.delivers && is_server(&pod.facts.facts));
         Questions {
+            mounted: servers.map(|(pod, _)| (pod.clone(), self.address(pod, HEALTH))).collect(),
             controllers: ports(Part::Controllers),
             ..Questions::of(ports(Part::Brokers), &self.groups())
         }
@@ -237,7 +300,11 @@ impl Addresses {
         };
         let name_servers = self.pods_of(Part::NameServers).filter_map(|pod| self.address(pod, NAME_SERVER));
         let cluster = format!("{}/{}", self.cluster.namespace, self.cluster.name);
-        Groups::of(cluster, &self.cluster.status.brokers.group_statuses, master, name_servers)
+        Groups {
+            caller: self.caller.clone(),
+            only_users: self.only_users,
+            ..Groups::of(cluster, &self.cluster.status.brokers.group_statuses, master, name_servers)
+        }
     }
 
     /// Returns a pod's uid, if it is there.
@@ -247,7 +314,11 @@ impl Addresses {
 
     /// Returns where a broker or a controller is asked and told, as far as known.
     pub fn admin_port(&self, pod: &str) -> Option<AdminPort> {
-        Some(AdminPort { address: self.address(pod, ADMIN)?, token: self.token.clone()? })
+        Some(AdminPort {
+            address: self.address(pod, ADMIN)?,
+            token: self.token.clone()?,
+            caller: self.caller.clone(),
+        })
     }
 
     fn names(&self) -> Names {

@@ -112,6 +112,7 @@ impl Reconciler {
         let _turn = self.turns.acquire().await;
         let Some(mut view) = self.observer.cached(key)? else { return Ok(Ended::Gone) };
         self.add_strays(&mut view, memory).await?;
+        self.observer.add_sources(&mut view).await?;
         let now = Timestamp::now();
         let Decided { plan, accepted } = self.plan(key, &mut view, answers, now);
         for step in &plan.steps {
@@ -311,6 +312,7 @@ impl Reconciler {
             return Ok(None);
         }
         self.add_strays(&mut view, memory).await?;
+        self.observer.add_sources(&mut view).await?;
         let answers = view.addresses.questions().ask(&*self.observer.members).await;
         let facts = self.observer.facts(&mut view, answers, self.slots.others_first(key));
         let plan = decide(&view.json, view.accepted().as_ref(), &facts, now).plan;

@@ -11,6 +11,7 @@ use k8s_openapi::api::coordination::v1::Lease;
 use kube::{Api, Client};
 use parking_lot::Mutex;
 use planner::facts::OperatorSettings;
+use planner::object::Kind;
 use rand::Rng;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
@@ -59,13 +60,16 @@ pub async fn run(
     health.set_started();
     tokio::spawn(health.clone().keep_beating(shutdown.clone()));
     let first = arguments.watch_namespaces.first().map(String::as_str);
-    let Some(monitoring) = monitoring_kinds(&client, first, &health, &shutdown).await else { return Ok(()) };
+    let has = |kinds| has_kinds(&client, kinds, first, &health, &shutdown);
+    let Some(monitoring) = has(&api::MONITORS).await else { return Ok(()) };
+    let Some(certificates) = has(&[Kind::Certificate]).await else { return Ok(()) };
     let (caches, queue) = (Arc::new(Caches::default()), Arc::new(Queue::default()));
     let scope = watch::Scope {
         namespaces: arguments.watch_namespaces.clone(),
         nodes: arguments.observe_nodes,
         storage: arguments.observe_storage,
         monitoring,
+        certificates,
     };
     health.set_not_ready("not everything was listed yet; is the definition of RocketMQCluster installed?");
     let synced = watch::start(&client, &caches, &queue, &scope, &shutdown);
@@ -81,7 +85,11 @@ pub async fn run(
             client: client.clone(),
             caches: caches.clone(),
             members: members.clone(),
-            settings: OperatorSettings { monitoring_kinds: monitoring, ..arguments.settings() },
+            settings: OperatorSettings {
+                monitoring_kinds: monitoring,
+                certificate_kind: certificates,
+                ..arguments.settings()
+            },
             nodes: arguments.observe_nodes,
             storage: arguments.observe_storage,
         },
@@ -140,8 +148,9 @@ async fn worker(reconciler: Arc<Reconciler>, queue: Arc<Queue>, shutdown: Shutdo
 }
 
 /// Asks until the API server answers; `None` at the shutdown.
-async fn monitoring_kinds(
+async fn has_kinds(
     client: &Client,
+    kinds: &[Kind],
     namespace: Option<&str>,
     health: &Health,
     shutdown: &Shutdown,
@@ -149,7 +158,7 @@ async fn monitoring_kinds(
     loop {
         let answer = tokio::select! {
             () = shutdown.wait() => return None,
-            answer = tokio::time::timeout(api::REQUEST_TIMEOUT, api::has_monitoring_kinds(client, namespace)) => answer,
+            answer = tokio::time::timeout(api::REQUEST_TIMEOUT, api::has_kinds(client, kinds, namespace)) => answer,
         };
         let why = match answer {
             Ok(Ok(served)) => return Some(served),

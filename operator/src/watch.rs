@@ -59,6 +59,7 @@ pub struct Scope {
     pub nodes: bool,
     pub storage: bool,
     pub monitoring: bool,
+    pub certificates: bool,
 }
 
 /// Starts all watches; they end with the shutdown.
@@ -79,7 +80,7 @@ pub fn start(
         all.start(api::clusters(), namespace, Of::Itself, &caches.clusters);
         all.start(api::pods(), namespace, Of::Label, &caches.pods);
         all.start(api::claims(), namespace, Of::Label, &caches.claims);
-        for kind in api::kinds(scope.monitoring) {
+        for kind in api::kinds(scope.monitoring, scope.certificates) {
             all.start(api::resource(kind), namespace, Of::Label, caches.children_of(kind));
         }
     }

@@ -24,7 +24,7 @@ fn own_places(kind: Kind) -> &'static [&'static [&'static str]] {
         Kind::PodDisruptionBudget | Kind::NetworkPolicy | Kind::PodMonitor | Kind::PrometheusRule => {
             &[&["spec"]]
         }
-        Kind::ServiceAccount | Kind::Secret | Kind::ConfigMap => &[],
+        Kind::ServiceAccount | Kind::Secret | Kind::ConfigMap | Kind::Certificate => &[],
     }
 }
 

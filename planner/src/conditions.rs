@@ -15,6 +15,8 @@ use crate::shape::VolumeShape;
 use crate::status::{full_disk, is_observed, is_ready, is_writable, master};
 use crate::step::{Action, NOT_ITS_TURN, Waiting};
 
+pub(crate) mod security;
+
 /// Every reason by its condition; each has a section in the manual. `Stuck` goes on with the cause, as in
 /// `Stuck:Unschedulable`.
 pub const REASONS: &[(&str, &[&str])] = &[
@@ -43,6 +45,7 @@ pub const REASONS: &[(&str, &[&str])] = &[
             "ScalingOut",
             "ScalingIn",
             "ResizingStorage",
+            "Securing",
             "AwaitingApproval",
             "Degraded",
             "Unavailable",
@@ -74,6 +77,7 @@ pub const REASONS: &[(&str, &[&str])] = &[
             "Upgrading",
             "Migrating",
             "ResizingStorage",
+            "Securing",
             "Stuck",
             "Idle",
             "Blocked",
@@ -122,6 +126,11 @@ pub const REASONS: &[(&str, &[&str])] = &[
         "StorageResized",
         &["Matches", "ResizePending", "FileSystemResizePending", "ExpansionUnsupported", "ShrinkRefused"],
     ),
+    ("Secured", &["Protected", "PartlyOpen", "Securing", "SecretMissing", "SecretUnusable"]),
+    (
+        "CertificatesValid",
+        &["Valid", "Expiring", "CARotation", "Securing", "SecretMissing", "SecretUnusable"],
+    ),
     ("Stuck", &["NoVolume", "PodDoesNotRun", "NoPod"]),
     ("Paused", &["Requested"]),
     ("Stopped", &["Requested"]),
@@ -162,6 +171,8 @@ pub(crate) fn conditions(
         ("StorageResized", view.storage_resized()),
     ];
     all.extend(view.scale_in().map(|said| ("ScaleIn", said)));
+    all.extend(view.secured().map(|said| ("Secured", said)));
+    all.extend(view.certificates_valid().map(|said| ("CertificatesValid", said)));
     if desired.is_paused() {
         let text = "spec.paused is true: nothing is written; members go on";
         all.push(("Paused", said("True", "Requested", text)));
@@ -305,7 +316,7 @@ impl View<'_, '_> {
         let progress = self.progressing();
         match progress.reason {
             "Upgrading" => return said("False", "RollingOut", progress.message),
-            "Migrating" | "RollingOut" | "ScalingOut" | "ScalingIn" | "ResizingStorage" => {
+            "Migrating" | "RollingOut" | "ScalingOut" | "ScalingIn" | "ResizingStorage" | "Securing" => {
                 return said("False", progress.reason, progress.message);
             }
             _ => {}
@@ -454,6 +465,9 @@ impl View<'_, '_> {
             return said("True", waiting.reason, waiting.message.clone());
         }
         let comes = !known && !self.groups.iter().all(is_ready);
+        if let Some(waiting) = self.waiting(&["Securing"]).filter(|_| !comes) {
+            return said("True", waiting.reason, waiting.message.clone());
+        }
         match outcome.waiting.iter().find(|waiting| waiting.blocked) {
             Some(blocked) => said("False", "Blocked", blocked.message.clone()),
             None if comes => said("True", "Creating", "members start for the first time"),

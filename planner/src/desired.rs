@@ -1,12 +1,14 @@
 //! The manifest, the facts and the time at one place: what every decision and every object is made from.
 
 use k8s_openapi::jiff::Timestamp;
-use manifest::cluster::{ClusterSpec, Listener, ListenerType};
+use manifest::cluster::{ClusterSpec, Listener, ListenerType, TlsMode};
 use manifest::{Effective, Validated, resolve};
 
+use crate::access::Record;
 use crate::facts::Facts;
 use crate::labels::{FINALIZER, Part};
 use crate::names::{INTERNAL, Names};
+use crate::object::{Kind, ObjectRef};
 
 /// What is wanted, and what is known.
 pub(crate) struct Desired<'a> {
@@ -14,6 +16,8 @@ pub(crate) struct Desired<'a> {
     pub(crate) effective: Effective,
     pub(crate) names: Names,
     pub(crate) facts: &'a Facts,
+    /// What members were given for TLS and access control.
+    pub(crate) access: Option<Record>,
     /// To the second: it goes into objects.
     pub(crate) now: Timestamp,
 }
@@ -43,7 +47,9 @@ impl<'a> Desired<'a> {
     pub(crate) fn new(validated: &'a Validated, facts: &'a Facts, now: Timestamp) -> Desired<'a> {
         let names = Names::of(validated, &facts.cluster.namespace);
         let now = Timestamp::from_second(now.as_second()).unwrap_or(now);
-        Desired { validated, effective: resolve(validated), names, facts, now }
+        let secret = facts.objects.get(&ObjectRef::new(Kind::Secret, names.access_secret()));
+        let access = secret.filter(|secret| !secret.foreign).and_then(|secret| Record::read(&secret.json));
+        Desired { validated, effective: resolve(validated), names, facts, access, now }
     }
 
     pub(crate) fn spec(&self) -> &'a ClusterSpec {
@@ -90,6 +96,26 @@ impl<'a> Desired<'a> {
             },
             None => Ports { listen: port(self.internal()), ha: HA, health: HEALTH, admin: ADMIN },
         }
+    }
+
+    /// Returns the port at which a group's brokers accept nothing but TLS, where there is room for one.
+    pub(crate) fn secure_port(&self, group: u32) -> Option<i32> {
+        manifest::has_secure_port(self.spec()).then(|| self.ports(group).listen - 1)
+    }
+
+    /// Whether a listener's services lead there. Members use `internal` too, so it waits until they were told. Others do not
+    /// wait, or a new listener would be open for as long as its certificate is missing.
+    pub(crate) fn requires_tls(&self, listener: &Listener) -> bool {
+        let told = self.access.as_ref().filter(|_| listener.name == INTERNAL);
+        told.map_or(listener.tls.mode, |record| record.posture.mode(INTERNAL)) == TlsMode::Required
+    }
+
+    pub(crate) fn validity_s(&self) -> i64 {
+        self.validated.times().certificate_validity.as_secs().cast_signed()
+    }
+
+    pub(crate) fn renew_before_s(&self) -> i64 {
+        self.validated.times().renew_before.as_secs().cast_signed()
     }
 
     /// Returns each listener with the name servers' port that answers with its addresses.

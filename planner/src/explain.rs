@@ -250,7 +250,8 @@ fn of_conditions(cluster: &ClusterFacts, causes: &[Finding]) -> Vec<Finding> {
         let Condition { kind, status, reason, .. } = condition;
         match (kind.as_str(), status.as_str(), reason.as_str()) {
             ("SpecAccepted", status, reason) => status != "True" || reason != "Accepted",
-            ("Available" | "StorageResized" | "ScaleIn", status, _) => status != "True",
+            ("Available" | "StorageResized" | "ScaleIn" | "CertificatesValid", status, _) => status != "True",
+            ("Secured", _, reason) => reason.starts_with("Secret"),
             ("Degraded", status, _) => status != "False",
             ("Progressing", _, reason) => !["Idle"].contains(&reason),
             ("Paused" | "Stopped" | "Stuck", status, _) => status == "True",
@@ -262,6 +263,8 @@ fn of_conditions(cluster: &ClusterFacts, causes: &[Finding]) -> Vec<Finding> {
         "SpecAccepted",
         "Paused",
         "Stopped",
+        "CertificatesValid",
+        "Secured",
         "Stuck",
         "Available",
         "Degraded",

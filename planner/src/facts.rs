@@ -92,6 +92,28 @@ pub struct Facts {
     /// For each group whose state is `Joining`: how many topics and subscription groups it lacks that it has to start
     /// with, found by reading both lists again.
     pub copies: BTreeMap<u32, Answer<u32>>,
+    /// Those of [`crate::access::sources`] that were looked at; `None` for one that does not exist.
+    pub secrets: BTreeMap<String, Option<SecretFacts>>,
+    /// By pod, the revision of the Secret `<cluster>-access` that it runs with. Asked until all have the newest.
+    pub mounted: BTreeMap<String, Answer<i64>>,
+}
+
+/// What somebody else's Secret is good for; an error says why not.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SecretFacts {
+    /// Changes with its content.
+    pub version: String,
+    pub certificate: Result<CertificateFacts, String>,
+    pub user: Result<(), String>,
+}
+
+/// A certificate with its key. Times are seconds since 1970.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct CertificateFacts {
+    pub since: i64,
+    pub until: i64,
+    /// Whether there is a `ca.crt` beside it.
+    pub has_authority: bool,
 }
 
 /// What the operator was started with and found out about its Kubernetes.
@@ -108,6 +130,8 @@ pub struct OperatorSettings {
     pub pod_labels: BTreeMap<String, String>,
     /// Whether the kinds of the Prometheus operator exist here.
     pub monitoring_kinds: bool,
+    /// Whether cert-manager's kind does.
+    pub certificate_kind: bool,
     /// Clusters whose pods restart now, as namespace and name, while there are so many that this one may not begin. What has
     /// begun goes on.
     pub others_first: Vec<String>,
@@ -122,6 +146,7 @@ impl Default for OperatorSettings {
             namespace: "gantry-system".to_owned(),
             pod_labels: BTreeMap::from([("app.kubernetes.io/name".to_owned(), "gantry-operator".to_owned())]),
             monitoring_kinds: false,
+            certificate_kind: false,
             others_first: Vec::new(),
         }
     }
@@ -187,6 +212,8 @@ pub struct PodFacts {
     pub image: String,
     /// Names of the ConfigMaps it mounts.
     pub config_maps: BTreeSet<String>,
+    /// Whether it mounts the Secret `<cluster>-access`, as pods of older operators do not.
+    pub mounts_access: bool,
     pub node: Option<String>,
     pub host_ip: Option<String>,
     /// Whether its condition `Ready` is true.

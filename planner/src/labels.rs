@@ -22,6 +22,10 @@ pub const TEMPLATE_HASH: &str = "gantry.rs/template-hash";
 /// On live settings: since when the group has its permission, and since when it knows these name servers.
 pub const PERMISSION_SINCE: &str = "gantry.rs/permission-since";
 pub const NAME_SERVERS_SINCE: &str = "gantry.rs/name-servers-since";
+/// On Secrets that are issued: what is in them. For an authority its end, else a [`crate::access::Record`].
+pub const CONTENTS: &str = "gantry.rs/contents";
+/// On pods: changed to make their kubelet update their volumes.
+pub const REFRESHED: &str = "gantry.rs/refreshed";
 /// On volume claims: whose they are and which store is on them.
 pub const CLUSTER_UID: &str = "gantry.rs/cluster-uid";
 pub const STORE_ID: &str = "gantry.rs/store-id";

@@ -9,6 +9,7 @@
 //! | `facts.rs`, `read.rs` | what was observed; how it stands in Kubernetes' own objects |
 //! | `object.rs`, `step.rs` | what comes out: objects, steps, what is waited for |
 //! | `desired.rs`, `shape.rs` | what is wanted, and what of it holds for now |
+//! | `access.rs` | the Secret with modes, certificates and users that members mount |
 //! | `build/` | every object of a cluster, one file each |
 //! | `seen.rs`, `check.rs` | facts by group and member; what of a manifest this cluster cannot be |
 //! | `elected.rs`, `request.rs` | who leads where controllers elect; what a person asks of them |
@@ -27,6 +28,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod accepted;
+pub mod access;
 mod build;
 mod check;
 pub mod conditions;

@@ -37,7 +37,7 @@ impl Reason {
 }
 
 /// Reasons that stand in no condition.
-const ELSEWHERE: [(&str, &str); 10] = [
+const ELSEWHERE: [(&str, &str); 11] = [
     ("ConsumersFail", "the alert `GantryConsumersFail`"),
     ("DeadLetters", "the alert `GantryDeadLetters`, `gantry status`, the message of a member"),
     ("DelayedMessagesLate", "the alert `GantryDelayedMessagesLate`"),
@@ -51,6 +51,7 @@ const ELSEWHERE: [(&str, &str); 10] = [
         "the alert `GantryTransactionsUndecided`, `gantry status`, the message of a member",
     ),
     ("WindowClosed", "the message of `Progressing`, and what `gantry plan` says"),
+    ("WrongSignatures", "the alert `GantryWrongSignatures`"),
 ];
 
 /// Returns a reason by its name, whatever cause it goes on with.
@@ -98,6 +99,11 @@ pub const MANUAL: &[Reason] = &[
         "Something that a person has to do stands in the way of what the manifest asks for.",
         "Read the condition's message: it names the object and the way out. `gantry explain NAME` lists everything that \
          waits.",
+    ),
+    entry(
+        "CARotation",
+        "The issuer or an authority has changed. Members trust both, then get new certificates, then drop the former one.",
+        "Give clients the new `ca.crt` from the ConfigMap `NAME-client`. Members need nothing.",
     ),
     entry(
         "ConsumersFail",
@@ -156,6 +162,12 @@ pub const MANUAL: &[Reason] = &[
         "The manifest asks for larger volumes, and their storage class does not let volumes grow.",
         "Set `allowVolumeExpansion: true` on the storage class if its driver can do it, or set `brokers.storage.size` back \
          to what it was.",
+    ),
+    entry(
+        "Expiring",
+        "A certificate has less than half of `tls.renewBefore` left. Once it has expired, nobody can connect.",
+        "With issuer `Secret`, put a new certificate into your Secret. With `CertManager`, see `kubectl describe \
+         certificate NAME-tls`. With any issuer, the operator must be running and the cluster not paused.",
     ),
     entry(
         "FieldIgnored",
@@ -289,6 +301,11 @@ pub const MANUAL: &[Reason] = &[
          by itself, if the other one may read leases everywhere.",
     ),
     entry(
+        "PartlyOpen",
+        "TLS and access control are as the manifest says, and it leaves something open; the message lists what.",
+        "Nothing, if that is what you want. Otherwise change the fields that the message names; no member restarts.",
+    ),
+    entry(
         "Paused",
         "`paused: true`: the operator writes nothing. Members go on, and pods that die are started again. A cluster that is \
          deleted goes all the same.",
@@ -300,6 +317,11 @@ pub const MANUAL: &[Reason] = &[
         "`Unschedulable`: make room, or change `resources` or `scheduling`. `ImagePullBackOff`: check `version` and `image`. \
          `CrashLoopBackOff`: `kubectl logs POD --previous` says why it ends. Setting the manifest back mends what an edit \
          broke.",
+    ),
+    entry(
+        "Protected",
+        "All listeners and the links between members require TLS, and clients must say who they are.",
+        "Nothing.",
     ),
     entry(
         "Refused",
@@ -341,6 +363,23 @@ pub const MANUAL: &[Reason] = &[
         "ScalingOut",
         "Groups or members come: their pods start, copy what they need, and then take part.",
         "Wait. A new slave copies all of its master's messages first.",
+    ),
+    entry(
+        "SecretMissing",
+        "A Secret that `tls.issuer` or `acl.superUserSecretRef` refers to does not exist. Members keep what they have.",
+        "Create it in the cluster's namespace with the keys that the message names. With `gantry up`, pass it with \
+         `--secret`.",
+    ),
+    entry(
+        "SecretUnusable",
+        "A Secret lacks a key, or its certificate has expired or does not match its private key. Members keep what they \
+         have.",
+        "Correct what the message names; the Secret is read again within ten seconds.",
+    ),
+    entry(
+        "Securing",
+        "TLS or access control is being switched. Each step waits until all members have taken over the one before.",
+        "Wait. A member that is still behind after three minutes is named in the conditions.",
     ),
     entry(
         "ShrinkRefused",
@@ -439,6 +478,7 @@ pub const MANUAL: &[Reason] = &[
         "Wait. If it stands still, the first pod that did not come back stops it: `gantry explain NAME` names it, and \
          setting `version` back mends it.",
     ),
+    entry("Valid", "No certificate is about to expire.", "Nothing."),
     entry(
         "VolumeLost",
         "A member's volume is gone, or empty although it had a store. The member is held: what was on it might come back.",
@@ -450,6 +490,12 @@ pub const MANUAL: &[Reason] = &[
         "WindowClosed",
         "Pods have to restart, and no window of `brokers.rollout.window` is open. Groups that have begun go on.",
         "Wait. To restart them now, take the windows out of the manifest, and put them back when all is done.",
+    ),
+    entry(
+        "WrongSignatures",
+        "Requests name a user that exists and are signed with another password.",
+        "Find user and address in the `audit` lines of the brokers' logs: an application has an old password, or somebody \
+         is guessing.",
     ),
 ];
 
@@ -478,7 +524,7 @@ kubectl get pods -n gantry-system
 ";
 
 /// What a condition asks.
-const QUESTIONS: [(&str, &str); 11] = [
+const QUESTIONS: [(&str, &str); 13] = [
     ("SpecAccepted", "Is the manifest one that can be applied?"),
     ("Ready", "Is everything as the manifest says, and in sync?"),
     ("Available", "Does every group take messages, and are routes to be found?"),
@@ -487,6 +533,11 @@ const QUESTIONS: [(&str, &str); 11] = [
     ("Redundant", "Does each group survive the loss of a member without loss of an acknowledged message?"),
     ("ScaleIn", "Have the groups gone that had to go? Only while it was asked for"),
     ("StorageResized", "Are the volumes as large as the manifest says?"),
+    (
+        "Secured",
+        "Is all traffic encrypted, and must clients say who they are? Only with `tls` or `acl.enabled`",
+    ),
+    ("CertificatesValid", "Do members have certificates that are not about to expire? Only with `tls`"),
     (
         "Stuck",
         "Does something keep the cluster back that does not mend by waiting? `False` for its first minute, absent otherwise",

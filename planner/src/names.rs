@@ -45,6 +45,31 @@ impl Names {
         format!("{}-internal", self.cluster)
     }
 
+    /// Returns the name of the Secret that all members mount.
+    pub fn access_secret(&self) -> String {
+        format!("{}-access", self.cluster)
+    }
+
+    /// Returns the name of the Secret that keeps the inner user beyond the cluster.
+    pub fn inner_user_secret(&self) -> String {
+        format!("{}-inner-user", self.cluster)
+    }
+
+    /// Returns the name of the Secret with the authority of issuer `SelfSigned`.
+    pub fn authority(&self) -> String {
+        format!("{}-ca", self.cluster)
+    }
+
+    /// Returns the name of the Secret with the authority that members trust among themselves.
+    pub fn members_authority(&self) -> String {
+        format!("{}-members-ca", self.cluster)
+    }
+
+    /// Returns the name of cert-manager's Certificate, and of its Secret.
+    pub fn certificate(&self) -> String {
+        format!("{}-tls", self.cluster)
+    }
+
     pub fn client_config(&self) -> String {
         format!("{}-client", self.cluster)
     }

@@ -16,11 +16,12 @@ pub enum Kind {
     NetworkPolicy,
     PodMonitor,
     PrometheusRule,
+    Certificate,
 }
 
 impl Kind {
     /// Every kind that the planner makes.
-    pub const ALL: [Kind; 9] = [
+    pub const ALL: [Kind; 10] = [
         Kind::ServiceAccount,
         Kind::Secret,
         Kind::ConfigMap,
@@ -30,6 +31,7 @@ impl Kind {
         Kind::NetworkPolicy,
         Kind::PodMonitor,
         Kind::PrometheusRule,
+        Kind::Certificate,
     ];
 
     /// Returns the kind's name as it stands in an object.
@@ -44,6 +46,7 @@ impl Kind {
             Kind::NetworkPolicy => "NetworkPolicy",
             Kind::PodMonitor => "PodMonitor",
             Kind::PrometheusRule => "PrometheusRule",
+            Kind::Certificate => "Certificate",
         }
     }
 
@@ -55,6 +58,7 @@ impl Kind {
             Kind::PodDisruptionBudget => "policy/v1",
             Kind::NetworkPolicy => "networking.k8s.io/v1",
             Kind::PodMonitor | Kind::PrometheusRule => "monitoring.coreos.com/v1",
+            Kind::Certificate => "cert-manager.io/v1",
         }
     }
 
@@ -70,6 +74,7 @@ impl Kind {
             Kind::NetworkPolicy => "networkpolicies",
             Kind::PodMonitor => "podmonitors",
             Kind::PrometheusRule => "prometheusrules",
+            Kind::Certificate => "certificates",
         }
     }
 }

@@ -7,6 +7,7 @@ use k8s_openapi::api::storage::v1::StorageClass;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::Value;
 
+use crate::access::VOLUME;
 use crate::facts::{ClaimFacts, ClusterFacts, NodeFacts, Observed, PodFacts, StorageClassFacts};
 use crate::names::DATA;
 
@@ -82,6 +83,7 @@ impl PodFacts {
             labels: metadata.labels.clone().unwrap_or_default().into_iter().collect(),
             annotations: metadata.annotations.clone().unwrap_or_default().into_iter().collect(),
             image: spec.and_then(|spec| spec.containers.first()?.image.clone()).unwrap_or_default(),
+            mounts_access: volumes.clone().any(|volume| volume.name == VOLUME),
             config_maps: volumes
                 .filter_map(|volume| volume.config_map.as_ref().map(|config| config.name.clone()))
                 .collect(),
@@ -107,6 +109,7 @@ impl PodFacts {
             labels: texts(&template["metadata"]["labels"]),
             annotations: texts(&template["metadata"]["annotations"]),
             image: template["spec"]["containers"][0]["image"].as_str().unwrap_or_default().to_owned(),
+            mounts_access: volumes.clone().any(|volume| volume["name"] == VOLUME),
             config_maps: volumes
                 .filter_map(|volume| volume["configMap"]["name"].as_str().map(str::to_owned))
                 .collect(),

@@ -11,6 +11,7 @@ use k8s_openapi::jiff::Timestamp;
 use manifest::Validated;
 
 use crate::build::broker_services::can_turn;
+use crate::conditions::security::gaps;
 use crate::facts::{Answer, ClusterFacts, Facts, NodeFacts, OperatorSettings, StorageClassFacts};
 use crate::labels::APPROVE;
 use crate::plan;
@@ -43,7 +44,7 @@ pub struct Rehearsal {
     pub pauses: Vec<Pause>,
     /// What is left at the end: that of which a person has to do something, or what never ended.
     pub waiting: Vec<Waiting>,
-    /// What failover does not cover in this cluster.
+    /// What failover, TLS and access control do not cover in this cluster.
     pub limits: Vec<String>,
     /// The facts at the end.
     pub after: Facts,
@@ -136,7 +137,8 @@ pub fn rehearse(validated: &Validated, facts: &Facts, now: Timestamp) -> Rehears
         }
         stage.pass(look);
     }
-    Rehearsal { limits: limits(validated), ..notes.finish(stage) }
+    let gaps = gaps(&validated.cluster().spec).unwrap_or_default();
+    Rehearsal { limits: [limits(validated), gaps].concat(), ..notes.finish(stage) }
 }
 
 fn limits(validated: &Validated) -> Vec<String> {

@@ -178,6 +178,7 @@ fn steps(facts: &Facts, rehearsal: &Rehearsal) -> Vec<String> {
             Action::Order { order: Order::Initialize { .. }, .. } => {
                 told.push("the controllers begin their Raft group".to_owned())
             }
+            Action::Issue(_) if step.event.is_some() && !new => told.push(step.reason.clone()),
             Action::Order { .. } => told.push(step.reason.clone()),
             Action::Apply { .. } if step.event == Some(MIGRATES) => told.push(step.reason.clone()),
             Action::DeleteClaim { .. } if step.class == Class::MemberLoss => told.push(step.reason.clone()),

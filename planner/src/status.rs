@@ -8,7 +8,7 @@ use manifest::cluster::{FlushMode, ReplicationMode};
 use manifest::{BrokerRole, REFUSING_AFTER_FORCED};
 
 use crate::build::endpoints::endpoints;
-use crate::conditions::{ROLLOUT_WAITS, conditions};
+use crate::conditions::{ROLLOUT_WAITS, conditions, security};
 use crate::desired::Desired;
 use crate::facts::{MemberFacts, StoreState};
 use crate::labels::{Part, ROLE};
@@ -77,7 +77,7 @@ pub(crate) fn status(desired: &Desired, seen: &Seen, outcome: &Outcome) -> Clust
         brokers: brokers(desired, outcome, groups),
         rollout: rollout(outcome),
         storage: StorageStatus { resizing: outcome.resizing.clone(), lost: lost(seen) },
-        certificates: Vec::new(),
+        certificates: security::certificates(desired),
         last_failover: failover::last_failover(desired, outcome),
         operator: OperatorStatus { version: facts.operator.version.clone() },
     }

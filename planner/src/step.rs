@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use manifest::cluster::ClusterStatus;
 use serde_json::Value;
 
+use crate::access::Issue;
 use crate::facts::OnlyHere;
 use crate::object::{Kind, Object, ObjectRef};
 
@@ -68,6 +69,8 @@ pub enum Action {
     /// Makes a secret that was not there, with a random token of 32 hexadecimal bytes under each key in `data`. No later
     /// step changes what is in it.
     CreateSecret { object: Object, keys: Vec<&'static str> },
+    /// Creates or changes a Secret, with what is drawn, signed or copied for it from the Secrets that were observed.
+    Issue(Issue),
     /// Server-side apply with force, manager `gantry-operator/role`.
     Apply {
         object: Object,
@@ -164,13 +167,14 @@ impl Step {
     /// Whether an old view must not lead to this step: what disturbs someone; what is recorded for good; making a
     /// StatefulSet, which could be that of a group that was removed meanwhile; taking one away, which could have pods by
     /// now; what decides how many pods there are and what brokers are told, for old records could bring back what was
-    /// removed; orders to controllers; and the last one of all.
+    /// removed; a change of a Secret, which could bring back an old authority; orders to controllers; and the last one of all.
     pub fn looks_again(&self) -> bool {
         let lasts = match &self.action {
             Action::RecordStatus(_) | Action::RemoveFinalizer | Action::Order { .. } => true,
             Action::Create(Object { reference, .. }) | Action::Delete { object: reference, .. } => {
                 reference.kind == Kind::StatefulSet
             }
+            Action::Issue(issue) => issue.over.is_some(),
             Action::Apply { resource_version, .. } => resource_version.is_some(),
             _ => false,
         };

@@ -125,6 +125,7 @@ impl Kubernetes {
             Action::Apply { object: changed, uid, resource_version } => {
                 is(object(&changed.reference), uid, resource_version.as_ref())
             }
+            Action::Issue(issue) => self.holds(&issue.with(BTreeMap::new())),
             Action::Delete { object: gone, uid } => is(object(gone), uid, None),
             Action::OrphanStatefulSet { name, uid } => {
                 is(object(&ObjectRef::new(Kind::StatefulSet, name)), uid, None)
@@ -166,6 +167,7 @@ impl Kubernetes {
                 keys.iter().for_each(|key| object.json["data"][*key] = json!(DRAWN));
                 self.put(&object, now);
             }
+            Action::Issue(issue) => return self.take(&issue.rehearsed(), now),
             Action::Delete { object, .. } => self.remove(object),
             Action::OrphanStatefulSet { name, .. } => {
                 self.objects.remove(&ObjectRef::new(Kind::StatefulSet, name));

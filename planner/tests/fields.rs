@@ -120,7 +120,7 @@ fn rows() -> Vec<(&'static str, Value, Effect)> {
         ("brokers.terminationGracePeriod", json!("60s"), BROKER),
         ("brokers.podTemplate", pod(), BROKER),
         ("masterService.enabled", json!(true), Objects),
-        ("tls", json!({}), Later),
+        ("acl.version", json!("V2"), Fixed),
         ("networkPolicy.enabled", json!(false), Objects),
         ("podDisruptionBudget.enabled", json!(false), Objects),
         ("monitoring.podMonitor.enabled", json!(true), Objects),
@@ -194,7 +194,6 @@ fn listener_rows() -> Vec<(&'static str, Value, Effect)> {
         ("port", json!(30911), Objects),
         ("nameServerPort", json!(9999), NAMESRV),
         ("advertised", json!({ "hostTemplate": "{pod}.example.com" }), Live),
-        ("tls", json!({ "mode": "Permissive" }), Later),
         ("nodePort", json!({ "base": 30200 }), Live),
         ("nodePort", json!({ "addressType": "InternalIP" }), Live),
         ("networkPolicyPeers", json!([{ "ipBlock": { "cidr": "10.0.0.0/8" } }]), Objects),
@@ -210,6 +209,36 @@ fn every_field_does_what_the_manual_says() {
             *at(&mut changed["spec"], path) = value.clone();
             check_from(&base, &format!("{path}: {value}"), &changed, expected);
         }
+    }
+}
+
+/// What is switched without a restart; `model/access.rs` says in which order.
+fn security_rows() -> Vec<(&'static str, Value)> {
+    vec![
+        ("tls.issuer", json!({ "type": "Secret", "secretName": "mine" })),
+        ("tls.validity", json!("1000h")),
+        ("tls.renewBefore", json!("1h")),
+        ("tls.clientAuth", json!("Required")),
+        ("tls.internal", json!("Required")),
+        ("acl.superUserSecretRef", json!({ "name": "admin" })),
+        ("acl.enabled", json!(true)),
+        ("acl.enforcement", json!("Report")),
+        ("acl.defaultPolicy", json!("Allow")),
+    ]
+}
+
+#[test]
+fn no_field_of_tls_or_access_control_restarts_a_member() {
+    let mut before = base();
+    // An alert shows `renewBefore`.
+    before["spec"]["monitoring"] = json!({ "prometheusRule": { "enabled": true } });
+    let mut listeners = before["spec"]["listeners"].clone();
+    listeners[1]["tls"] = json!({ "mode": "Required" });
+    for (path, value) in security_rows().into_iter().chain([("listeners", listeners)]) {
+        let mut changed = before.clone();
+        *at(&mut changed["spec"], path) = value;
+        check_from(&before, path, &changed, Objects);
+        before = changed;
     }
 }
 
@@ -400,16 +429,17 @@ fn no_field_is_forgotten() {
     let rows = [rows(), controller_rows()].concat();
     let known = |leaf: &str| {
         rows.iter().any(|(path, ..)| *path == leaf || leaf.starts_with(&format!("{path}.")))
+|| security_rows().iter().any(|(path, _)| leaf.starts_with(path))
             // Zones need another field changed with them; golden files have them.
             || leaf.ends_with("scheduling.zones")
-            || ["listeners", "proxy", "acl"].iter().any(|whole| leaf == *whole || leaf.starts_with(&format!("{whole}.")))
+            || ["listeners", "proxy"].iter().any(|whole| leaf == *whole || leaf.starts_with(&format!("{whole}.")))
     };
     let forgotten: Vec<&String> = leaves.iter().filter(|leaf| !known(leaf)).collect();
     assert_eq!(forgotten, Vec::<&String>::new());
     let fields =
         schema["properties"]["spec"]["properties"]["listeners"]["items"]["properties"].as_object().unwrap();
     let of_listeners: BTreeSet<&str> =
-        listener_rows().iter().map(|(field, ..)| *field).chain(["loadBalancer"]).collect();
+        listener_rows().iter().map(|(field, ..)| *field).chain(["loadBalancer", "tls"]).collect();
     assert_eq!(fields.keys().map(String::as_str).collect::<BTreeSet<_>>(), of_listeners);
 }
 

@@ -122,7 +122,7 @@ fn clients_are_told_addresses_of_name_servers_that_lead_there() {
 /// The manifests in `deploy/`, and those of the tests.
 fn examples() -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let mut files = Vec::new();
+    let mut files = vec![folder.join("../deploy/security/secured.yaml")];
     for place in ["../deploy", "tests/manifests"] {
         let entries = fs::read_dir(folder.join(place)).unwrap().map(|entry| entry.unwrap().path());
         files.extend(entries.filter(|path| path.extension().is_some_and(|extension| extension == "yaml")));
@@ -135,6 +135,7 @@ fn objects(manifest: &str) -> Vec<Object> {
     let validated = manifest::load(manifest).unwrap();
     let mut facts = world::new_cluster(&validated);
     facts.operator.monitoring_kinds = true;
+    facts.operator.certificate_kind = true;
     let first = planner::objects(&validated, &facts, now());
     known_addresses(&mut facts, &first);
     planner::objects(&validated, &facts, now())
@@ -171,6 +172,6 @@ fn through_types(kind: Kind, json: &Value) -> Option<Value> {
         Kind::StatefulSet => through::<apps::v1::StatefulSet>(json),
         Kind::PodDisruptionBudget => through::<policy::v1::PodDisruptionBudget>(json),
         Kind::NetworkPolicy => through::<networking::v1::NetworkPolicy>(json),
-        Kind::PodMonitor | Kind::PrometheusRule => None,
+        Kind::PodMonitor | Kind::PrometheusRule | Kind::Certificate => None,
     }
 }

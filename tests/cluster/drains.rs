@@ -100,7 +100,12 @@ fn a_group_that_joins_gets_the_topics_and_groups_of_another_and_only_what_it_lac
     };
     succeed(&mut from, RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &NoFields, &group.encode());
     let asker = Asker::new();
-    let copying = Copying { from: vec![master(&cluster, 0)], to: master(&cluster, 1) };
+    let copying = Copying {
+        from: vec![master(&cluster, 0)],
+        to: master(&cluster, 1),
+        only_users: false,
+        caller: Default::default(),
+    };
     let lacks = || asker.runtime.block_on(asker.members.copies(&copying));
     let copy = || asker.runtime.block_on(asker.members.copy_metadata(&copying));
     assert_eq!((lacks(), copy(), lacks()), (Answer::Known(2), Ok(2), Answer::Known(0)));
@@ -153,6 +158,7 @@ fn what_only_a_group_has_that_goes_is_made_on_those_that_stay_and_nothing_else()
     succeed(&mut goes, RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &NoFields, &group.encode());
     let asker = Asker::new();
     let draining = Draining {
+        caller: Default::default(),
         name_servers: vec![cluster.name_server(0)],
         heirs: vec![master(&cluster, 1)],
         ..draining(&cluster)
@@ -194,6 +200,7 @@ fn master(cluster: &Cluster, group: u32) -> Master {
 
 fn draining(cluster: &Cluster) -> Draining {
     Draining {
+        caller: Default::default(),
         cluster: "default/drains".to_owned(),
         master: master(cluster, 0),
         other_masters: vec![master(cluster, 1)],

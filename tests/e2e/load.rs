@@ -26,11 +26,38 @@ pub struct Options<'a> {
     pub rate: u32,
     /// Its node: one that the scenario leaves alone.
     pub node: u32,
+    /// Without it the client signs nothing and uses plain text.
+    pub login: Option<Login<'a>>,
+}
+
+/// How a client gets into a cluster with TLS and access control.
+pub struct Login<'a> {
+    /// The ConfigMap with the authority that it trusts.
+    pub client_config: &'a str,
+    pub user: &'a str,
+    pub password: &'a str,
+}
+
+impl Login<'_> {
+    /// Returns further variables of the container, and lines that end the container and give the pod its volume.
+    fn yaml(&self) -> (String, String) {
+        let Login { client_config, user, password } = self;
+        let variables = format!(
+            ", {{ name: LOAD_USER, value: \"{user}:{password}\" }}, {{ name: JAVA_TOOL_OPTIONS, value: \"-Dtls.enable=true \
+             -Dtls.test.mode.enable=false -Dtls.client.authServer=true -Dtls.client.trustCertPath=/trust/ca.crt\" }}"
+        );
+        let volume = format!(
+            "    volumeMounts: [ {{ name: trust, mountPath: /trust }} ]
+  volumes: [ {{ name: trust, configMap: {{ name: {client_config} }} }} ]
+"
+        );
+        (variables, volume)
+    }
 }
 
 impl Default for Options<'_> {
     fn default() -> Self {
-        Options { name: "load", client: "5.3.3", rate: 200, node: 3 }
+        Options { name: "load", client: "5.3.3", rate: 200, node: 3, login: None }
     }
 }
 
@@ -77,13 +104,14 @@ impl Load {
     /// # Panics
     /// When they do not.
     pub fn start(kube: &Kube, namespace: &str, name_servers: &str, options: &Options<'_>) -> Load {
-        let Options { name, client, rate, node } = options;
+        let Options { name, client, rate, node, login } = options;
+        let (variables, volume) = login.as_ref().map(Login::yaml).unwrap_or_default();
         let metadata = format!("name: {name}, labels: {{ app: load }}");
         let more = format!(
             "    name: load
-    env: [ {{ name: MAIN, value: acceptance.Load }}, {{ name: HEAP, value: 256m }} ]
+    env: [ {{ name: MAIN, value: acceptance.Load }}, {{ name: HEAP, value: 256m }}{variables} ]
     command: [ clients, {client}, --namesrv, \"{name_servers}\", --topic, {name}, --rate, \"{rate}\" ]
-  nodeSelector: {{ kubernetes.io/hostname: node{node} }}
+{volume}  nodeSelector: {{ kubernetes.io/hostname: node{node} }}
 "
         );
         kube.apply(namespace, &client_pod(&metadata, &more));

@@ -6,6 +6,7 @@
 //! `E2E_AS_IS=1` scenarios run on what is there, without building or installing anything.
 //! With `build` as argument the images are only built; `E2E=none` does nothing at all.
 
+mod access;
 mod addresses;
 mod children;
 mod cluster;
@@ -48,6 +49,7 @@ const AT_ONCE: usize = 4;
 
 const SCENARIOS: &[Scenario] = &[
     Scenario { name: "ready", round: 1, run: examples::ready },
+    Scenario { name: "access", round: 2, run: access::access },
     Scenario { name: "children", round: 2, run: children::children },
     Scenario { name: "rules", round: 2, run: rules::rules },
     Scenario { name: "examples", round: 3, run: examples::checks },

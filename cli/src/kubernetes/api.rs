@@ -170,6 +170,8 @@ impl Kubernetes {
         match listed {
             Ok(objects) => Ok(Some(objects.into_iter().map(to_json).collect::<Result<_, _>>()?)),
             Err(kube::Error::Api(status)) if status.code == 404 => Ok(None),
+            // Few clusters have one, and roles for this command need not know cert-manager.
+            Err(kube::Error::Api(status)) if status.code == 403 && kind == Kind::Certificate => Ok(None),
             Err(error) => Err(self.in_words(&format!("list {}", kind.plural()), error)),
         }
     }

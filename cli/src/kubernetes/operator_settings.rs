@@ -28,6 +28,7 @@ pub fn operator_settings(
         namespace,
         pod_labels,
         monitoring_kinds: false,
+        certificate_kind: false,
         others_first: Vec::new(),
     }
 }

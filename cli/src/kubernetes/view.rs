@@ -26,6 +26,7 @@ pub struct View {
     /// The last manifest that the operator accepted.
     pub accepted: Option<Value>,
     monitoring_kinds: bool,
+    certificate_kind: bool,
     nodes: Answer<BTreeMap<String, NodeFacts>>,
     storage_classes: Answer<BTreeMap<String, StorageClassFacts>>,
 }
@@ -38,10 +39,11 @@ impl View {
         )?;
         let name = cluster.name.clone();
         let mut objects = BTreeMap::new();
-        let mut monitoring_kinds = false;
+        let (mut monitoring_kinds, mut certificate_kind) = (false, false);
         for kind in Kind::ALL {
             let Some(children) = kubernetes.children(kind, &name).await? else { continue };
             monitoring_kinds |= kind == Kind::PodMonitor;
+            certificate_kind |= kind == Kind::Certificate;
             for child in children {
                 let child_name = child.pointer("/metadata/name").and_then(Value::as_str).unwrap_or_default();
                 let reference = ObjectRef::new(kind, child_name);
@@ -61,6 +63,7 @@ impl View {
             claims: kubernetes.list("volume claims", &of_cluster(&name)).await?,
             accepted,
             monitoring_kinds,
+            certificate_kind,
             nodes: known(nodes, |node| node.metadata.name.clone(), NodeFacts::read),
             storage_classes: known(classes, |class| class.metadata.name.clone(), StorageClassFacts::read),
         })
@@ -70,6 +73,7 @@ impl View {
     pub fn facts(&self) -> Facts {
         let mut operator = operator_settings(&self.objects, &self.cluster.status);
         operator.monitoring_kinds = self.monitoring_kinds;
+        operator.certificate_kind = self.certificate_kind;
         Facts {
             operator,
             cluster: self.cluster.clone(),

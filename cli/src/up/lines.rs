@@ -4,7 +4,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use local::{Cluster, Event, Ready};
-use manifest::Effective;
+use manifest::cluster::{ClientAuth, TlsMode};
+use manifest::{Effective, Validated};
+use planner::names::INTERNAL;
 use serde_json::{Value, json};
 
 use crate::output::{self, Format};
@@ -19,6 +21,9 @@ pub enum Line {
 pub struct Summary {
     cluster_name: String,
     name_server: String,
+    authority: Option<PathBuf>,
+    /// The flags that commands need to get in.
+    login: String,
     data: PathBuf,
     kept: bool,
     topics_are_created: bool,
@@ -28,8 +33,11 @@ pub struct Summary {
 
 impl Summary {
     /// Collects it; `kept` says whether the data outlives the cluster, `closed` which masters take no messages.
-    pub fn of(cluster: &Cluster, effective: &Effective, kept: bool, closed: Vec<String>) -> Summary {
+    pub fn of(cluster: &Cluster, manifest: &Validated, kept: bool, closed: Vec<String>) -> Summary {
+        let effective = manifest::resolve(manifest);
         Summary {
+            authority: cluster.authority(),
+            login: login(cluster, manifest),
             cluster_name: effective.cluster_name.clone(),
             name_server: cluster.name_server_address(),
             data: cluster.data().to_owned(),
@@ -43,6 +51,10 @@ impl Summary {
         let kept = if self.kept { "" } else { "  (goes at the end; keep it with --data DIR)" };
         let usual = self.name_server == "127.0.0.1:9876";
         let address = if usual { String::new() } else { format!(" -n '{}'", self.name_server) };
+        let address = address + &self.login;
+        let authority =
+            self.authority.as_ref().map(|file| format!("\nAuthority for TLS clients: {}", file.display()));
+        let authority = authority.unwrap_or_default();
         let create = if self.topics_are_created {
             String::new()
         } else {
@@ -60,13 +72,32 @@ impl Summary {
             ),
         };
         format!(
-            "\nCluster {} is ready. Name server: {}\nData and logs: {}{kept}\n\n{next}\n\n\
+            "\nCluster {} is ready. Name server: {}{authority}\nData and logs: {}{kept}\n\n{next}\n\n\
              Ctrl-C stops the cluster.",
             self.cluster_name,
             self.name_server,
             self.data.display(),
         )
     }
+}
+
+fn login(cluster: &Cluster, manifest: &Validated) -> String {
+    let spec = &manifest.cluster().spec;
+    let mut flags = String::new();
+    if spec
+        .listeners
+        .iter()
+        .any(|listener| listener.name == INTERNAL && listener.tls.mode != TlsMode::Disabled)
+    {
+        flags += &format!(" --ca {}", cluster.authority().unwrap_or("FILE".into()).display());
+        if spec.tls.as_ref().is_some_and(|tls| tls.client_auth == ClientAuth::Required) {
+            flags += " --cert FILE --key FILE";
+        }
+    }
+    if spec.acl.enabled {
+        flags += " --user NAME --secret-file FILE";
+    }
+    flags
 }
 
 impl Line {
@@ -113,10 +144,16 @@ impl Line {
             }
             Line::Event(Event::AsWanted) => json!({ "event": "as_wanted" }),
             Line::Event(Event::Note(text)) => json!({ "event": "note", "text": text }),
-            Line::ClusterReady(summary) => json!({
-                "event": "cluster_ready", "cluster": summary.cluster_name,
-                "name_server": summary.name_server, "data": summary.data, "closed": summary.closed,
-            }),
+            Line::ClusterReady(summary) => {
+                let mut line = json!({
+                    "event": "cluster_ready", "cluster": summary.cluster_name,
+                    "name_server": summary.name_server, "data": summary.data, "closed": summary.closed,
+                });
+                if let Some(file) = &summary.authority {
+                    line["ca"] = json!(file);
+                }
+                line
+            }
         }
     }
 

@@ -1,4 +1,4 @@
-//! The cluster as the planner sees it, pure: a Kubernetes in memory, whose pods are members that somebody else runs; nothing
+//! The cluster as the planner sees it, pure but for the secrets it draws: a Kubernetes in memory, whose pods are members that somebody else runs; nothing
 //! here knows of processes and folders.
 //!
 //! | File | Idea |
@@ -8,12 +8,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use manifest::{BrokerRole, Problems, Role, Validated};
-use members::Answers;
+use members::issue::{IssueError, fill};
+use members::{Answers, Secret};
+use planner::access::{Record, sources};
 use planner::facts::{Answer, Facts, OperatorSettings, PodFacts, StorageClassFacts};
 use planner::labels::{COMPONENT, GROUP};
 use planner::names::{Names, ordinal_of};
 use planner::object::{Kind, ObjectRef};
-use planner::step::Plan;
+use planner::step::{Action, Plan, Waiting};
 use planner::world::{Errand, Taken};
 use planner::{Timestamp, plan};
 use serde_json::{Value, json};
@@ -40,6 +42,8 @@ const MOST_ROUNDS: usize = 100;
 pub(crate) struct World {
     manifest: Validated,
     pub(crate) kept: Kept,
+    /// Secrets from outside, by name; they are not kept.
+    pub(crate) secrets: BTreeMap<String, Secret>,
     /// Annotations that commands have set, over those of the manifest; they last as long as the runner.
     requests: BTreeMap<String, String>,
 }
@@ -75,8 +79,12 @@ impl World {
     /// The manifest cannot follow the one that is kept; the user changes it.
     pub(crate) fn new(manifest: Validated, kept: Kept, now: Timestamp) -> Result<World, Refused> {
         let before = kept.manifest.clone().map(manifest::validate).and_then(Result::ok);
-        let mut world =
-            World { manifest: before.unwrap_or_else(|| manifest.clone()), kept, requests: BTreeMap::new() };
+        let mut world = World {
+            manifest: before.unwrap_or_else(|| manifest.clone()),
+            kept,
+            secrets: BTreeMap::new(),
+            requests: BTreeMap::new(),
+        };
         world.follow(manifest, &Answers::default(), now)?;
         Ok(world)
     }
@@ -110,10 +118,18 @@ impl World {
     pub(crate) fn settle(&mut self, answers: &Answers, now: Timestamp) -> Settled {
         let mut settled = Settled::default();
         for _ in 0..MOST_ROUNDS {
-            let plan = plan(&self.manifest, &self.facts(answers), now);
+            let mut plan = plan(&self.manifest, &self.facts(answers), now);
             let mut wrote = false;
             for step in &plan.steps {
-                let is_written = match self.kept.world.take(&step.action, now) {
+                let taken = self.take(&step.action, now).unwrap_or_else(|error| {
+                    plan.waiting.push(Waiting {
+                        reason: "SecretUnusable",
+                        message: error.to_string(),
+                        blocked: true,
+                    });
+                    Taken::TooLate
+                });
+                let is_written = match taken {
                     Taken::Done => true,
                     Taken::Freed(claim) => {
                         settled.freed.push(claim.trim_start_matches("data-").to_owned());
@@ -143,6 +159,29 @@ impl World {
             }
         }
         settled
+    }
+
+    fn take(&mut self, action: &Action, now: Timestamp) -> Result<Taken, IssueError> {
+        let Action::Issue(issue) = action else { return Ok(self.kept.world.take(action, now)) };
+        let own = self.kept.world.objects.iter().filter(|(reference, _)| reference.kind == Kind::Secret);
+        let mut secrets = self.secrets.clone();
+        secrets
+            .extend(own.map(|(reference, secret)| (reference.name.clone(), Secret::of_json(&secret.json))));
+        Ok(self.kept.world.take(&fill(issue, &secrets, now)?, now))
+    }
+
+    /// Returns what is in the Secret that members read.
+    pub(crate) fn access(&self) -> Secret {
+        self.access_json().map(Secret::of_json).unwrap_or_default()
+    }
+
+    /// Whether some member may not have taken it over yet.
+    pub(crate) fn delivers(&self) -> bool {
+        self.access_json().and_then(Record::read).is_some_and(|record| record.delivered.is_none())
+    }
+
+    fn access_json(&self) -> Option<&Value> {
+        Some(&self.kept.world.objects.get(&ObjectRef::new(Kind::Secret, self.names().access_secret()))?.json)
     }
 
     /// Makes pods and gives them up, each with a place for its ports. Returns whether anything changed.
@@ -195,6 +234,10 @@ impl World {
         facts.storage_classes = Answer::Known(BTreeMap::from([(STORAGE_CLASS.to_owned(), class)]));
         facts.drains = answers.drains.clone();
         facts.copies = answers.copies.clone();
+        facts.mounted = answers.mounted.clone();
+        for name in sources(&self.names(), &json!(manifest.cluster().spec)) {
+            facts.secrets.insert(name.clone(), self.secrets.get(&name).map(Secret::facts));
+        }
         facts
     }
 

@@ -36,7 +36,7 @@ pub struct Brokers {
     pub flush: Flush,
     /// Where messages are kept and for how long; required.
     pub storage: Storage,
-    /// Which topics a new group starts with. Default: `CopyUnmanaged`. Operator.
+    /// Which topics a new group starts with; users and their rights are copied in any case. Default: `CopyUnmanaged`. Operator.
     pub topic_inheritance: TopicInheritance,
     /// Whether a send to an unknown topic creates it. Default: false. Live.
     pub auto_create_topics: bool,

@@ -82,7 +82,7 @@ pub struct ListenerTls {
 }
 
 /// Whether clients may or must use TLS.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, JsonSchema)]
 pub enum TlsMode {
     #[default]
     Disabled,

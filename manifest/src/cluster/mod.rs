@@ -55,7 +55,8 @@ pub use name_servers::NameServers;
 pub use observe::{LogFormat, LogLevel, Logging, Monitoring, PodMonitor, PrometheusRule};
 pub use proxy::{Autoscaling, Proxy, ProxyService, ServiceType};
 pub use security::{
-    Acl, AclPolicy, AclVersion, ClientAuth, InternalTls, IssuerRef, IssuerType, SecretRef, Tls, TlsIssuer,
+    Acl, AclPolicy, AclVersion, ClientAuth, Enforcement, InternalTls, IssuerRef, IssuerType, SecretRef, Tls,
+    TlsIssuer,
 };
 pub use status::ClusterStatus;
 pub use storage::{AccessMode, CommitLog, LostVolume, Storage, StorageType, WhenScaled};

@@ -11,7 +11,7 @@ use super::schema;
 pub struct Tls {
     /// Who issues certificates. Staged.
     pub issuer: TlsIssuer,
-    /// How long a certificate holds, a duration. Default: `2160h`. Live.
+    /// How long a certificate is valid, a duration of at least `1m`. Default: `2160h`. Live.
     #[schemars(schema_with = "schema::duration")]
     pub validity: String,
     /// How long before its end a certificate is renewed, a duration. Default: `720h`. Live.
@@ -19,7 +19,7 @@ pub struct Tls {
     pub renew_before: String,
     /// Whether clients may or must show a certificate. Default: `None`. Live.
     pub client_auth: ClientAuth,
-    /// Whether members talk to each other encrypted. Default: `Disabled`. Restart.
+    /// Whether members talk to each other encrypted. Default: `Disabled`. Staged.
     pub internal: InternalTls,
 }
 
@@ -34,7 +34,7 @@ pub struct TlsIssuer {
     /// The issuer, with type `CertManager`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub issuer_ref: Option<IssuerRef>,
-    /// The secret, with type `Secret`.
+    /// The secret with `tls.crt`, `tls.key` and, for `clientAuth`, `ca.crt`, with type `Secret`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub secret_name: Option<String>,
@@ -75,7 +75,7 @@ fn usual_issuer_group() -> String {
 }
 
 /// Whether clients may or must show a certificate.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, JsonSchema)]
 pub enum ClientAuth {
     #[default]
     None,
@@ -97,13 +97,24 @@ pub enum InternalTls {
 pub struct Acl {
     /// Whether clients must say who they are. Default: false. Live.
     pub enabled: bool,
-    /// The generation of RocketMQ's access control. Default: `V2`. Fixed.
+    /// Whether requests without the right are refused (`Enforce`), or logged, counted and served (`Report`). Default:
+    /// `Enforce`. Live.
+    pub enforcement: Enforcement,
+    /// The generation of RocketMQ's access control; `V1` is refused, `gantry access import` converts its files. Default: `V2`. Fixed.
     pub version: AclVersion,
-    /// The secret of the super user; required when enabled. Live.
+    /// The secret with `username` and `password` of the super user; required when enabled. Live.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub super_user_secret_ref: Option<SecretRef>,
     /// What holds where no policy says anything. Default: `Deny`. Live.
     pub default_policy: AclPolicy,
+}
+
+/// What becomes of requests without the right.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+pub enum Enforcement {
+    Report,
+    #[default]
+    Enforce,
 }
 
 /// A secret in the cluster's namespace.

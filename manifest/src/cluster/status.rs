@@ -327,7 +327,7 @@ pub struct StorageStatus {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Certificate {
-    /// Its secret.
+    /// Its secret and its key there.
     pub name: String,
     /// When it ends, RFC 3339.
     pub not_after: String,

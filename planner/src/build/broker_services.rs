@@ -61,7 +61,7 @@ fn of_pod(
     turned: Option<u32>,
     listener: &Listener,
 ) -> Option<Object> {
-    let listen = desired.ports(group).listen;
+    let ports = both_ports(desired, group, listener);
     let name = desired.names.broker_listener(group, ordinal, &listener.name);
     let turned = turned.filter(|_| can_turn(listener));
     let selector = pod_selector(desired, group, turned.unwrap_or(ordinal));
@@ -70,23 +70,23 @@ fn of_pod(
     let body = match listener.kind {
         ListenerType::PodIP | ListenerType::HostNetwork => return None,
         ListenerType::PodService => {
-            let mut body = cluster_ip(&selector, both_ports(listener.port, listen), true);
+            let mut body = cluster_ip(&selector, ports.to_vec(), true);
             if let Some(ip) = lost_ip(desired, group, ordinal, listener) {
                 body["spec"]["clusterIP"] = json!(ip);
             }
             body
         }
-        ListenerType::Template => cluster_ip(&selector, both_ports(listener.port, listen), true),
+        ListenerType::Template => cluster_ip(&selector, ports.to_vec(), true),
         ListenerType::NodePort => {
             let own = listener.node_port.base.map(|base| {
                 base + 10 * i32::try_from(group).unwrap_or(0) + i32::try_from(ordinal).unwrap_or(0)
             });
-            node_port(&selector, port("remoting", listener.port, listen), own)
+            node_port(&selector, ports[0].clone(), own)
         }
         ListenerType::LoadBalancer => {
             let vars = Vars::of(desired, group, ordinal);
             annotations = balancer_annotations(&listener.load_balancer, &vars);
-            balancer(&selector, both_ports(listener.port, listen), &listener.load_balancer)
+            balancer(&selector, ports.to_vec(), &listener.load_balancer)
         }
     };
     if turned.is_some() {
@@ -104,7 +104,7 @@ fn master(desired: &Desired, group: u32) -> Object {
     let Some(internal) = desired.internal() else {
         unreachable!("a validated manifest has a listener named {INTERNAL}")
     };
-    let ports = both_ports(internal.port, desired.ports(group).listen);
+    let ports = both_ports(desired, group, internal).to_vec();
     let body = cluster_ip(&pod_selector(desired, group, master), ports, false);
     object(desired, Part::Group(group), Kind::Service, &name, body)
 }
@@ -116,9 +116,14 @@ fn pod_selector(desired: &Desired, group: u32, ordinal: u32) -> BTreeMap<String,
     ])
 }
 
-/// A client that sends by the fast port takes the one two below the port it was told.
-fn both_ports(listener: i32, listen: i32) -> Vec<Value> {
-    vec![port("remoting", listener, listen), port("fast", listener - 2, listen - 2)]
+/// A client that sends by the fast port takes the one two below the port it was told; that must be no way around TLS.
+fn both_ports(desired: &Desired, group: u32, listener: &Listener) -> [Value; 2] {
+    let listen = desired.ports(group).listen;
+    let secure = desired.secure_port(group).filter(|_| desired.requires_tls(listener));
+    [
+        port("remoting", listener.port, secure.unwrap_or(listen)),
+        port("fast", listener.port - 2, secure.unwrap_or(listen - 2)),
+    ]
 }
 
 /// Leads from a port of the pod's own node to the pod, and from no other node.

@@ -7,7 +7,7 @@ use super::container::{self, Container};
 use super::name_servers::stateful_set;
 use super::pod::{self, Pod};
 use super::static_config::{self, INTERNAL_FOLDER};
-use super::{SECRET_KEYS, object};
+use super::{SECRET_KEYS, access_files, object};
 use crate::desired::Desired;
 use crate::labels::{CLUSTER_UID, CONTROLLED, Part};
 use crate::names::DATA;
@@ -65,8 +65,10 @@ fn broker_container(desired: &Desired, group: u32) -> Value {
                 ("health", ports.health),
                 ("admin", ports.admin),
             ]
+            .into_iter()
+            .chain(desired.secure_port(group).map(|port| ("secure", port)))
             .map(|(name, port)| (name.to_owned(), port))
-            .to_vec(),
+            .collect(),
             mounts: mounts(),
             resources: &desired.spec().brokers.resources,
         },
@@ -91,6 +93,7 @@ pub(super) fn mounts() -> Vec<(&'static str, &'static str)> {
         ("static", "/etc/gantry/static"),
         ("live", "/etc/gantry/live"),
         ("internal", INTERNAL_FOLDER),
+        access_files::MOUNT,
     ]
 }
 
@@ -101,6 +104,7 @@ pub(super) fn settings_volumes(desired: &Desired, static_config: &str, live_conf
         json!({ "name": "static", "configMap": { "name": static_config } }),
         json!({ "name": "live", "configMap": { "name": live_config } }),
         json!({ "name": "internal", "secret": { "secretName": desired.names.internal_secret(), "items": keys } }),
+        access_files::volume(desired),
     ]
 }
 

@@ -5,12 +5,15 @@ use std::collections::BTreeMap;
 use serde_json::json;
 
 use super::{endpoints, object};
+use crate::access::{SERVER, text};
 use crate::desired::Desired;
 use crate::labels::Part;
 use crate::object::{Kind, Object};
+use crate::seen::child;
 use crate::shape::Shape;
 
-/// Returns the settings: `namesrvAddr` by names, `namesrvAddr.ips` by addresses, `namesrvAddr.<listener>` for others.
+/// Returns the settings: `namesrvAddr` by names, `namesrvAddr.ips` by addresses, `namesrvAddr.<listener>` for others; with
+/// TLS `ca.crt`.
 pub(super) fn build(desired: &Desired, shape: &Shape) -> Object {
     let found = endpoints::endpoints(desired, shape.name_servers.listed);
     let mut data = BTreeMap::from([("clusterName".to_owned(), desired.effective.cluster_name.clone())]);
@@ -21,9 +24,24 @@ pub(super) fn build(desired: &Desired, shape: &Shape) -> Object {
     };
     put("namesrvAddr", found.name_servers);
     put("namesrvAddr.ips", found.name_server_ips);
+    put(SERVER.authorities, authorities(desired));
     for (listener, addresses) in found.by_listener {
         put(&format!("namesrvAddr.{listener}"), Some(addresses.join(";")));
     }
     let name = desired.names.client_config();
     object(desired, Part::Cluster, Kind::ConfigMap, &name, json!({ "data": data }))
+}
+
+/// A rehearsal does not know what is in the Secret, and leaves what was published.
+fn authorities(desired: &Desired) -> Option<String> {
+    desired.spec().tls.as_ref()?;
+    let secret = child(desired, Kind::Secret, &desired.names.access_secret());
+    let published = || {
+        let config = child(desired, Kind::ConfigMap, &desired.names.client_config())?;
+        config.json["data"][SERVER.authorities].as_str().map(str::to_owned)
+    };
+    match secret.filter(|secret| secret.json["type"].is_string()) {
+        Some(secret) => text(&secret.json, SERVER.authorities),
+        None => published(),
+    }
 }

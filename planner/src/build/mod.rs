@@ -14,9 +14,11 @@ use crate::labels::{INTENT_HASH, Part};
 use crate::object::{Kind, Object, ObjectRef};
 use crate::shape::Shape;
 
+pub(crate) mod access_files;
 pub(crate) mod addresses;
 pub(crate) mod broker_services;
 pub(crate) mod brokers;
+pub(crate) mod certificates;
 mod client_config;
 mod container;
 pub(crate) mod controllers;
@@ -39,7 +41,8 @@ pub(crate) mod static_config;
 /// is applied, and when, is the plan's.
 pub fn objects(validated: &Validated, facts: &Facts, now: Timestamp) -> Vec<Object> {
     let desired = Desired::new(validated, facts, now);
-    build(&desired, &Shape::fresh(&desired))
+    let shape = Shape::fresh(&desired);
+    [build(&desired, &shape), crate::plan::access::decide(&desired, &shape).objects].concat()
 }
 
 /// Returns all objects in the order in which they are made: what others need comes first.
@@ -47,6 +50,7 @@ pub(crate) fn build(desired: &Desired, shape: &Shape) -> Vec<Object> {
     let mut objects = vec![service_account::build(desired), internal_secret(desired)];
     objects.extend(name_server_services::build(desired, shape));
     objects.extend(broker_services::build(desired, shape));
+    objects.extend(certificates::build(desired, shape));
     objects.push(static_config::name_servers(desired));
     objects.push(client_config::build(desired, shape));
     objects.extend(network_policies::build(desired, shape));
@@ -86,7 +90,7 @@ fn object(desired: &Desired, part: Part, kind: Kind, name: &str, body: Value) ->
 /// something could be left in them of what they had been.
 const WAY_OF_WRITING: u32 = 2;
 
-fn annotated(
+pub(crate) fn annotated(
     desired: &Desired,
     part: Part,
     kind: Kind,

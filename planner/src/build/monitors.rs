@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::object;
+use crate::access::SERVERS;
 use crate::desired::Desired;
 use crate::labels::Part;
 use crate::manual;
@@ -152,6 +153,7 @@ fn alerts(desired: &Desired) -> Value {
             summary: "delayed messages and retries of {{ $labels.pod }} come {{ $value | humanizeDuration }} late",
         },
     ];
+    alerts.extend(of_access(desired));
     // A sum of no pods is nothing and would be no alert.
     let summary = format!("no name server of {namespace}/{cluster} is ready: clients find no routes");
     if !desired.spec().stopped {
@@ -166,6 +168,34 @@ fn alerts(desired: &Desired) -> Value {
         alerts.extend(controllers.iter().flat_map(|pods| of_failover(namespace, pods, &ready(pods))));
     }
     alerts.into_iter().map(|alert| alert.json(cluster)).collect()
+}
+
+/// By what all servers say, where the manifest has TLS or access control.
+fn of_access(desired: &Desired) -> Vec<Alert<'static>> {
+    let (cluster, namespace) = (&desired.names.cluster, &desired.names.namespace);
+    let pods = format!("namespace=\"{namespace}\",pod=~\"{cluster}-({})-.+\"", SERVERS.join("|"));
+    let expiring = desired.spec().tls.is_some().then(|| Alert {
+        name: "GantryCertificateExpiring",
+        reason: "Expiring",
+        severity: "critical",
+        after: "1m",
+        expression: format!(
+            "(gantry_certificate_not_after_seconds{{{pods}}} > 0) - time() < {}",
+            desired.renew_before_s() / 2
+        ),
+        summary: "the {{ $labels.certificate }} certificate of {{ $labels.pod }} expires in {{ $value | humanizeDuration }}",
+    });
+    let guessed = desired.spec().acl.enabled.then(|| Alert {
+        name: "GantryWrongSignatures",
+        reason: "WrongSignatures",
+        severity: "warning",
+        after: "10m",
+        expression: format!(
+            "sum(increase(gantry_refused_requests_total{{{pods},reason=\"signature\"}}[5m])) > 0"
+        ),
+        summary: "requests keep coming with a wrong password",
+    });
+    expiring.into_iter().chain(guessed).collect()
 }
 
 /// By what controllers say; only their leader tells of groups. `ready` speaks for those that do not run.

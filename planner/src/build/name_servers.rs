@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::container::{self, Container};
 use super::pod::{self, Pod};
-use super::{object, static_config};
+use super::{access_files, object, static_config};
 use crate::desired::{Desired, HEALTH};
 use crate::labels::Part;
 use crate::object::{Kind, Object};
@@ -38,7 +38,7 @@ pub(crate) fn template(desired: &Desired) -> Value {
             image: desired.spec().image.overrides.namesrv.as_deref(),
             args: vec!["run".to_owned(), "--config=/etc/gantry/static/$(POD_NAME).properties".to_owned()],
             ports,
-            mounts: vec![("static", "/etc/gantry/static"), ("data", "/data")],
+            mounts: vec![("static", "/etc/gantry/static"), ("data", "/data"), access_files::MOUNT],
             resources: &spec.resources,
         },
     );
@@ -51,6 +51,7 @@ pub(crate) fn template(desired: &Desired) -> Value {
             volumes: vec![
                 json!({ "name": "static", "configMap": { "name": static_config } }),
                 json!({ "name": "data", "emptyDir": {} }),
+                access_files::volume(desired),
             ],
             grace_s: GRACE_S,
             host_network: false,

@@ -57,8 +57,9 @@ fn brokers(desired: &Desired, group: u32) -> Object {
         true => Vec::new(),
         false => peers(&given, &[own_group.clone(), operator(desired)]),
     };
+    let of_clients: Vec<i32> = [listen, listen - 2].into_iter().chain(desired.secure_port(group)).collect();
     let rules = vec![
-        rule(&[listen, listen - 2], clients),
+        rule(&of_clients, clients),
         rule(&[ha], vec![own_group]),
         rule(&[admin], vec![operator(desired)]),
         rule(&[health], Vec::new()),

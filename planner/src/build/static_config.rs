@@ -9,7 +9,7 @@ use manifest::units::parse_quantity;
 use serde_json::json;
 
 use super::live_config::is_live;
-use super::{controllers, object};
+use super::{access_files, controllers, object};
 use crate::desired::{ADMIN, CONTROLLER, Desired, HEALTH};
 use crate::facts::Leader;
 use crate::hash::hash8;
@@ -35,6 +35,7 @@ pub(crate) fn name_servers(desired: &Desired) -> Object {
     let files = (0..MOST_NAME_SERVERS).map(|ordinal| {
         let mut settings = desired.effective.name_servers.config.clone();
         settings.extend(logging(desired));
+        settings.extend(access_files::settings("namesrv"));
         put(&mut settings, "bindAddress", "0.0.0.0");
         put(&mut settings, "healthPort", HEALTH);
         put(&mut settings, "kvConfigPath", "/data/kvConfig.json");
@@ -53,6 +54,7 @@ pub(crate) fn name_servers(desired: &Desired) -> Object {
 pub(super) fn controllers(desired: &Desired) -> Object {
     let files = (0..MOST_CONTROLLERS).map(|ordinal| {
         let mut settings = BTreeMap::from(logging(desired));
+        settings.extend(access_files::settings("controller"));
         put(&mut settings, "adminPort", ADMIN);
         put(&mut settings, "adminTokenFile", format!("{INTERNAL_FOLDER}/token"));
         put(&mut settings, "bindAddress", "0.0.0.0");
@@ -83,6 +85,10 @@ pub(crate) fn group(desired: &Desired, group: u32) -> Object {
         put(&mut settings, "haListenPort", ports.ha);
         put(&mut settings, "healthPort", ports.health);
         put(&mut settings, "listenPort", ports.listen);
+        settings.extend(access_files::settings("broker"));
+        if let Some(port) = desired.secure_port(group) {
+            put(&mut settings, "secureListenPort", port);
+        }
         if let Some(bytes) = space(desired) {
             put(&mut settings, "storeSpaceBytes", bytes);
         }

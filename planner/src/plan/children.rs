@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::{Outcome, ensure, groups_that_run, volumes};
+use super::{Outcome, access, ensure, groups_that_run, volumes};
 use crate::build::SECRET_KEYS;
 use crate::desired::Desired;
 use crate::facts::Observed;
@@ -36,11 +36,7 @@ pub(super) fn ensure_children(
             continue;
         };
         if observed.foreign {
-            let message = format!(
-                "{} exists and belongs to someone else; delete it, or name the cluster differently",
-                object.reference
-            );
-            outcome.waiting.push(Waiting { reason: "NameCollision", message, blocked: true });
+            outcome.waiting.push(collision(&object.reference));
             continue;
         }
         // Whoever does not read what is in secrets, as `gantry plan` does not, reads no type either.
@@ -89,6 +85,12 @@ pub(super) fn ensure_children(
             false => {}
         }
     }
+}
+
+pub(super) fn collision(reference: &ObjectRef) -> Waiting {
+    let message =
+        format!("{reference} exists and belongs to someone else; delete it, or name the cluster differently");
+    Waiting { reason: "NameCollision", message, blocked: true }
 }
 
 fn create(object: &Object) -> Step {
@@ -163,6 +165,7 @@ pub(super) fn delete_leftovers(desired: &Desired, seen: &Seen, built: &[Object],
                     former.entry(of.to_owned()).or_default().push((reference, observed.created));
                 }
             }
+            _ if access::owns(desired, reference) => {}
             _ => gone.push(reference),
         }
     }

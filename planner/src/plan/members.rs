@@ -93,8 +93,14 @@ pub(super) fn hand_over(desired: &Desired, outcome: &mut Outcome) {
     }
 }
 
+/// Whether a new group gets anything from the others. Without their users it would refuse every client.
+pub(super) fn inherits(desired: &Desired) -> bool {
+    let spec = desired.spec();
+    spec.brokers.topic_inheritance != TopicInheritance::None || spec.acl.super_user_secret_ref.is_some()
+}
+
 pub(super) fn copy_metadata(desired: &Desired, seen: &Seen, outcome: &mut Outcome) {
-    if desired.spec().brokers.topic_inheritance == TopicInheritance::None {
+    if !inherits(desired) {
         return;
     }
     let ready = |index: &u32| seen.groups.get(index).is_some_and(SeenGroup::master_is_ready);

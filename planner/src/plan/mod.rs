@@ -32,6 +32,7 @@ pub use ensure::{drift, same_amount};
 pub(crate) use restarts::OTHERS_FIRST;
 pub use window::closed_window;
 
+pub(crate) mod access;
 mod children;
 mod claims;
 pub(crate) mod controllers;
@@ -186,6 +187,9 @@ fn reconcile(desired: &Desired, seen: &Seen, outcome: &mut Outcome) {
     for (_, group, volumes) in with_volumes() {
         make_anew(group, volumes, outcome);
     }
+    let access = access::decide(desired, &shape);
+    outcome.steps.extend(access.steps);
+    outcome.waiting.extend(access.waiting);
     ensure_children(desired, &built, outcome, &mut disruptions);
     delete_leftovers(desired, seen, &built, outcome);
     for (index, group, volumes) in with_volumes() {
@@ -196,6 +200,7 @@ fn reconcile(desired: &Desired, seen: &Seen, outcome: &mut Outcome) {
     // What is told to members holds nothing up but what needs it, and that waits for their answers.
     let held_up = !outcome.steps.is_empty();
     push(desired, seen, &built, outcome);
+    outcome.steps.extend(access.touches);
     outcome.steps.extend(initialization::initialize(desired, seen, &outcome.raft));
     outcome.waiting.extend(initialization::without_leader(desired, seen, &outcome.raft));
     outcome.steps.extend(orders::forget(desired, seen, &outcome.records));

@@ -1,8 +1,9 @@
 //! What decides about groups, gathered from facts; `groups.rs` and `scale_in.rs` decide.
 
 use k8s_openapi::jiff::Timestamp;
-use manifest::cluster::{TopicInheritance, WhenScaled};
+use manifest::cluster::WhenScaled;
 
+use super::members::inherits;
 use super::scale_in::Progress;
 use super::told::{is_confirmed, permission_since, told_permission, unconfirmed};
 use super::{Outcome, groups, scale_in};
@@ -97,10 +98,7 @@ fn takes_messages(desired: &Desired, seen: &Seen, group: u32) -> bool {
 }
 
 pub(super) fn has_joined(desired: &Desired, seen: &Seen, group: u32) -> bool {
-    let complete = match desired.spec().brokers.topic_inheritance {
-        TopicInheritance::None => true,
-        TopicInheritance::CopyUnmanaged => desired.facts.copies.get(&group) == Some(&Answer::Known(0)),
-    };
+    let complete = !inherits(desired) || desired.facts.copies.get(&group) == Some(&Answer::Known(0));
     complete
         && seen.groups.get(&group).is_some_and(|group| group.role.all_ready())
         && is_confirmed(desired, seen, group)

@@ -9,6 +9,7 @@ use manifest::{Validated, resolve};
 
 use super::controllers::Controllers;
 use super::is_slow;
+use crate::access::Record;
 use crate::build::live_config;
 use crate::facts::{Answer, DrainFacts, ElectionFacts, Facts, Leader, MemberFacts, PodFacts, StoreState};
 use crate::labels::{CONTROLLED, GROUP, STORE_ID};
@@ -72,6 +73,7 @@ impl Stage {
             nodes: facts.nodes,
             drains: facts.drains,
             copies: facts.copies,
+            secrets: facts.secrets,
             ..Facts::default()
         };
         let mut stage = Stage {
@@ -134,6 +136,7 @@ impl Stage {
         let starting = pods.values().filter(|pod| !pod.ready && !self.stuck.contains(&pod.uid));
         self.starting = starting.map(|pod| pod.uid.clone()).collect();
         self.run_controllers();
+        self.update_volumes();
         for group in &self.world.cluster.status.brokers.group_statuses {
             let Ok(index) = u32::try_from(group.index) else { continue };
             if group.state == GroupState::Joining {
@@ -143,6 +146,14 @@ impl Stage {
             let read = DrainFacts { routes_are_read_only: true, ..DrainFacts::default() };
             self.beside.drains.insert(index, Answer::Known(read));
         }
+    }
+
+    /// Kubelets bring the members' Secret to all pods.
+    fn update_volumes(&mut self) {
+        let secret = self.world.objects.get(&ObjectRef::new(Kind::Secret, self.names.access_secret()));
+        let Some(record) = secret.and_then(|secret| Record::read(&secret.json)) else { return };
+        let pods = self.world.pods.values().filter(|pod| pod.mounts_access);
+        self.beside.mounted = pods.map(|pod| (pod.name.clone(), Answer::Known(record.revision))).collect();
     }
 
     /// Controllers elect, and brokers take their roles.

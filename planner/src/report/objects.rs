@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::facts::Observed;
-use crate::labels::{INTENT_HASH, NAME_SERVERS_SINCE, PERMISSION_SINCE, TEMPLATE_HASH};
+use crate::labels::{CONTENTS, INTENT_HASH, NAME_SERVERS_SINCE, PERMISSION_SINCE, TEMPLATE_HASH};
 use crate::object::ObjectRef;
 use crate::{properties, same_amount};
 
@@ -42,7 +42,7 @@ pub struct PathChange {
 }
 
 /// Annotations that follow from the rest of their object, or from the time.
-const BOOKKEEPING: [&str; 4] = [INTENT_HASH, TEMPLATE_HASH, PERMISSION_SINCE, NAME_SERVERS_SINCE];
+const BOOKKEEPING: [&str; 5] = [CONTENTS, INTENT_HASH, TEMPLATE_HASH, PERMISSION_SINCE, NAME_SERVERS_SINCE];
 /// Settings likewise.
 const REVISION: &str = "configRevision";
 
@@ -77,6 +77,10 @@ fn of_object(before: &Value, after: &Value, owned: &Value, paths: &mut Vec<PathC
     for part in ["labels", "annotations"] {
         let of = |json: &Value| json["metadata"][part].clone();
         differ(&format!("metadata.{part}"), &of(before), &of(after), &of(owned), paths);
+    }
+    // What is in a Secret is neither read nor shown.
+    if after["kind"] == "Secret" {
+        return;
     }
     let fields: BTreeSet<&String> =
         [before, after].into_iter().filter_map(Value::as_object).flat_map(|object| object.keys()).collect();

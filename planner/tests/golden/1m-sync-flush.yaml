@@ -228,82 +228,118 @@ spec:
 apiVersion: v1
 data:
   one-sync-namesrv-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   one-sync-namesrv-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   one-sync-namesrv-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   one-sync-namesrv-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   one-sync-namesrv-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   one-sync-namesrv-5.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   one-sync-namesrv-6.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   one-sync-namesrv-7.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   one-sync-namesrv-8.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: d8bfc6e69ee9cc07
+    gantry.rs/intent-hash: 3caa139084b00d53
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: one-sync
@@ -312,7 +348,7 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
     gantry.rs/cluster: one-sync
     gantry.rs/component: namesrv
-  name: one-sync-namesrv-3d6954f9
+  name: one-sync-namesrv-84f98fa6
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -389,7 +425,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 398d3b767c3a122a
+    gantry.rs/intent-hash: 62550e03caf15b09
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: one-sync
@@ -414,6 +450,8 @@ spec:
     - port: 10911
       protocol: TCP
     - port: 10909
+      protocol: TCP
+    - port: 10910
       protocol: TCP
   - from:
     - podSelector:
@@ -449,7 +487,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6ca116ec298c4a0d
+    gantry.rs/intent-hash: 368b2bf3fb4579c4
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: one-sync
@@ -480,7 +518,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 7664df3dd99b7cc3
+        gantry.rs/template-hash: 67881cda881a0b3c
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: one-sync
@@ -576,6 +614,8 @@ spec:
           name: static
         - mountPath: /data
           name: data
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -597,16 +637,20 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: one-sync-namesrv-3d6954f9
+          name: one-sync-namesrv-84f98fa6
         name: static
       - emptyDir: {}
         name: data
+      - name: gantry-access
+        secret:
+          secretName: one-sync-access
   updateStrategy:
     type: OnDelete
 ---
 apiVersion: v1
 data:
   one-sync-broker-0-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -616,9 +660,14 @@ data:
     drainTimeoutMillis=60000
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   one-sync-broker-0-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -629,9 +678,14 @@ data:
     haListenPort=10912
     haMasterAddress=one-sync-broker-0-0.one-sync-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   one-sync-broker-0-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -642,9 +696,14 @@ data:
     haListenPort=10912
     haMasterAddress=one-sync-broker-0-0.one-sync-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   one-sync-broker-0-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -655,9 +714,14 @@ data:
     haListenPort=10912
     haMasterAddress=one-sync-broker-0-0.one-sync-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   one-sync-broker-0-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -668,13 +732,17 @@ data:
     haListenPort=10912
     haMasterAddress=one-sync-broker-0-0.one-sync-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: d50b0fa3697c6d87
+    gantry.rs/intent-hash: 0ba026e5cd1afc71
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: one-sync
@@ -684,7 +752,7 @@ metadata:
     gantry.rs/cluster: one-sync
     gantry.rs/component: broker
     gantry.rs/group: "0"
-  name: one-sync-broker-0-72c550db
+  name: one-sync-broker-0-5e6c7e5b
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -745,7 +813,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 01d13428fe450a7b
+    gantry.rs/intent-hash: 0f24c4be93259ce1
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: one-sync
@@ -780,7 +848,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: c4c9009ac1910c9a
+        gantry.rs/template-hash: 680ae6c8340016a7
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: one-sync
@@ -869,6 +937,9 @@ spec:
         - containerPort: 5558
           name: admin
           protocol: TCP
+        - containerPort: 10910
+          name: secure
+          protocol: TCP
         readinessProbe:
           failureThreshold: 2
           httpGet:
@@ -900,6 +971,8 @@ spec:
           name: live
         - mountPath: /etc/gantry/internal
           name: internal
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -922,7 +995,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: one-sync-broker-0-72c550db
+          name: one-sync-broker-0-5e6c7e5b
         name: static
       - configMap:
           name: one-sync-broker-0-live
@@ -933,6 +1006,9 @@ spec:
           - key: token
             path: token
           secretName: one-sync-internal
+      - name: gantry-access
+        secret:
+          secretName: one-sync-access
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -952,3 +1028,27 @@ spec:
       resources:
         requests:
           storage: 20Gi
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
+    gantry.rs/intent-hash: b0fffc9a460522b8
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: one-sync
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: one-sync
+  name: one-sync-access
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: one-sync
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque

@@ -379,82 +379,118 @@ spec:
 apiVersion: v1
 data:
   two-slaves-async-namesrv-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-slaves-async-namesrv-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-slaves-async-namesrv-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-slaves-async-namesrv-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-slaves-async-namesrv-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-slaves-async-namesrv-5.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-slaves-async-namesrv-6.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-slaves-async-namesrv-7.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-slaves-async-namesrv-8.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 7364e3fde275ba97
+    gantry.rs/intent-hash: b0cdba0b6dc8734e
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-slaves-async
@@ -463,7 +499,7 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
     gantry.rs/cluster: two-slaves-async
     gantry.rs/component: namesrv
-  name: two-slaves-async-namesrv-e256c1fc
+  name: two-slaves-async-namesrv-dd7cbad7
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -541,7 +577,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 0a69b90fdb7996cc
+    gantry.rs/intent-hash: 6e4e7736461de967
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-async
@@ -566,6 +602,8 @@ spec:
     - port: 10911
       protocol: TCP
     - port: 10909
+      protocol: TCP
+    - port: 10910
       protocol: TCP
   - from:
     - podSelector:
@@ -601,7 +639,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6c559fb21df884ea
+    gantry.rs/intent-hash: 9b1afdb86e250891
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-async
@@ -626,6 +664,8 @@ spec:
     - port: 10911
       protocol: TCP
     - port: 10909
+      protocol: TCP
+    - port: 10910
       protocol: TCP
   - from:
     - podSelector:
@@ -721,7 +761,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: df9a3b82a84466d5
+    gantry.rs/intent-hash: b4d3530845980157
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-slaves-async
@@ -752,7 +792,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: baeaf4867b46d112
+        gantry.rs/template-hash: 944a3912b0066a69
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: two-slaves-async
@@ -848,6 +888,8 @@ spec:
           name: static
         - mountPath: /data
           name: data
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -869,16 +911,20 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: two-slaves-async-namesrv-e256c1fc
+          name: two-slaves-async-namesrv-dd7cbad7
         name: static
       - emptyDir: {}
         name: data
+      - name: gantry-access
+        secret:
+          secretName: two-slaves-async-access
   updateStrategy:
     type: OnDelete
 ---
 apiVersion: v1
 data:
   two-slaves-async-broker-0-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -888,9 +934,14 @@ data:
     drainTimeoutMillis=60000
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-slaves-async-broker-0-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -901,9 +952,14 @@ data:
     haListenPort=10912
     haMasterAddress=two-slaves-async-broker-0-0.two-slaves-async-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-slaves-async-broker-0-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -914,9 +970,14 @@ data:
     haListenPort=10912
     haMasterAddress=two-slaves-async-broker-0-0.two-slaves-async-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-slaves-async-broker-0-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -927,9 +988,14 @@ data:
     haListenPort=10912
     haMasterAddress=two-slaves-async-broker-0-0.two-slaves-async-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-slaves-async-broker-0-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -940,13 +1006,17 @@ data:
     haListenPort=10912
     haMasterAddress=two-slaves-async-broker-0-0.two-slaves-async-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: df848230d85cdd38
+    gantry.rs/intent-hash: 7f5a42e44c9a6bb7
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-async
@@ -956,7 +1026,7 @@ metadata:
     gantry.rs/cluster: two-slaves-async
     gantry.rs/component: broker
     gantry.rs/group: "0"
-  name: two-slaves-async-broker-0-27cb8f34
+  name: two-slaves-async-broker-0-93e4a7ad
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -1037,7 +1107,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 514bf1483bdae17f
+    gantry.rs/intent-hash: a19320ec06315e1f
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-async
@@ -1072,7 +1142,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: f3be97e9c52c24e8
+        gantry.rs/template-hash: 4b9e2de3c2c76d37
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: two-slaves-async
@@ -1161,6 +1231,9 @@ spec:
         - containerPort: 5558
           name: admin
           protocol: TCP
+        - containerPort: 10910
+          name: secure
+          protocol: TCP
         readinessProbe:
           failureThreshold: 2
           httpGet:
@@ -1192,6 +1265,8 @@ spec:
           name: live
         - mountPath: /etc/gantry/internal
           name: internal
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -1214,7 +1289,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: two-slaves-async-broker-0-27cb8f34
+          name: two-slaves-async-broker-0-93e4a7ad
         name: static
       - configMap:
           name: two-slaves-async-broker-0-live
@@ -1225,6 +1300,9 @@ spec:
           - key: token
             path: token
           secretName: two-slaves-async-internal
+      - name: gantry-access
+        secret:
+          secretName: two-slaves-async-access
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -1248,6 +1326,7 @@ spec:
 apiVersion: v1
 data:
   two-slaves-async-broker-1-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1257,9 +1336,14 @@ data:
     drainTimeoutMillis=60000
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-slaves-async-broker-1-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1270,9 +1354,14 @@ data:
     haListenPort=10912
     haMasterAddress=two-slaves-async-broker-1-0.two-slaves-async-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-slaves-async-broker-1-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1283,9 +1372,14 @@ data:
     haListenPort=10912
     haMasterAddress=two-slaves-async-broker-1-0.two-slaves-async-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-slaves-async-broker-1-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1296,9 +1390,14 @@ data:
     haListenPort=10912
     haMasterAddress=two-slaves-async-broker-1-0.two-slaves-async-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-slaves-async-broker-1-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1309,13 +1408,17 @@ data:
     haListenPort=10912
     haMasterAddress=two-slaves-async-broker-1-0.two-slaves-async-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6899fbbcc0b3867c
+    gantry.rs/intent-hash: 49964e7ea32d19f4
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-async
@@ -1325,7 +1428,7 @@ metadata:
     gantry.rs/cluster: two-slaves-async
     gantry.rs/component: broker
     gantry.rs/group: "1"
-  name: two-slaves-async-broker-1-c70f7b60
+  name: two-slaves-async-broker-1-fbd36998
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -1406,7 +1509,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: b2c8de1072eea801
+    gantry.rs/intent-hash: fc873477a352d0ce
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-async
@@ -1441,7 +1544,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 311eaff9ede86e13
+        gantry.rs/template-hash: 2cd88b923bde9a4b
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: two-slaves-async
@@ -1530,6 +1633,9 @@ spec:
         - containerPort: 5558
           name: admin
           protocol: TCP
+        - containerPort: 10910
+          name: secure
+          protocol: TCP
         readinessProbe:
           failureThreshold: 2
           httpGet:
@@ -1561,6 +1667,8 @@ spec:
           name: live
         - mountPath: /etc/gantry/internal
           name: internal
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -1583,7 +1691,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: two-slaves-async-broker-1-c70f7b60
+          name: two-slaves-async-broker-1-fbd36998
         name: static
       - configMap:
           name: two-slaves-async-broker-1-live
@@ -1594,6 +1702,9 @@ spec:
           - key: token
             path: token
           secretName: two-slaves-async-internal
+      - name: gantry-access
+        secret:
+          secretName: two-slaves-async-access
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -1613,3 +1724,27 @@ spec:
       resources:
         requests:
           storage: 100Gi
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
+    gantry.rs/intent-hash: 5e6ee0b0bb656db2
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: two-slaves-async
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: two-slaves-async
+  name: two-slaves-async-access
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: two-slaves-async
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque

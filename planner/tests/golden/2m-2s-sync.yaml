@@ -379,82 +379,118 @@ spec:
 apiVersion: v1
 data:
   two-slaves-sync-namesrv-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-slaves-sync-namesrv-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-slaves-sync-namesrv-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-slaves-sync-namesrv-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-slaves-sync-namesrv-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-slaves-sync-namesrv-5.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-slaves-sync-namesrv-6.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-slaves-sync-namesrv-7.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-slaves-sync-namesrv-8.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 10c6b8d8c48264fe
+    gantry.rs/intent-hash: 871137dbe833088f
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-slaves-sync
@@ -463,7 +499,7 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
     gantry.rs/cluster: two-slaves-sync
     gantry.rs/component: namesrv
-  name: two-slaves-sync-namesrv-38ce63fb
+  name: two-slaves-sync-namesrv-4567c314
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -541,7 +577,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6bf2cee3ce5d0b86
+    gantry.rs/intent-hash: c753d9c1d00e2e19
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-sync
@@ -566,6 +602,8 @@ spec:
     - port: 10911
       protocol: TCP
     - port: 10909
+      protocol: TCP
+    - port: 10910
       protocol: TCP
   - from:
     - podSelector:
@@ -601,7 +639,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: a2deb5c462207f78
+    gantry.rs/intent-hash: 79565d4cffb54aa7
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-sync
@@ -626,6 +664,8 @@ spec:
     - port: 10911
       protocol: TCP
     - port: 10909
+      protocol: TCP
+    - port: 10910
       protocol: TCP
   - from:
     - podSelector:
@@ -721,7 +761,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 5c8d91a3dff9ce88
+    gantry.rs/intent-hash: 2ff4ab933892c76f
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-slaves-sync
@@ -752,7 +792,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 231c4f423e12897d
+        gantry.rs/template-hash: 77af661877c2d8e6
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: two-slaves-sync
@@ -848,6 +888,8 @@ spec:
           name: static
         - mountPath: /data
           name: data
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -869,16 +911,20 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: two-slaves-sync-namesrv-38ce63fb
+          name: two-slaves-sync-namesrv-4567c314
         name: static
       - emptyDir: {}
         name: data
+      - name: gantry-access
+        secret:
+          secretName: two-slaves-sync-access
   updateStrategy:
     type: OnDelete
 ---
 apiVersion: v1
 data:
   two-slaves-sync-broker-0-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -888,9 +934,14 @@ data:
     drainTimeoutMillis=60000
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-slaves-sync-broker-0-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -901,9 +952,14 @@ data:
     haListenPort=10912
     haMasterAddress=two-slaves-sync-broker-0-0.two-slaves-sync-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-slaves-sync-broker-0-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -914,9 +970,14 @@ data:
     haListenPort=10912
     haMasterAddress=two-slaves-sync-broker-0-0.two-slaves-sync-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-slaves-sync-broker-0-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -927,9 +988,14 @@ data:
     haListenPort=10912
     haMasterAddress=two-slaves-sync-broker-0-0.two-slaves-sync-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-slaves-sync-broker-0-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -940,13 +1006,17 @@ data:
     haListenPort=10912
     haMasterAddress=two-slaves-sync-broker-0-0.two-slaves-sync-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: abfe4d945fec6dfa
+    gantry.rs/intent-hash: 21b22a4647494e45
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-sync
@@ -956,7 +1026,7 @@ metadata:
     gantry.rs/cluster: two-slaves-sync
     gantry.rs/component: broker
     gantry.rs/group: "0"
-  name: two-slaves-sync-broker-0-62e32edb
+  name: two-slaves-sync-broker-0-26ba0391
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -1037,7 +1107,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 42b1d76c1e4261fe
+    gantry.rs/intent-hash: d818aea1c652b639
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-sync
@@ -1072,7 +1142,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: ab7f7f5d7fac0357
+        gantry.rs/template-hash: 01c88cc7b2ff2cd8
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: two-slaves-sync
@@ -1161,6 +1231,9 @@ spec:
         - containerPort: 5558
           name: admin
           protocol: TCP
+        - containerPort: 10910
+          name: secure
+          protocol: TCP
         readinessProbe:
           failureThreshold: 2
           httpGet:
@@ -1192,6 +1265,8 @@ spec:
           name: live
         - mountPath: /etc/gantry/internal
           name: internal
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -1214,7 +1289,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: two-slaves-sync-broker-0-62e32edb
+          name: two-slaves-sync-broker-0-26ba0391
         name: static
       - configMap:
           name: two-slaves-sync-broker-0-live
@@ -1225,6 +1300,9 @@ spec:
           - key: token
             path: token
           secretName: two-slaves-sync-internal
+      - name: gantry-access
+        secret:
+          secretName: two-slaves-sync-access
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -1248,6 +1326,7 @@ spec:
 apiVersion: v1
 data:
   two-slaves-sync-broker-1-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1257,9 +1336,14 @@ data:
     drainTimeoutMillis=60000
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-slaves-sync-broker-1-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1270,9 +1354,14 @@ data:
     haListenPort=10912
     haMasterAddress=two-slaves-sync-broker-1-0.two-slaves-sync-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-slaves-sync-broker-1-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1283,9 +1372,14 @@ data:
     haListenPort=10912
     haMasterAddress=two-slaves-sync-broker-1-0.two-slaves-sync-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-slaves-sync-broker-1-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1296,9 +1390,14 @@ data:
     haListenPort=10912
     haMasterAddress=two-slaves-sync-broker-1-0.two-slaves-sync-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-slaves-sync-broker-1-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1309,13 +1408,17 @@ data:
     haListenPort=10912
     haMasterAddress=two-slaves-sync-broker-1-0.two-slaves-sync-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 37a938a4f644429d
+    gantry.rs/intent-hash: 92fa193f23a6f2ed
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-sync
@@ -1325,7 +1428,7 @@ metadata:
     gantry.rs/cluster: two-slaves-sync
     gantry.rs/component: broker
     gantry.rs/group: "1"
-  name: two-slaves-sync-broker-1-edd8b234
+  name: two-slaves-sync-broker-1-8ef528b6
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -1406,7 +1509,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 5b61b6b0e0273680
+    gantry.rs/intent-hash: e0e349ebd3921777
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-slaves-sync
@@ -1441,7 +1544,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: d43fd1287d3ff6e1
+        gantry.rs/template-hash: a5b26fc09133abd9
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: two-slaves-sync
@@ -1530,6 +1633,9 @@ spec:
         - containerPort: 5558
           name: admin
           protocol: TCP
+        - containerPort: 10910
+          name: secure
+          protocol: TCP
         readinessProbe:
           failureThreshold: 2
           httpGet:
@@ -1561,6 +1667,8 @@ spec:
           name: live
         - mountPath: /etc/gantry/internal
           name: internal
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -1583,7 +1691,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: two-slaves-sync-broker-1-edd8b234
+          name: two-slaves-sync-broker-1-8ef528b6
         name: static
       - configMap:
           name: two-slaves-sync-broker-1-live
@@ -1594,6 +1702,9 @@ spec:
           - key: token
             path: token
           secretName: two-slaves-sync-internal
+      - name: gantry-access
+        secret:
+          secretName: two-slaves-sync-access
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -1613,3 +1724,27 @@ spec:
       resources:
         requests:
           storage: 100Gi
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
+    gantry.rs/intent-hash: e84c6c71cd43539e
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: two-slaves-sync
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: two-slaves-sync
+  name: two-slaves-sync-access
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: two-slaves-sync
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque

@@ -301,82 +301,118 @@ spec:
 apiVersion: v1
 data:
   two-async-namesrv-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-async-namesrv-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-async-namesrv-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-async-namesrv-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-async-namesrv-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-async-namesrv-5.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-async-namesrv-6.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-async-namesrv-7.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-async-namesrv-8.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 6935511a785d7b76
+    gantry.rs/intent-hash: 1e862d01fe90b021
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-async
@@ -385,7 +421,7 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
     gantry.rs/cluster: two-async
     gantry.rs/component: namesrv
-  name: two-async-namesrv-02d49dc0
+  name: two-async-namesrv-35098880
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -462,7 +498,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: eda8885260620e1e
+    gantry.rs/intent-hash: 15db9318053495dd
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-async
@@ -487,6 +523,8 @@ spec:
     - port: 10911
       protocol: TCP
     - port: 10909
+      protocol: TCP
+    - port: 10910
       protocol: TCP
   - from:
     - podSelector:
@@ -522,7 +560,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 24a722c5c29e2762
+    gantry.rs/intent-hash: ed9aa7d26ca537a1
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-async
@@ -547,6 +585,8 @@ spec:
     - port: 10911
       protocol: TCP
     - port: 10909
+      protocol: TCP
+    - port: 10910
       protocol: TCP
   - from:
     - podSelector:
@@ -642,7 +682,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 539aa6c8c227c63b
+    gantry.rs/intent-hash: f23fb7647234674e
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-async
@@ -673,7 +713,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 23f296e27965c61b
+        gantry.rs/template-hash: ea93133061fecf63
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: two-async
@@ -769,6 +809,8 @@ spec:
           name: static
         - mountPath: /data
           name: data
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -790,16 +832,20 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: two-async-namesrv-02d49dc0
+          name: two-async-namesrv-35098880
         name: static
       - emptyDir: {}
         name: data
+      - name: gantry-access
+        secret:
+          secretName: two-async-access
   updateStrategy:
     type: OnDelete
 ---
 apiVersion: v1
 data:
   two-async-broker-0-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -809,9 +855,14 @@ data:
     drainTimeoutMillis=60000
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-async-broker-0-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -822,9 +873,14 @@ data:
     haListenPort=10912
     haMasterAddress=two-async-broker-0-0.two-async-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-async-broker-0-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -835,9 +891,14 @@ data:
     haListenPort=10912
     haMasterAddress=two-async-broker-0-0.two-async-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-async-broker-0-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -848,9 +909,14 @@ data:
     haListenPort=10912
     haMasterAddress=two-async-broker-0-0.two-async-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-async-broker-0-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -861,13 +927,17 @@ data:
     haListenPort=10912
     haMasterAddress=two-async-broker-0-0.two-async-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 53578043095b1314
+    gantry.rs/intent-hash: 205cda8b9e138e71
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-async
@@ -877,7 +947,7 @@ metadata:
     gantry.rs/cluster: two-async
     gantry.rs/component: broker
     gantry.rs/group: "0"
-  name: two-async-broker-0-d08139bd
+  name: two-async-broker-0-d833b03b
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -938,7 +1008,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 661116c496debf11
+    gantry.rs/intent-hash: 76cc77636848b4f6
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-async
@@ -973,7 +1043,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: c0611c5793d39b1d
+        gantry.rs/template-hash: d0ac60fdfc14d4a4
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: two-async
@@ -1062,6 +1132,9 @@ spec:
         - containerPort: 5558
           name: admin
           protocol: TCP
+        - containerPort: 10910
+          name: secure
+          protocol: TCP
         readinessProbe:
           failureThreshold: 2
           httpGet:
@@ -1093,6 +1166,8 @@ spec:
           name: live
         - mountPath: /etc/gantry/internal
           name: internal
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -1115,7 +1190,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: two-async-broker-0-d08139bd
+          name: two-async-broker-0-d833b03b
         name: static
       - configMap:
           name: two-async-broker-0-live
@@ -1126,6 +1201,9 @@ spec:
           - key: token
             path: token
           secretName: two-async-internal
+      - name: gantry-access
+        secret:
+          secretName: two-async-access
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -1149,6 +1227,7 @@ spec:
 apiVersion: v1
 data:
   two-async-broker-1-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1158,9 +1237,14 @@ data:
     drainTimeoutMillis=60000
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-async-broker-1-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1171,9 +1255,14 @@ data:
     haListenPort=10912
     haMasterAddress=two-async-broker-1-0.two-async-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-async-broker-1-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1184,9 +1273,14 @@ data:
     haListenPort=10912
     haMasterAddress=two-async-broker-1-0.two-async-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-async-broker-1-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1197,9 +1291,14 @@ data:
     haListenPort=10912
     haMasterAddress=two-async-broker-1-0.two-async-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-async-broker-1-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1210,13 +1309,17 @@ data:
     haListenPort=10912
     haMasterAddress=two-async-broker-1-0.two-async-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: ff06695564187f63
+    gantry.rs/intent-hash: b81131eff2593d36
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-async
@@ -1226,7 +1329,7 @@ metadata:
     gantry.rs/cluster: two-async
     gantry.rs/component: broker
     gantry.rs/group: "1"
-  name: two-async-broker-1-3166c8fe
+  name: two-async-broker-1-fee626ce
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -1287,7 +1390,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 293f8feabe34817a
+    gantry.rs/intent-hash: 7b7b340bec302f06
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-async
@@ -1322,7 +1425,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 1a5bcc407ee7f61f
+        gantry.rs/template-hash: 491c2638c5c71ea2
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: two-async
@@ -1411,6 +1514,9 @@ spec:
         - containerPort: 5558
           name: admin
           protocol: TCP
+        - containerPort: 10910
+          name: secure
+          protocol: TCP
         readinessProbe:
           failureThreshold: 2
           httpGet:
@@ -1442,6 +1548,8 @@ spec:
           name: live
         - mountPath: /etc/gantry/internal
           name: internal
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -1464,7 +1572,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: two-async-broker-1-3166c8fe
+          name: two-async-broker-1-fee626ce
         name: static
       - configMap:
           name: two-async-broker-1-live
@@ -1475,6 +1583,9 @@ spec:
           - key: token
             path: token
           secretName: two-async-internal
+      - name: gantry-access
+        secret:
+          secretName: two-async-access
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -1494,3 +1605,27 @@ spec:
       resources:
         requests:
           storage: 100Gi
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
+    gantry.rs/intent-hash: 5148ea57c8fac6e8
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: two-async
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: two-async
+  name: two-async-access
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: two-async
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque

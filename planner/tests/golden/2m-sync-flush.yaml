@@ -301,82 +301,118 @@ spec:
 apiVersion: v1
 data:
   two-sync-namesrv-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-sync-namesrv-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-sync-namesrv-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-sync-namesrv-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-sync-namesrv-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-sync-namesrv-5.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-sync-namesrv-6.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-sync-namesrv-7.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   two-sync-namesrv-8.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: b42eb882cccfe5c6
+    gantry.rs/intent-hash: d303e428301ca7b5
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-sync
@@ -385,7 +421,7 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
     gantry.rs/cluster: two-sync
     gantry.rs/component: namesrv
-  name: two-sync-namesrv-333c0285
+  name: two-sync-namesrv-03e16274
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -462,7 +498,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 0e2581b59337b88e
+    gantry.rs/intent-hash: 2093193bf6dbf3d5
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-sync
@@ -487,6 +523,8 @@ spec:
     - port: 10911
       protocol: TCP
     - port: 10909
+      protocol: TCP
+    - port: 10910
       protocol: TCP
   - from:
     - podSelector:
@@ -522,7 +560,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: b22dba09df9d6ac6
+    gantry.rs/intent-hash: bc31f43a70272c05
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-sync
@@ -547,6 +585,8 @@ spec:
     - port: 10911
       protocol: TCP
     - port: 10909
+      protocol: TCP
+    - port: 10910
       protocol: TCP
   - from:
     - podSelector:
@@ -642,7 +682,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 9e04529cff89cf83
+    gantry.rs/intent-hash: 119c2f0f40d141a0
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: two-sync
@@ -673,7 +713,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 7cd785e363a54230
+        gantry.rs/template-hash: 8c80dad1219200ea
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: two-sync
@@ -769,6 +809,8 @@ spec:
           name: static
         - mountPath: /data
           name: data
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -790,16 +832,20 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: two-sync-namesrv-333c0285
+          name: two-sync-namesrv-03e16274
         name: static
       - emptyDir: {}
         name: data
+      - name: gantry-access
+        secret:
+          secretName: two-sync-access
   updateStrategy:
     type: OnDelete
 ---
 apiVersion: v1
 data:
   two-sync-broker-0-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -809,9 +855,14 @@ data:
     drainTimeoutMillis=60000
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-sync-broker-0-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -822,9 +873,14 @@ data:
     haListenPort=10912
     haMasterAddress=two-sync-broker-0-0.two-sync-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-sync-broker-0-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -835,9 +891,14 @@ data:
     haListenPort=10912
     haMasterAddress=two-sync-broker-0-0.two-sync-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-sync-broker-0-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -848,9 +909,14 @@ data:
     haListenPort=10912
     haMasterAddress=two-sync-broker-0-0.two-sync-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-sync-broker-0-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -861,13 +927,17 @@ data:
     haListenPort=10912
     haMasterAddress=two-sync-broker-0-0.two-sync-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: f1fa1803f200c199
+    gantry.rs/intent-hash: dc7910e81554ed31
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-sync
@@ -877,7 +947,7 @@ metadata:
     gantry.rs/cluster: two-sync
     gantry.rs/component: broker
     gantry.rs/group: "0"
-  name: two-sync-broker-0-11cea946
+  name: two-sync-broker-0-a982a96d
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -938,7 +1008,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 21762476386a3683
+    gantry.rs/intent-hash: b047192de1e012cd
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-sync
@@ -973,7 +1043,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 166b18bc95b8ec54
+        gantry.rs/template-hash: 1b91578be44a2af9
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: two-sync
@@ -1062,6 +1132,9 @@ spec:
         - containerPort: 5558
           name: admin
           protocol: TCP
+        - containerPort: 10910
+          name: secure
+          protocol: TCP
         readinessProbe:
           failureThreshold: 2
           httpGet:
@@ -1093,6 +1166,8 @@ spec:
           name: live
         - mountPath: /etc/gantry/internal
           name: internal
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -1115,7 +1190,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: two-sync-broker-0-11cea946
+          name: two-sync-broker-0-a982a96d
         name: static
       - configMap:
           name: two-sync-broker-0-live
@@ -1126,6 +1201,9 @@ spec:
           - key: token
             path: token
           secretName: two-sync-internal
+      - name: gantry-access
+        secret:
+          secretName: two-sync-access
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -1149,6 +1227,7 @@ spec:
 apiVersion: v1
 data:
   two-sync-broker-1-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1158,9 +1237,14 @@ data:
     drainTimeoutMillis=60000
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-sync-broker-1-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1171,9 +1255,14 @@ data:
     haListenPort=10912
     haMasterAddress=two-sync-broker-1-0.two-sync-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-sync-broker-1-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1184,9 +1273,14 @@ data:
     haListenPort=10912
     haMasterAddress=two-sync-broker-1-0.two-sync-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-sync-broker-1-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1197,9 +1291,14 @@ data:
     haListenPort=10912
     haMasterAddress=two-sync-broker-1-0.two-sync-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   two-sync-broker-1-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1210,13 +1309,17 @@ data:
     haListenPort=10912
     haMasterAddress=two-sync-broker-1-0.two-sync-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: a213c1ea06cdd7be
+    gantry.rs/intent-hash: 3006aa2f5d5a185a
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-sync
@@ -1226,7 +1329,7 @@ metadata:
     gantry.rs/cluster: two-sync
     gantry.rs/component: broker
     gantry.rs/group: "1"
-  name: two-sync-broker-1-3a1a04b3
+  name: two-sync-broker-1-88f9d749
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -1287,7 +1390,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 8a339548511ee102
+    gantry.rs/intent-hash: 5b83f43a1083e814
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: two-sync
@@ -1322,7 +1425,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: f01d2c1cb408640c
+        gantry.rs/template-hash: 01c1b6cf5629c221
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: two-sync
@@ -1411,6 +1514,9 @@ spec:
         - containerPort: 5558
           name: admin
           protocol: TCP
+        - containerPort: 10910
+          name: secure
+          protocol: TCP
         readinessProbe:
           failureThreshold: 2
           httpGet:
@@ -1442,6 +1548,8 @@ spec:
           name: live
         - mountPath: /etc/gantry/internal
           name: internal
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -1464,7 +1572,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: two-sync-broker-1-3a1a04b3
+          name: two-sync-broker-1-88f9d749
         name: static
       - configMap:
           name: two-sync-broker-1-live
@@ -1475,6 +1583,9 @@ spec:
           - key: token
             path: token
           secretName: two-sync-internal
+      - name: gantry-access
+        secret:
+          secretName: two-sync-access
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -1494,3 +1605,27 @@ spec:
       resources:
         requests:
           storage: 100Gi
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
+    gantry.rs/intent-hash: 9777cbc15ac8dc60
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: two-sync
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: two-sync
+  name: two-sync-access
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: two-sync
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque

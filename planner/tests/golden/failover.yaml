@@ -457,82 +457,118 @@ spec:
 apiVersion: v1
 data:
   failover-namesrv-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   failover-namesrv-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   failover-namesrv-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   failover-namesrv-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   failover-namesrv-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   failover-namesrv-5.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   failover-namesrv-6.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   failover-namesrv-7.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   failover-namesrv-8.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 5e2d87d6a036818d
+    gantry.rs/intent-hash: 8e395a1870ba1759
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: failover
@@ -541,7 +577,7 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
     gantry.rs/cluster: failover
     gantry.rs/component: namesrv
-  name: failover-namesrv-bd24a23f
+  name: failover-namesrv-e4d0998e
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -665,7 +701,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 2a8f88d2917e345e
+    gantry.rs/intent-hash: 0ea6ed9a7395b7d1
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: failover
@@ -690,6 +726,8 @@ spec:
     - port: 10911
       protocol: TCP
     - port: 10909
+      protocol: TCP
+    - port: 10910
       protocol: TCP
   - from:
     - podSelector:
@@ -725,7 +763,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 302f4324ca2cf382
+    gantry.rs/intent-hash: 0e0b1a58aee89ced
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: failover
@@ -750,6 +788,8 @@ spec:
     - port: 10911
       protocol: TCP
     - port: 10909
+      protocol: TCP
+    - port: 10910
       protocol: TCP
   - from:
     - podSelector:
@@ -875,7 +915,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: adc3380db172c33a
+    gantry.rs/intent-hash: dd7fcf42c9069099
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: failover
@@ -906,7 +946,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: da5ff772e5364a77
+        gantry.rs/template-hash: 43a7e47bef00c86a
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: failover
@@ -1002,6 +1042,8 @@ spec:
           name: static
         - mountPath: /data
           name: data
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -1023,10 +1065,13 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: failover-namesrv-bd24a23f
+          name: failover-namesrv-e4d0998e
         name: static
       - emptyDir: {}
         name: data
+      - name: gantry-access
+        secret:
+          secretName: failover-access
   updateStrategy:
     type: OnDelete
 ---
@@ -1068,55 +1113,75 @@ spec:
 apiVersion: v1
 data:
   failover-controller-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
     brokerClusterName=failover
     controllerAddress=failover-controller-0.failover-controller-hl.default.svc.cluster.local:9878
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=9878
     logFormat=json
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-controller.properties
   failover-controller-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
     brokerClusterName=failover
     controllerAddress=failover-controller-1.failover-controller-hl.default.svc.cluster.local:9878
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=9878
     logFormat=json
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-controller.properties
   failover-controller-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
     brokerClusterName=failover
     controllerAddress=failover-controller-2.failover-controller-hl.default.svc.cluster.local:9878
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=9878
     logFormat=json
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-controller.properties
   failover-controller-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
     brokerClusterName=failover
     controllerAddress=failover-controller-3.failover-controller-hl.default.svc.cluster.local:9878
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=9878
     logFormat=json
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-controller.properties
   failover-controller-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
     brokerClusterName=failover
     controllerAddress=failover-controller-4.failover-controller-hl.default.svc.cluster.local:9878
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=9878
     logFormat=json
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-controller.properties
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 03cc0c1f4d32920d
+    gantry.rs/intent-hash: 24032b26c75236bf
   labels:
     app.kubernetes.io/component: controller
     app.kubernetes.io/instance: failover
@@ -1125,7 +1190,7 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
     gantry.rs/cluster: failover
     gantry.rs/component: controller
-  name: failover-controller-67ad83ab
+  name: failover-controller-7fc21d17
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -1196,7 +1261,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: add303681e65a185
+    gantry.rs/intent-hash: 7ca12bff9a3339d9
   labels:
     app.kubernetes.io/component: controller
     app.kubernetes.io/instance: failover
@@ -1229,7 +1294,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 7c13101187ef9422
+        gantry.rs/template-hash: 401eeefe17d4b656
       labels:
         app.kubernetes.io/component: controller
         app.kubernetes.io/instance: failover
@@ -1334,6 +1399,8 @@ spec:
           name: live
         - mountPath: /etc/gantry/internal
           name: internal
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -1355,7 +1422,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: failover-controller-67ad83ab
+          name: failover-controller-7fc21d17
         name: static
       - configMap:
           name: failover-controller-live
@@ -1366,6 +1433,9 @@ spec:
           - key: token
             path: token
           secretName: failover-internal
+      - name: gantry-access
+        secret:
+          secretName: failover-access
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -1388,6 +1458,7 @@ spec:
 apiVersion: v1
 data:
   failover-broker-0-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1398,9 +1469,14 @@ data:
     enableControllerMode=true
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   failover-broker-0-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1411,9 +1487,14 @@ data:
     enableControllerMode=true
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   failover-broker-0-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1424,9 +1505,14 @@ data:
     enableControllerMode=true
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   failover-broker-0-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1437,9 +1523,14 @@ data:
     enableControllerMode=true
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   failover-broker-0-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1450,13 +1541,17 @@ data:
     enableControllerMode=true
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 57f6cc94204dc07f
+    gantry.rs/intent-hash: f9a6ebba22f4e996
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: failover
@@ -1466,7 +1561,7 @@ metadata:
     gantry.rs/cluster: failover
     gantry.rs/component: broker
     gantry.rs/group: "0"
-  name: failover-broker-0-df26b136
+  name: failover-broker-0-bb6716a6
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -1564,7 +1659,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 65225b34830eb694
+    gantry.rs/intent-hash: 56dedf846449e423
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: failover
@@ -1600,7 +1695,7 @@ spec:
     metadata:
       annotations:
         gantry.rs/controlled: "true"
-        gantry.rs/template-hash: 6850c8e0f1976be3
+        gantry.rs/template-hash: ccc95daaa883b73f
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: failover
@@ -1689,6 +1784,9 @@ spec:
         - containerPort: 5558
           name: admin
           protocol: TCP
+        - containerPort: 10910
+          name: secure
+          protocol: TCP
         readinessProbe:
           failureThreshold: 2
           httpGet:
@@ -1720,6 +1818,8 @@ spec:
           name: live
         - mountPath: /etc/gantry/internal
           name: internal
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -1742,7 +1842,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: failover-broker-0-df26b136
+          name: failover-broker-0-bb6716a6
         name: static
       - configMap:
           name: failover-broker-0-live
@@ -1753,6 +1853,9 @@ spec:
           - key: token
             path: token
           secretName: failover-internal
+      - name: gantry-access
+        secret:
+          secretName: failover-access
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -1776,6 +1879,7 @@ spec:
 apiVersion: v1
 data:
   failover-broker-1-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1786,9 +1890,14 @@ data:
     enableControllerMode=true
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   failover-broker-1-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1799,9 +1908,14 @@ data:
     enableControllerMode=true
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   failover-broker-1-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1812,9 +1926,14 @@ data:
     enableControllerMode=true
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   failover-broker-1-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1825,9 +1944,14 @@ data:
     enableControllerMode=true
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   failover-broker-1-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1838,13 +1962,17 @@ data:
     enableControllerMode=true
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: ef2737e70f3db43b
+    gantry.rs/intent-hash: a4e8a011ec3e4801
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: failover
@@ -1854,7 +1982,7 @@ metadata:
     gantry.rs/cluster: failover
     gantry.rs/component: broker
     gantry.rs/group: "1"
-  name: failover-broker-1-4f58ed17
+  name: failover-broker-1-d40192bf
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -1952,7 +2080,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: f568b64af21fc5e2
+    gantry.rs/intent-hash: ffba57c9067ea8e5
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: failover
@@ -1988,7 +2116,7 @@ spec:
     metadata:
       annotations:
         gantry.rs/controlled: "true"
-        gantry.rs/template-hash: 3bc9db98b13fb53e
+        gantry.rs/template-hash: 43c12e1d262dee8b
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: failover
@@ -2077,6 +2205,9 @@ spec:
         - containerPort: 5558
           name: admin
           protocol: TCP
+        - containerPort: 10910
+          name: secure
+          protocol: TCP
         readinessProbe:
           failureThreshold: 2
           httpGet:
@@ -2108,6 +2239,8 @@ spec:
           name: live
         - mountPath: /etc/gantry/internal
           name: internal
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -2130,7 +2263,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: failover-broker-1-4f58ed17
+          name: failover-broker-1-d40192bf
         name: static
       - configMap:
           name: failover-broker-1-live
@@ -2141,6 +2274,9 @@ spec:
           - key: token
             path: token
           secretName: failover-internal
+      - name: gantry-access
+        secret:
+          secretName: failover-access
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -2160,3 +2296,27 @@ spec:
       resources:
         requests:
           storage: 100Gi
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
+    gantry.rs/intent-hash: a9acebe466dee880
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: failover
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: failover
+  name: failover-access
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: failover
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque

@@ -609,91 +609,127 @@ spec:
 apiVersion: v1
 data:
   in-and-out-namesrv-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     listenerPorts=external=9877
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   in-and-out-namesrv-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     listenerPorts=external=9877
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   in-and-out-namesrv-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     listenerPorts=external=9877
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   in-and-out-namesrv-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     listenerPorts=external=9877
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   in-and-out-namesrv-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     listenerPorts=external=9877
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   in-and-out-namesrv-5.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     listenerPorts=external=9877
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   in-and-out-namesrv-6.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     listenerPorts=external=9877
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   in-and-out-namesrv-7.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     listenerPorts=external=9877
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   in-and-out-namesrv-8.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     listenerPorts=external=9877
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: e50474d51978623d
+    gantry.rs/intent-hash: 16e8d0b6983a8c52
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: in-and-out
@@ -702,7 +738,7 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
     gantry.rs/cluster: in-and-out
     gantry.rs/component: namesrv
-  name: in-and-out-namesrv-735902b3
+  name: in-and-out-namesrv-6a497cff
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -816,7 +852,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 27a391ba8d051b2a
+    gantry.rs/intent-hash: 078520f4ebef0f39
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
@@ -857,6 +893,8 @@ spec:
       protocol: TCP
     - port: 10909
       protocol: TCP
+    - port: 10910
+      protocol: TCP
   - from:
     - podSelector:
         matchLabels:
@@ -891,7 +929,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 74c93942a6864bb7
+    gantry.rs/intent-hash: 23ac70b05260c674
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
@@ -931,6 +969,8 @@ spec:
     - port: 10911
       protocol: TCP
     - port: 10909
+      protocol: TCP
+    - port: 10910
       protocol: TCP
   - from:
     - podSelector:
@@ -1026,7 +1066,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 2a84bce15d844fa4
+    gantry.rs/intent-hash: 9933d1c3321aef00
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: in-and-out
@@ -1057,7 +1097,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: cbfdb655144a23cc
+        gantry.rs/template-hash: 6c7d6a6ca0dc02b4
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: in-and-out
@@ -1156,6 +1196,8 @@ spec:
           name: static
         - mountPath: /data
           name: data
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -1177,16 +1219,20 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: in-and-out-namesrv-735902b3
+          name: in-and-out-namesrv-6a497cff
         name: static
       - emptyDir: {}
         name: data
+      - name: gantry-access
+        secret:
+          secretName: in-and-out-access
   updateStrategy:
     type: OnDelete
 ---
 apiVersion: v1
 data:
   in-and-out-broker-0-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1196,9 +1242,14 @@ data:
     drainTimeoutMillis=60000
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   in-and-out-broker-0-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1209,9 +1260,14 @@ data:
     haListenPort=10912
     haMasterAddress=in-and-out-broker-0-0.in-and-out-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   in-and-out-broker-0-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1222,9 +1278,14 @@ data:
     haListenPort=10912
     haMasterAddress=in-and-out-broker-0-0.in-and-out-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   in-and-out-broker-0-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1235,9 +1296,14 @@ data:
     haListenPort=10912
     haMasterAddress=in-and-out-broker-0-0.in-and-out-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   in-and-out-broker-0-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1248,13 +1314,17 @@ data:
     haListenPort=10912
     haMasterAddress=in-and-out-broker-0-0.in-and-out-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: a9b758ca2c8934be
+    gantry.rs/intent-hash: 883aa87bf405e921
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
@@ -1264,7 +1334,7 @@ metadata:
     gantry.rs/cluster: in-and-out
     gantry.rs/component: broker
     gantry.rs/group: "0"
-  name: in-and-out-broker-0-a3446366
+  name: in-and-out-broker-0-990cd821
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -1345,7 +1415,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 508d254c90998cc8
+    gantry.rs/intent-hash: ba825a272237e8d2
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
@@ -1380,7 +1450,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: d79824180425a419
+        gantry.rs/template-hash: 6b014d33a4918cc3
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: in-and-out
@@ -1469,6 +1539,9 @@ spec:
         - containerPort: 5558
           name: admin
           protocol: TCP
+        - containerPort: 10910
+          name: secure
+          protocol: TCP
         readinessProbe:
           failureThreshold: 2
           httpGet:
@@ -1500,6 +1573,8 @@ spec:
           name: live
         - mountPath: /etc/gantry/internal
           name: internal
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -1522,7 +1597,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: in-and-out-broker-0-a3446366
+          name: in-and-out-broker-0-990cd821
         name: static
       - configMap:
           name: in-and-out-broker-0-live
@@ -1533,6 +1608,9 @@ spec:
           - key: token
             path: token
           secretName: in-and-out-internal
+      - name: gantry-access
+        secret:
+          secretName: in-and-out-access
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -1556,6 +1634,7 @@ spec:
 apiVersion: v1
 data:
   in-and-out-broker-1-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1565,9 +1644,14 @@ data:
     drainTimeoutMillis=60000
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   in-and-out-broker-1-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1578,9 +1662,14 @@ data:
     haListenPort=10912
     haMasterAddress=in-and-out-broker-1-0.in-and-out-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   in-and-out-broker-1-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1591,9 +1680,14 @@ data:
     haListenPort=10912
     haMasterAddress=in-and-out-broker-1-0.in-and-out-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   in-and-out-broker-1-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1604,9 +1698,14 @@ data:
     haListenPort=10912
     haMasterAddress=in-and-out-broker-1-0.in-and-out-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   in-and-out-broker-1-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1617,13 +1716,17 @@ data:
     haListenPort=10912
     haMasterAddress=in-and-out-broker-1-0.in-and-out-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: b64590119d403419
+    gantry.rs/intent-hash: c4522e757cd978b8
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
@@ -1633,7 +1736,7 @@ metadata:
     gantry.rs/cluster: in-and-out
     gantry.rs/component: broker
     gantry.rs/group: "1"
-  name: in-and-out-broker-1-0e65545d
+  name: in-and-out-broker-1-64caf8f5
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -1714,7 +1817,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: fb63fb2028404028
+    gantry.rs/intent-hash: 99ab1a8c71aefb1d
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: in-and-out
@@ -1749,7 +1852,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 5b73aa41b98b2eb9
+        gantry.rs/template-hash: 957acc223d2d6935
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: in-and-out
@@ -1838,6 +1941,9 @@ spec:
         - containerPort: 5558
           name: admin
           protocol: TCP
+        - containerPort: 10910
+          name: secure
+          protocol: TCP
         readinessProbe:
           failureThreshold: 2
           httpGet:
@@ -1869,6 +1975,8 @@ spec:
           name: live
         - mountPath: /etc/gantry/internal
           name: internal
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -1891,7 +1999,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: in-and-out-broker-1-0e65545d
+          name: in-and-out-broker-1-64caf8f5
         name: static
       - configMap:
           name: in-and-out-broker-1-live
@@ -1902,6 +2010,9 @@ spec:
           - key: token
             path: token
           secretName: in-and-out-internal
+      - name: gantry-access
+        secret:
+          secretName: in-and-out-access
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -1921,3 +2032,27 @@ spec:
       resources:
         requests:
           storage: 100Gi
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
+    gantry.rs/intent-hash: bf7b2e2d173098b1
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: in-and-out
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: in-and-out
+  name: in-and-out-access
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: in-and-out
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque

@@ -690,91 +690,127 @@ spec:
 apiVersion: v1
 data:
   outside-namesrv-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     listenerPorts=node=9877,balancer=9878,named=19876
     logFormat=text
     logLevel=warn
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   outside-namesrv-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     listenerPorts=node=9877,balancer=9878,named=19876
     logFormat=text
     logLevel=warn
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   outside-namesrv-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     listenerPorts=node=9877,balancer=9878,named=19876
     logFormat=text
     logLevel=warn
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   outside-namesrv-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     listenerPorts=node=9877,balancer=9878,named=19876
     logFormat=text
     logLevel=warn
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   outside-namesrv-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     listenerPorts=node=9877,balancer=9878,named=19876
     logFormat=text
     logLevel=warn
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   outside-namesrv-5.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     listenerPorts=node=9877,balancer=9878,named=19876
     logFormat=text
     logLevel=warn
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   outside-namesrv-6.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     listenerPorts=node=9877,balancer=9878,named=19876
     logFormat=text
     logLevel=warn
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   outside-namesrv-7.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     listenerPorts=node=9877,balancer=9878,named=19876
     logFormat=text
     logLevel=warn
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   outside-namesrv-8.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     listenerPorts=node=9877,balancer=9878,named=19876
     logFormat=text
     logLevel=warn
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1bb69dc8d7c34398
+    gantry.rs/intent-hash: 8b33f283e9122bd8
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: outside
@@ -783,7 +819,7 @@ metadata:
     app.kubernetes.io/version: 0.2.0_build.7
     gantry.rs/cluster: outside
     gantry.rs/component: namesrv
-  name: outside-namesrv-6a02da07
+  name: outside-namesrv-a5fad459
   namespace: messaging
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -941,7 +977,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: df24137350753175
+    gantry.rs/intent-hash: e4c45e599a04acbe
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
@@ -987,6 +1023,8 @@ spec:
     - port: 10911
       protocol: TCP
     - port: 10909
+      protocol: TCP
+    - port: 10910
       protocol: TCP
   - from:
     - podSelector:
@@ -1052,7 +1090,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 1cafaef377327354
+    gantry.rs/intent-hash: 1962dcd4bd9ecb23
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: outside
@@ -1083,7 +1121,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 467c70bc23d66c6b
+        gantry.rs/template-hash: e6ce6bd90c45377e
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: outside
@@ -1191,6 +1229,8 @@ spec:
           name: static
         - mountPath: /data
           name: data
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       imagePullSecrets:
       - name: registry
@@ -1206,16 +1246,20 @@ spec:
       terminationGracePeriodSeconds: 30
       volumes:
       - configMap:
-          name: outside-namesrv-6a02da07
+          name: outside-namesrv-a5fad459
         name: static
       - emptyDir: {}
         name: data
+      - name: gantry-access
+        secret:
+          secretName: outside-access
   updateStrategy:
     type: OnDelete
 ---
 apiVersion: v1
 data:
   outside-broker-0-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1225,10 +1269,15 @@ data:
     drainTimeoutMillis=90000
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=text
     maxMessageSize=8MiB
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   outside-broker-0-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1239,10 +1288,15 @@ data:
     haListenPort=10912
     haMasterAddress=outside-broker-0-0.outside-broker-hl.messaging.svc.example.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=text
     maxMessageSize=8MiB
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   outside-broker-0-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1253,10 +1307,15 @@ data:
     haListenPort=10912
     haMasterAddress=outside-broker-0-0.outside-broker-hl.messaging.svc.example.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=text
     maxMessageSize=8MiB
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   outside-broker-0-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1267,10 +1326,15 @@ data:
     haListenPort=10912
     haMasterAddress=outside-broker-0-0.outside-broker-hl.messaging.svc.example.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=text
     maxMessageSize=8MiB
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   outside-broker-0-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1281,14 +1345,18 @@ data:
     haListenPort=10912
     haMasterAddress=outside-broker-0-0.outside-broker-hl.messaging.svc.example.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=text
     maxMessageSize=8MiB
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 43b13a9e9929793f
+    gantry.rs/intent-hash: 2f6a6a7ec631bc81
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
@@ -1298,7 +1366,7 @@ metadata:
     gantry.rs/cluster: outside
     gantry.rs/component: broker
     gantry.rs/group: "0"
-  name: outside-broker-0-8d09980e
+  name: outside-broker-0-29100616
   namespace: messaging
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -1381,7 +1449,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 71056acff93c4aa8
+    gantry.rs/intent-hash: a4708fa1f3cc7db4
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: outside
@@ -1416,7 +1484,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: ac96349fe7436998
+        gantry.rs/template-hash: 5503bd8828a3b8c5
         team: mq
       labels:
         app.kubernetes.io/component: broker
@@ -1515,6 +1583,9 @@ spec:
         - containerPort: 5558
           name: admin
           protocol: TCP
+        - containerPort: 10910
+          name: secure
+          protocol: TCP
         readinessProbe:
           failureThreshold: 2
           httpGet:
@@ -1552,6 +1623,8 @@ spec:
           name: live
         - mountPath: /etc/gantry/internal
           name: internal
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       imagePullSecrets:
       - name: registry
@@ -1582,7 +1655,7 @@ spec:
         whenUnsatisfiable: DoNotSchedule
       volumes:
       - configMap:
-          name: outside-broker-0-8d09980e
+          name: outside-broker-0-29100616
         name: static
       - configMap:
           name: outside-broker-0-live
@@ -1593,6 +1666,9 @@ spec:
           - key: token
             path: token
           secretName: outside-internal
+      - name: gantry-access
+        secret:
+          secretName: outside-access
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -1777,3 +1853,27 @@ spec:
       for: 1m
       labels:
         severity: critical
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
+    gantry.rs/intent-hash: f8c80f61e5f5fe45
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: outside
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: 0.2.0_build.7
+    gantry.rs/cluster: outside
+  name: outside-access
+  namespace: messaging
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: outside
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque

@@ -608,82 +608,118 @@ spec:
 apiVersion: v1
 data:
   orders-namesrv-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   orders-namesrv-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   orders-namesrv-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   orders-namesrv-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   orders-namesrv-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   orders-namesrv-5.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   orders-namesrv-6.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   orders-namesrv-7.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   orders-namesrv-8.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=json
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 07a9aa3234e2bb9b
+    gantry.rs/intent-hash: da79677be2fd70ff
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: orders
@@ -692,7 +728,7 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
     gantry.rs/cluster: orders
     gantry.rs/component: namesrv
-  name: orders-namesrv-1b02bc4c
+  name: orders-namesrv-38badf50
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -817,7 +853,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 32152d2e7e916726
+    gantry.rs/intent-hash: 41f6ae1d98f9bb45
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
@@ -842,6 +878,8 @@ spec:
     - port: 10911
       protocol: TCP
     - port: 10909
+      protocol: TCP
+    - port: 10910
       protocol: TCP
   - from:
     - podSelector:
@@ -877,7 +915,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 282680f43d25a6ea
+    gantry.rs/intent-hash: c234b402d67f59d9
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
@@ -902,6 +940,8 @@ spec:
     - port: 10911
       protocol: TCP
     - port: 10909
+      protocol: TCP
+    - port: 10910
       protocol: TCP
   - from:
     - podSelector:
@@ -937,7 +977,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: bae7e792905621be
+    gantry.rs/intent-hash: 391d9b917a154119
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
@@ -962,6 +1002,8 @@ spec:
     - port: 10911
       protocol: TCP
     - port: 10909
+      protocol: TCP
+    - port: 10910
       protocol: TCP
   - from:
     - podSelector:
@@ -1087,7 +1129,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: d5367c81f1c73a43
+    gantry.rs/intent-hash: 81c48eb59d1c7698
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: orders
@@ -1118,7 +1160,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 99baad858e34cffe
+        gantry.rs/template-hash: 43d6fd474d08690a
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: orders
@@ -1218,6 +1260,8 @@ spec:
           name: static
         - mountPath: /data
           name: data
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -1239,10 +1283,13 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: orders-namesrv-1b02bc4c
+          name: orders-namesrv-38badf50
         name: static
       - emptyDir: {}
         name: data
+      - name: gantry-access
+        secret:
+          secretName: orders-access
   updateStrategy:
     type: OnDelete
 ---
@@ -1284,55 +1331,75 @@ spec:
 apiVersion: v1
 data:
   orders-controller-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
     brokerClusterName=orders
     controllerAddress=orders-controller-0.orders-controller-hl.default.svc.cluster.local:9878
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=9878
     logFormat=json
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-controller.properties
   orders-controller-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
     brokerClusterName=orders
     controllerAddress=orders-controller-1.orders-controller-hl.default.svc.cluster.local:9878
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=9878
     logFormat=json
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-controller.properties
   orders-controller-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
     brokerClusterName=orders
     controllerAddress=orders-controller-2.orders-controller-hl.default.svc.cluster.local:9878
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=9878
     logFormat=json
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-controller.properties
   orders-controller-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
     brokerClusterName=orders
     controllerAddress=orders-controller-3.orders-controller-hl.default.svc.cluster.local:9878
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=9878
     logFormat=json
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-controller.properties
   orders-controller-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
     brokerClusterName=orders
     controllerAddress=orders-controller-4.orders-controller-hl.default.svc.cluster.local:9878
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=9878
     logFormat=json
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-controller.properties
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: c323e8bdc50d12a3
+    gantry.rs/intent-hash: 1a959ee0e27ee257
   labels:
     app.kubernetes.io/component: controller
     app.kubernetes.io/instance: orders
@@ -1341,7 +1408,7 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
     gantry.rs/cluster: orders
     gantry.rs/component: controller
-  name: orders-controller-86b977e5
+  name: orders-controller-a2be5a65
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -1412,7 +1479,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: d0522a3336e0b627
+    gantry.rs/intent-hash: f0333c01a52dc65f
   labels:
     app.kubernetes.io/component: controller
     app.kubernetes.io/instance: orders
@@ -1445,7 +1512,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: b9dfcba8e06dae39
+        gantry.rs/template-hash: c9a547dae906a711
       labels:
         app.kubernetes.io/component: controller
         app.kubernetes.io/instance: orders
@@ -1554,6 +1621,8 @@ spec:
           name: live
         - mountPath: /etc/gantry/internal
           name: internal
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -1575,7 +1644,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: orders-controller-86b977e5
+          name: orders-controller-a2be5a65
         name: static
       - configMap:
           name: orders-controller-live
@@ -1586,6 +1655,9 @@ spec:
           - key: token
             path: token
           secretName: orders-internal
+      - name: gantry-access
+        secret:
+          secretName: orders-access
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -1609,6 +1681,7 @@ spec:
 apiVersion: v1
 data:
   orders-broker-0-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1619,9 +1692,14 @@ data:
     enableControllerMode=true
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   orders-broker-0-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1632,9 +1710,14 @@ data:
     enableControllerMode=true
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   orders-broker-0-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1645,9 +1728,14 @@ data:
     enableControllerMode=true
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   orders-broker-0-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1658,9 +1746,14 @@ data:
     enableControllerMode=true
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   orders-broker-0-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -1671,13 +1764,17 @@ data:
     enableControllerMode=true
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: c4cda688fd2230b6
+    gantry.rs/intent-hash: c64bd7826b5aa971
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
@@ -1687,7 +1784,7 @@ metadata:
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "0"
-  name: orders-broker-0-2341df68
+  name: orders-broker-0-2a5b0ee2
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -1785,7 +1882,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 535a681624b644b3
+    gantry.rs/intent-hash: 95d8eec4122824fd
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
@@ -1821,7 +1918,7 @@ spec:
     metadata:
       annotations:
         gantry.rs/controlled: "true"
-        gantry.rs/template-hash: 6dba9ad86e09faa1
+        gantry.rs/template-hash: 9cc57f49f39697c7
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders
@@ -1909,6 +2006,9 @@ spec:
         - containerPort: 5558
           name: admin
           protocol: TCP
+        - containerPort: 10910
+          name: secure
+          protocol: TCP
         readinessProbe:
           failureThreshold: 2
           httpGet:
@@ -1946,6 +2046,8 @@ spec:
           name: live
         - mountPath: /etc/gantry/internal
           name: internal
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       nodeSelector:
         kubernetes.io/os: linux
@@ -1975,7 +2077,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: orders-broker-0-2341df68
+          name: orders-broker-0-2a5b0ee2
         name: static
       - configMap:
           name: orders-broker-0-live
@@ -1986,6 +2088,9 @@ spec:
           - key: token
             path: token
           secretName: orders-internal
+      - name: gantry-access
+        secret:
+          secretName: orders-access
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -2010,6 +2115,7 @@ spec:
 apiVersion: v1
 data:
   orders-broker-1-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -2020,9 +2126,14 @@ data:
     enableControllerMode=true
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   orders-broker-1-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -2033,9 +2144,14 @@ data:
     enableControllerMode=true
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   orders-broker-1-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -2046,9 +2162,14 @@ data:
     enableControllerMode=true
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   orders-broker-1-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -2059,9 +2180,14 @@ data:
     enableControllerMode=true
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   orders-broker-1-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -2072,13 +2198,17 @@ data:
     enableControllerMode=true
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: e271da6f99b53092
+    gantry.rs/intent-hash: 89b889cce75c27e4
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
@@ -2088,7 +2218,7 @@ metadata:
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "1"
-  name: orders-broker-1-6f263c28
+  name: orders-broker-1-b4e16aae
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -2186,7 +2316,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: a368bc979a638405
+    gantry.rs/intent-hash: 8f487d17b41b4612
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
@@ -2222,7 +2352,7 @@ spec:
     metadata:
       annotations:
         gantry.rs/controlled: "true"
-        gantry.rs/template-hash: e95c5a3f3a408918
+        gantry.rs/template-hash: 42422c002166a929
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders
@@ -2310,6 +2440,9 @@ spec:
         - containerPort: 5558
           name: admin
           protocol: TCP
+        - containerPort: 10910
+          name: secure
+          protocol: TCP
         readinessProbe:
           failureThreshold: 2
           httpGet:
@@ -2347,6 +2480,8 @@ spec:
           name: live
         - mountPath: /etc/gantry/internal
           name: internal
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       nodeSelector:
         kubernetes.io/os: linux
@@ -2376,7 +2511,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: orders-broker-1-6f263c28
+          name: orders-broker-1-b4e16aae
         name: static
       - configMap:
           name: orders-broker-1-live
@@ -2387,6 +2522,9 @@ spec:
           - key: token
             path: token
           secretName: orders-internal
+      - name: gantry-access
+        secret:
+          secretName: orders-access
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -2411,6 +2549,7 @@ spec:
 apiVersion: v1
 data:
   orders-broker-2-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -2421,9 +2560,14 @@ data:
     enableControllerMode=true
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   orders-broker-2-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -2434,9 +2578,14 @@ data:
     enableControllerMode=true
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   orders-broker-2-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -2447,9 +2596,14 @@ data:
     enableControllerMode=true
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   orders-broker-2-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -2460,9 +2614,14 @@ data:
     enableControllerMode=true
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   orders-broker-2-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -2473,13 +2632,17 @@ data:
     enableControllerMode=true
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: cfabad9b40d41ca9
+    gantry.rs/intent-hash: 5c54a58032a72daf
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
@@ -2489,7 +2652,7 @@ metadata:
     gantry.rs/cluster: orders
     gantry.rs/component: broker
     gantry.rs/group: "2"
-  name: orders-broker-2-260e714d
+  name: orders-broker-2-f151737f
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -2587,7 +2750,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: ef40dce9ec4c016c
+    gantry.rs/intent-hash: 0c25cc8a520ef6e3
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
@@ -2623,7 +2786,7 @@ spec:
     metadata:
       annotations:
         gantry.rs/controlled: "true"
-        gantry.rs/template-hash: 7c563983de556812
+        gantry.rs/template-hash: 4e0d4d458af78873
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders
@@ -2711,6 +2874,9 @@ spec:
         - containerPort: 5558
           name: admin
           protocol: TCP
+        - containerPort: 10910
+          name: secure
+          protocol: TCP
         readinessProbe:
           failureThreshold: 2
           httpGet:
@@ -2748,6 +2914,8 @@ spec:
           name: live
         - mountPath: /etc/gantry/internal
           name: internal
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       nodeSelector:
         kubernetes.io/os: linux
@@ -2777,7 +2945,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: orders-broker-2-260e714d
+          name: orders-broker-2-f151737f
         name: static
       - configMap:
           name: orders-broker-2-live
@@ -2788,6 +2956,9 @@ spec:
           - key: token
             path: token
           secretName: orders-internal
+      - name: gantry-access
+        secret:
+          secretName: orders-access
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -3031,3 +3202,27 @@ metadata:
     kind: RocketMQCluster
     name: orders
     uid: 11111111-2222-3333-4444-555555555555
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
+    gantry.rs/intent-hash: 2e709c86006bb8fa
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: orders
+  name: orders-access
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: orders
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque

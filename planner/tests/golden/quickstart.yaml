@@ -228,82 +228,118 @@ spec:
 apiVersion: v1
 data:
   quickstart-namesrv-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=text
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   quickstart-namesrv-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=text
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   quickstart-namesrv-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=text
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   quickstart-namesrv-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=text
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   quickstart-namesrv-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=text
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   quickstart-namesrv-5.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=text
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   quickstart-namesrv-6.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=text
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   quickstart-namesrv-7.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=text
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
   quickstart-namesrv-8.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     bindAddress=0.0.0.0
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     kvConfigPath=/data/kvConfig.json
     listenPort=9876
     logFormat=text
     logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
     warmUpMillis=10000
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: dfd45eaee3136fe8
+    gantry.rs/intent-hash: d3a41fb794c229d3
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: quickstart
@@ -312,7 +348,7 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
     gantry.rs/cluster: quickstart
     gantry.rs/component: namesrv
-  name: quickstart-namesrv-1e3f32cf
+  name: quickstart-namesrv-ba6d8788
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -389,7 +425,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: d15e5619be34f413
+    gantry.rs/intent-hash: 953a191fba138b20
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: quickstart
@@ -414,6 +450,8 @@ spec:
     - port: 10911
       protocol: TCP
     - port: 10909
+      protocol: TCP
+    - port: 10910
       protocol: TCP
   - from:
     - podSelector:
@@ -449,7 +487,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: b430f36042f73384
+    gantry.rs/intent-hash: 6262282800c85aaf
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: quickstart
@@ -480,7 +518,7 @@ spec:
     metadata:
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
-        gantry.rs/template-hash: 1ea75672514273a1
+        gantry.rs/template-hash: 54e62b5a09f47c32
       labels:
         app.kubernetes.io/component: namesrv
         app.kubernetes.io/instance: quickstart
@@ -576,6 +614,8 @@ spec:
           name: static
         - mountPath: /data
           name: data
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -597,16 +637,20 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: quickstart-namesrv-1e3f32cf
+          name: quickstart-namesrv-ba6d8788
         name: static
       - emptyDir: {}
         name: data
+      - name: gantry-access
+        secret:
+          secretName: quickstart-access
   updateStrategy:
     type: OnDelete
 ---
 apiVersion: v1
 data:
   quickstart-broker-0-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -616,9 +660,14 @@ data:
     drainTimeoutMillis=60000
     haListenPort=10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=text
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   quickstart-broker-0-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -629,9 +678,14 @@ data:
     haListenPort=10912
     haMasterAddress=quickstart-broker-0-0.quickstart-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=text
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   quickstart-broker-0-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -642,9 +696,14 @@ data:
     haListenPort=10912
     haMasterAddress=quickstart-broker-0-0.quickstart-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=text
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   quickstart-broker-0-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -655,9 +714,14 @@ data:
     haListenPort=10912
     haMasterAddress=quickstart-broker-0-0.quickstart-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=text
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
   quickstart-broker-0-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
     adminPort=5558
     adminTokenFile=/etc/gantry/internal/token
     bindAddress=0.0.0.0
@@ -668,13 +732,17 @@ data:
     haListenPort=10912
     haMasterAddress=quickstart-broker-0-0.quickstart-broker-hl.default.svc.cluster.local:10912
     healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
     listenPort=10911
     logFormat=text
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
 immutable: true
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: f737433f544831a2
+    gantry.rs/intent-hash: a25d03ca4127028c
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: quickstart
@@ -684,7 +752,7 @@ metadata:
     gantry.rs/cluster: quickstart
     gantry.rs/component: broker
     gantry.rs/group: "0"
-  name: quickstart-broker-0-446fce2c
+  name: quickstart-broker-0-d9b271a7
   namespace: default
   ownerReferences:
   - apiVersion: gantry.rs/v1alpha1
@@ -745,7 +813,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   annotations:
-    gantry.rs/intent-hash: 5bd9de869b982af4
+    gantry.rs/intent-hash: d594dd6aa91d4511
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: quickstart
@@ -780,7 +848,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 830299bf496e6b48
+        gantry.rs/template-hash: f1ebb06dde4e0e2a
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: quickstart
@@ -869,6 +937,9 @@ spec:
         - containerPort: 5558
           name: admin
           protocol: TCP
+        - containerPort: 10910
+          name: secure
+          protocol: TCP
         readinessProbe:
           failureThreshold: 2
           httpGet:
@@ -900,6 +971,8 @@ spec:
           name: live
         - mountPath: /etc/gantry/internal
           name: internal
+        - mountPath: /etc/gantry/access
+          name: gantry-access
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -922,7 +995,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: quickstart-broker-0-446fce2c
+          name: quickstart-broker-0-d9b271a7
         name: static
       - configMap:
           name: quickstart-broker-0-live
@@ -933,6 +1006,9 @@ spec:
           - key: token
             path: token
           secretName: quickstart-internal
+      - name: gantry-access
+        secret:
+          secretName: quickstart-access
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -952,3 +1028,27 @@ spec:
       resources:
         requests:
           storage: 10Gi
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
+    gantry.rs/intent-hash: d4220d4f32be6fbb
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: quickstart
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: quickstart
+  name: quickstart-access
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: quickstart
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque

@@ -6,9 +6,10 @@ use std::ops::{Deref, DerefMut};
 use k8s_openapi::jiff::Timestamp;
 use manifest::Validated;
 use manifest::cluster::{ClusterSpec, DeletionPolicy, StorageType};
+use planner::access::Record;
 use planner::facts::{
     Answer, ClaimFacts, ClusterFacts, DrainFacts, Facts, MemberFacts, NodeFacts, OnlyHere, OperatorSettings,
-    StorageClassFacts, StoreState,
+    SecretFacts, StorageClassFacts, StoreState,
 };
 use planner::labels::CLUSTER_UID;
 use planner::object::{Kind, ObjectRef};
@@ -67,6 +68,9 @@ pub struct World {
     /// What the operator did, and what it waits for.
     pub history: Vec<String>,
     pub waiting: Vec<Waiting>,
+    /// Pods that do not have the newest revision of the members' Secret at once, with the one they have.
+    pub late: BTreeMap<String, i64>,
+    pub secrets: BTreeMap<String, Option<SecretFacts>>,
     views: Vec<(Validated, Facts)>,
 }
 
@@ -109,6 +113,8 @@ impl World {
             foreign: Vec::new(),
             history: Vec::new(),
             waiting: Vec::new(),
+            late: BTreeMap::new(),
+            secrets: BTreeMap::new(),
             views: Vec::new(),
         }
     }
@@ -300,6 +306,13 @@ impl World {
         pod.strip_prefix(&start)?.split('-').next()?.parse().ok()
     }
 
+    /// What the members' Secret holds.
+    pub fn access(&self) -> Option<Record> {
+        Record::read(
+            &self.objects.get(&ObjectRef::new(Kind::Secret, format!("{}-access", self.cluster.name)))?.json,
+        )
+    }
+
     /// Groups that have a StatefulSet.
     pub fn groups(&self) -> Vec<u32> {
         let sets = self.objects.keys().filter(|reference| reference.kind == Kind::StatefulSet);
@@ -308,9 +321,12 @@ impl World {
 
     /// Everything as it is now; members answer unless they do not.
     pub fn facts(&self, random: &mut Random, faults: bool) -> Facts {
-        let mut facts = self.state();
+        let mut facts = Facts { secrets: self.secrets.clone(), ..self.state() };
+        let newest = self.access().map(|record| record.revision);
         for (pod, member) in &self.members {
             let silent = member.starts_in > 0 || (faults && random.one_in(15));
+            let revision = self.late.get(pod).copied().or(newest).filter(|_| !silent);
+            facts.mounted.insert(pod.clone(), revision.map_or(Answer::Unknown, Answer::Known));
             if self.group_of(pod).is_some() {
                 let answer = if silent { Answer::Unknown } else { Answer::Known(self.answer(pod, member)) };
                 facts.members.insert(pod.clone(), answer);

@@ -6,6 +6,7 @@
 //! `MODEL_SEED=7` just one, with its log.
 #![allow(clippy::unwrap_used)]
 
+mod access;
 mod failover;
 mod kubernetes;
 mod operator;

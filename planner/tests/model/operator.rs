@@ -434,6 +434,7 @@ fn short(action: &Action) -> String {
         Action::CopyMetadata { from, to } => format!("CopyMetadata {from:?} {to}"),
         Action::Order { order, .. } => format!("{order:?}"),
         Action::HandOver { from, .. } => format!("HandOver {from}"),
+        Action::Issue(issue) => format!("Issue {}", issue.object.reference),
         Action::AddFinalizer => "AddFinalizer".to_owned(),
         Action::RemoveFinalizer => "RemoveFinalizer".to_owned(),
     }

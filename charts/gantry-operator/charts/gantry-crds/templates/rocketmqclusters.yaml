@@ -80,8 +80,17 @@ spec:
                     default: false
                     description: "Whether clients must say who they are. Default: false. Live."
                     type: boolean
+                  enforcement:
+                    default: Enforce
+                    description: "Whether requests without the right are refused (`Enforce`), or logged, counted and served (`Report`). Default: `Enforce`. Live."
+                    enum:
+                    - Report
+                    - Enforce
+                    type: string
                   superUserSecretRef:
-                    description: The secret of the super user; required when enabled. Live.
+                    description: >-
+                      The secret with `username` and `password` of the super user; required when
+                      enabled. Live.
                     properties:
                       name:
                         description: Its name.
@@ -93,7 +102,7 @@ spec:
                     type: object
                   version:
                     default: V2
-                    description: "The generation of RocketMQ's access control. Default: `V2`. Fixed."
+                    description: "The generation of RocketMQ's access control; `V1` is refused, `gantry access import` converts its files. Default: `V2`. Fixed."
                     enum:
                     - V1
                     - V2
@@ -165,7 +174,7 @@ spec:
                     type: object
                   groupNameTemplate:
                     default: "{cluster}-broker-{group}"
-                    description: "The broker name of a group, with `{cluster}` (`metadata.name`) and `{group}` (its number). Default: `{cluster}-broker-{group}`. Fixed."
+                    description: "The broker name of a group, with `{cluster}` (`metadata.name`) and `{group}` (its number) or `{letter}` (`a` for group 0, `aa` for group 26). Default: `{cluster}-broker-{group}`. Fixed."
                     maxLength: 127
                     type: string
                   groups:
@@ -546,7 +555,7 @@ spec:
                     type: string
                   topicInheritance:
                     default: CopyUnmanaged
-                    description: "Which topics a new group starts with. Default: `CopyUnmanaged`. Operator."
+                    description: "Which topics a new group starts with; users and their rights are copied in any case. Default: `CopyUnmanaged`. Operator."
                     enum:
                     - None
                     - CopyUnmanaged
@@ -574,7 +583,9 @@ spec:
                     (!has(self.groupNameTemplate) || self.groupNameTemplate == oldSelf.groupNameTemplate)
                 - fieldPath: .groupNameTemplate
                   message: must contain {group}, so that each group has its own name
-                  rule: self.groupNameTemplate.contains('{group}') || self.groupNameTemplate.contains('{letter}')
+                  rule: >-
+                    self.groupNameTemplate.contains('{group}') ||
+                    self.groupNameTemplate.contains('{letter}')
                 - fieldPath: .flush.mode
                   message: "Sync needs storage.type PersistentVolumeClaim: what is lost with the member need not be flushed"
                   rule: self.storage.type != 'EmptyDir' || self.flush.mode == 'Async'
@@ -584,7 +595,7 @@ spec:
                     flushDiskType set brokers.flush.mode, of brokerRole brokers.replication.mode, of
                     brokerClusterName clusterName, of brokerName brokers.groupNameTemplate, of listenPort and
                     brokerIP1 listeners
-                  rule: "!self.config.exists(key, key in [\"adminPort\",\"adminTokenFile\",\"allAckInSyncStateSet\",\"bindAddress\",\"brokerClusterName\",\"brokerIP1\",\"brokerIP2\",\"brokerId\",\"brokerName\",\"brokerPermission\",\"brokerRole\",\"configRevision\",\"controllerAddr\",\"enableControllerMode\",\"expectedStoreId\",\"flushDiskType\",\"haAddress\",\"haListenPort\",\"haMasterAddress\",\"healthPort\",\"inSyncReplicas\",\"listenPort\",\"listeners\",\"memberAddress\",\"minInSyncReplicas\",\"namesrvAddr\",\"podIP\",\"storePathCommitLog\",\"storePathRootDir\"])"
+                  rule: "!self.config.exists(key, key in [\"adminPort\",\"adminTokenFile\",\"allAckInSyncStateSet\",\"bindAddress\",\"brokerClusterName\",\"brokerIP1\",\"brokerIP2\",\"brokerId\",\"brokerName\",\"brokerPermission\",\"brokerRole\",\"configRevision\",\"controllerAddr\",\"enableControllerMode\",\"expectedStoreId\",\"flushDiskType\",\"haAddress\",\"haListenPort\",\"haMasterAddress\",\"healthPort\",\"inSyncReplicas\",\"listenPort\",\"listeners\",\"memberAddress\",\"minInSyncReplicas\",\"namesrvAddr\",\"podIP\",\"secureListenPort\",\"storePathCommitLog\",\"storePathRootDir\"])"
                 - fieldPath: .config.mappedFileSizeCommitLog
                   message: "cannot change: the files of stored messages have that size"
                   rule: >-
@@ -1466,7 +1477,7 @@ spec:
                     type: string
                   internal:
                     default: Disabled
-                    description: "Whether members talk to each other encrypted. Default: `Disabled`. Restart."
+                    description: "Whether members talk to each other encrypted. Default: `Disabled`. Staged."
                     enum:
                     - Disabled
                     - Required
@@ -1499,7 +1510,9 @@ spec:
                         - name
                         type: object
                       secretName:
-                        description: The secret, with type `Secret`.
+                        description: >-
+                          The secret with `tls.crt`, `tls.key` and, for `clientAuth`, `ca.crt`, with type
+                          `Secret`.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -1520,7 +1533,7 @@ spec:
                     type: string
                   validity:
                     default: 2160h
-                    description: "How long a certificate holds, a duration. Default: `2160h`. Live."
+                    description: "How long a certificate is valid, a duration of at least `1m`. Default: `2160h`. Live."
                     maxLength: 32
                     pattern: ^([0-9]+(ms|s|m|h))+$
                     type: string
@@ -1767,7 +1780,7 @@ spec:
                   properties:
                     name:
                       default: ""
-                      description: Its secret.
+                      description: Its secret and its key there.
                       maxLength: 1024
                       type: string
                     notAfter:

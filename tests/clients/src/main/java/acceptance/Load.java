@@ -9,9 +9,12 @@ import java.util.HashMap;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.locks.LockSupport;
+import org.apache.rocketmq.acl.common.AclClientRPCHook;
+import org.apache.rocketmq.acl.common.SessionCredentials;
 import org.apache.rocketmq.client.consumer.DefaultMQPushConsumer;
 import org.apache.rocketmq.client.consumer.listener.ConsumeConcurrentlyStatus;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerConcurrently;
+import org.apache.rocketmq.client.consumer.rebalance.AllocateMessageQueueAveragely;
 import org.apache.rocketmq.client.producer.DefaultMQProducer;
 import org.apache.rocketmq.client.producer.SendResult;
 import org.apache.rocketmq.client.producer.SendStatus;
@@ -32,6 +35,7 @@ import org.apache.rocketmq.common.message.MessageExt;
  *
  * Options: --namesrv LIST --topic NAME [--queues N] [--rate MESSAGES-PER-SECOND] [--threads N] [--size BYTES] [--port N]
  * The topic is made on every master there is. Client settings are their defaults, so a send is tried three times in 3 s.
+ * With LOAD_USER=name:password in the environment, producer and consumer sign their requests.
  */
 public final class Load {
     /** What is known of the messages of one broker. */
@@ -80,7 +84,7 @@ public final class Load {
             makeTopic(one, topic, queues);
         }
         final DefaultMQPushConsumer consumer = consumer(namesrv, topic);
-        final DefaultMQProducer producer = new DefaultMQProducer("P_" + topic);
+        final DefaultMQProducer producer = new DefaultMQProducer("P_" + topic, signer());
         producer.setNamesrvAddr(namesrv);
         producer.setInstanceName(Env.fresh("p"));
         producer.start();
@@ -122,6 +126,11 @@ public final class Load {
         }
     }
 
+    private static AclClientRPCHook signer() {
+        String[] user = System.getenv().getOrDefault("LOAD_USER", "").split(":", 2);
+        return user.length < 2 ? null : new AclClientRPCHook(new SessionCredentials(user[0], user[1]));
+    }
+
     /** Makes the topic on every master. A moment after a cluster is Ready its name servers may not be reached everywhere. */
     private static void makeTopic(String namesrv, String topic, int queues) throws Exception {
         Adm adm = Compat.adm(namesrv, 10000);
@@ -146,7 +155,7 @@ public final class Load {
     }
 
     private static DefaultMQPushConsumer consumer(String namesrv, String topic) throws Exception {
-        DefaultMQPushConsumer c = new DefaultMQPushConsumer("G_" + topic);
+        DefaultMQPushConsumer c = new DefaultMQPushConsumer("G_" + topic, signer(), new AllocateMessageQueueAveragely());
         c.setNamesrvAddr(namesrv);
         c.setInstanceName(Env.fresh("c"));
         c.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);

@@ -1,0 +1,26 @@
+# Everything encrypted, and every client signs in. Certificates are issued and renewed for you; the super user is yours:
+#
+#   mkdir admin && echo admin > admin/username && openssl rand -hex 16 > admin/password
+#   kubectl create secret generic admin --from-file=admin && kubectl apply -f secured.yaml
+#   gantry up secured.yaml --secret admin=admin      # the same on this machine
+#
+# Clients trust ca.crt of the ConfigMap secured-client. To secure a cluster that has clients, see docs/security.md.
+apiVersion: gantry.rs/v1alpha1
+kind: RocketMQCluster
+metadata:
+  name: secured
+spec:
+  version: "0.1.0"
+  brokers:
+    groups: 1
+    replicasPerGroup: 2
+    replication: { mode: Sync }
+    storage: { size: 10Gi }
+  listeners:
+    - { name: internal, type: PodService, port: 10911, tls: { mode: Required } }
+  tls:
+    internal: Required
+    # issuer: { type: CertManager, issuerRef: { kind: ClusterIssuer, name: company-ca } }
+  acl:
+    enabled: true
+    superUserSecretRef: { name: admin }

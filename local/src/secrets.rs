@@ -1,0 +1,42 @@
+//! Secrets as folders: those that the user gives, and the one that members read.
+
+use std::collections::BTreeMap;
+use std::fs::{self, DirBuilder};
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+
+use members::Secret;
+
+use crate::files::{failed, write_token};
+use crate::start_error::StartError;
+
+/// Reads the folders that stand for Secrets, by name.
+pub(crate) fn read(
+    folders: &BTreeMap<String, PathBuf>,
+) -> impl Iterator<Item = Result<(String, Secret), StartError>> {
+    folders.iter().map(|(name, folder)| {
+        let secret = Secret::read_folder(folder).map_err(|source| failed("read secret", folder, source))?;
+        Ok((name.clone(), secret))
+    })
+}
+
+/// Makes a folder that holds `before` hold `secret`. Whatever settings name is there before them, and goes after them.
+pub(crate) fn mount(folder: &Path, before: &Secret, secret: &Secret) -> Result<(), StartError> {
+    let created = DirBuilder::new().recursive(true).mode(0o700).create(folder);
+    created.map_err(|source| failed("create folder", folder, source))?;
+    let mut changed: Vec<_> =
+        secret.data.iter().filter(|(key, text)| before.data.get(*key) != Some(text)).collect();
+    changed.sort_by_key(|(key, _)| key.ends_with(".properties"));
+    for (key, text) in changed {
+        let new = folder.join(format!("{key}.new"));
+        write_token(&new, text)?;
+        fs::rename(&new, folder.join(key)).map_err(|source| failed("rename", &new, source))?;
+    }
+    for key in before.data.keys().filter(|key| !secret.data.contains_key(*key)) {
+        let path = folder.join(key);
+        if path.exists() {
+            fs::remove_file(&path).map_err(|source| failed("remove", &path, source))?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,135 @@
+//! The rules of `spec.tls`, `spec.acl` and the listeners' TLS.
+
+use std::time::Duration;
+
+use crate::cluster::{AclVersion, ClusterSpec, IssuerType, Listener, ListenerType, Tls, TlsMode};
+use crate::listener_rules::has_secure_port;
+use crate::problem::Problem;
+use crate::units::parse_duration;
+
+/// The least time for a renewal to reach all pods, and between two renewals.
+const LEAST_MARGIN: Duration = Duration::from_secs(30);
+const LONGEST_VALIDITY: Duration = Duration::from_secs(87_600 * 3_600);
+/// What cert-manager asks of a Certificate.
+const CERT_MANAGER_VALIDITY: Duration = Duration::from_secs(3_600);
+const CERT_MANAGER_MARGIN: Duration = Duration::from_secs(300);
+
+/// Finds what is wrong with them.
+pub(crate) fn check(spec: &ClusterSpec) -> Vec<Problem> {
+    let mut problems: Vec<Problem> =
+        spec.tls.iter().flat_map(|tls| [check_issuer(tls), check_times(tls)]).flatten().collect();
+    for (index, listener) in spec.listeners.iter().enumerate() {
+        let (path, mode) = (format!("spec.listeners[{index}].tls.mode"), format!("{:?}", listener.tls.mode));
+        problems
+            .extend(check_mode(spec, listener).map(|text| Problem::with_value(&path, &mode.into(), text)));
+    }
+    if spec.acl.enabled && spec.acl.super_user_secret_ref.is_none() {
+        let text = "required with acl.enabled: without a super user nobody could administer the cluster";
+        problems.push(Problem::plain("spec.acl.superUserSecretRef", text));
+    }
+    if spec.acl.version == AclVersion::V1 {
+        let text = "no server reads a plain_acl.yml; remove the field, and convert the file with gantry access import";
+        problems.push(Problem::with_value("spec.acl.version", &"V1".into(), text));
+    }
+    problems
+}
+
+fn check_issuer(tls: &Tls) -> Option<Problem> {
+    let issuer = &tls.issuer;
+    let fields = [
+        ("issuerRef", IssuerType::CertManager, issuer.issuer_ref.is_some()),
+        ("secretName", IssuerType::Secret, issuer.secret_name.is_some()),
+    ];
+    let (field, kind, given) =
+        fields.into_iter().find(|(_, kind, given)| (issuer.kind == *kind) != *given)?;
+    let text = match given {
+        true => {
+            format!("only with type {kind:?}, and the type is {:?}; remove it, or set the type", issuer.kind)
+        }
+        false => format!("required with type {kind:?}"),
+    };
+    Some(Problem::plain(&format!("spec.tls.issuer.{field}"), text))
+}
+
+/// `structure` has said already which of them cannot be read.
+fn check_times(tls: &Tls) -> Option<Problem> {
+    let (validity, renew_before) = (parse_duration(&tls.validity)?, parse_duration(&tls.renew_before)?);
+    let (shortest, margin) = match tls.issuer.kind {
+        IssuerType::CertManager => (CERT_MANAGER_VALIDITY, CERT_MANAGER_MARGIN),
+        IssuerType::SelfSigned | IssuerType::Secret => (2 * LEAST_MARGIN, LEAST_MARGIN),
+    };
+    if !(shortest..=LONGEST_VALIDITY).contains(&validity) {
+        let text = format!("must be between {}m and 87600h", shortest.as_secs() / 60);
+        return Some(Problem::with_value("spec.tls.validity", &tls.validity.as_str().into(), text));
+    }
+    (!(margin..=validity - margin).contains(&renew_before)).then(|| {
+        let text = format!(
+            "must be at least {margin:?}, and at least that much shorter than spec.tls.validity, which is {}",
+            tls.validity
+        );
+        Problem::with_value("spec.tls.renewBefore", &tls.renew_before.as_str().into(), text)
+    })
+}
+
+fn check_mode(spec: &ClusterSpec, listener: &Listener) -> Option<String> {
+    if listener.tls.mode != TlsMode::Disabled && spec.tls.is_none() {
+        return Some("needs spec.tls, which says who issues certificates; `tls: {}` is enough".to_owned());
+    }
+    let is_required = |listener: &Listener| listener.tls.mode == TlsMode::Required;
+    let plain = &spec.listeners.iter().find(|other| is_required(listener) && !is_required(other))?.name;
+    if matches!(listener.kind, ListenerType::PodIP | ListenerType::HostNetwork) {
+        return Some(format!(
+            "type {:?} leads to the port at which listener {plain} allows plain text; make that one Required too, or \
+             give this one a type with a service, such as PodService",
+            listener.kind
+        ));
+    }
+    (!has_secure_port(spec)).then(|| {
+        format!(
+            "needs the port one below the one that brokers listen at, which is taken; make listener {plain} Required too, \
+             or have brokers listen at another port, such as 10911"
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn each_rule_refuses_its_field_and_only_when_it_is_broken() {
+        let listeners = |internal: &str, outside: &str| {
+            format!(
+                "tls: {{}}, listeners: [{{ name: internal, {internal} }}, \
+                 {{ name: out, type: NodePort, port: 30911, tls: {{ mode: {outside} }} }}]"
+            )
+        };
+        let direct = "type: PodIP, port: 10911, tls: { mode: Required }";
+        let cases = [
+            ("tls: { validity: 2m, renewBefore: 90s }".to_owned(), ""),
+            ("tls: { validity: 2m }".to_owned(), "spec.tls.renewBefore"),
+            ("tls: { validity: 2m, renewBefore: 5s }".to_owned(), "spec.tls.renewBefore"),
+            ("tls: { validity: 10s }".to_owned(), "spec.tls.validity"),
+            (
+                "tls: { validity: 2m, issuer: { type: CertManager, issuerRef: { name: a } } }".to_owned(),
+                "spec.tls.validity",
+            ),
+            ("tls: { issuer: { type: CertManager } }".to_owned(), "spec.tls.issuer.issuerRef"),
+            ("tls: { issuer: { secretName: mine } }".to_owned(), "spec.tls.issuer.secretName"),
+            ("acl: { version: V1 }".to_owned(), "spec.acl.version"),
+            (listeners(direct, "Required"), ""),
+            (listeners(direct, "Permissive"), "spec.listeners[0].tls.mode"),
+            (listeners("type: PodIP, port: 10913", "Permissive"), ""),
+            (listeners("type: PodIP, port: 10913", "Required"), "spec.listeners[1].tls.mode"),
+            (listeners("type: HostNetwork, port: 10911", "Required"), ""),
+            (listeners("type: HostNetwork, port: 10917", "Required"), "spec.listeners[1].tls.mode"),
+        ];
+        for (fields, refused) in cases {
+            let text = format!(
+                "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: mq }}\n\
+                 spec: {{ version: 0.1.0, brokers: {{ storage: {{ size: 4Gi }} }}, {fields} }}\n"
+            );
+            let problems = crate::load(&text).err().unwrap_or_default();
+            let paths: Vec<&str> = problems.0.iter().map(|problem| problem.path.as_str()).collect();
+            assert_eq!(paths.join(" "), refused, "{fields}");
+        }
+    }
+}

@@ -1,0 +1,40 @@
+//! As whom members are called: as one of them, with what they mount.
+
+use std::sync::Arc;
+
+use client::tls::Connector;
+use client::{ClientOptions, Credentials, Signer};
+use planner::access::{INNER_USERS, MEMBER, requires_member_tls};
+
+use crate::Secret;
+
+/// The inner user and the members' certificate of one cluster. The default calls unsigned and in plain text.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Caller(Arc<Secret>);
+
+impl Caller {
+    /// Takes them from the Secret `<cluster>-access`.
+    pub fn of(access: &Secret) -> Caller {
+        Caller(Arc::new(access.clone()))
+    }
+
+    /// Returns how to connect and sign.
+    pub fn options(&self) -> ClientOptions {
+        ClientOptions { tls: self.connector(), signer: Signer::new(self.user()), ..ClientOptions::default() }
+    }
+
+    pub(crate) fn user(&self) -> Option<Credentials> {
+        Credentials::parse_lines(self.0.get(INNER_USERS).ok()?).ok()?.into_iter().next()
+    }
+
+    /// Plain text is tried too until all members are known to have TLS.
+    pub(crate) fn connector(&self) -> Connector {
+        let pem = [MEMBER.certificate, MEMBER.key, MEMBER.authorities]
+            .map(|key| self.0.get(key).map(str::as_bytes));
+        let [Ok(certificate), Ok(key), Ok(authorities)] = pem else { return Connector::default() };
+        Connector::member(certificate, key, authorities, !requires_member_tls(&self.0.data)).unwrap_or_else(|error| {
+            tracing::warn!("use the members' certificate: {error}; remove member.crt from its Secret to get a new one");
+            Connector::default()
+        })
+    }
+}

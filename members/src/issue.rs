@@ -1,0 +1,227 @@
+//! Draws, signs and copies what a plan says a Secret is to hold. Writing it is the caller's.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use planner::Timestamp;
+use planner::access::{Entry, INNER_USER, INNER_USERS, Issue, MEMBER, SERVER, SUPER_USERS};
+use planner::step::Action;
+use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
+use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose};
+
+use crate::Secret;
+
+/// Certificates begin so much earlier, for clocks that are behind.
+const BACKDATED_S: i64 = 3_600;
+const SECRET_BYTES: usize = 32;
+const SERIAL_BYTES: usize = 16;
+
+/// Why a Secret cannot be filled.
+#[derive(Debug, thiserror::Error)]
+#[error("fill Secret {secret}: {why}")]
+pub struct IssueError {
+    secret: String,
+    why: String,
+}
+
+/// Returns the write that an [`Issue`] stands for. `secrets` are those that it was planned from, by name.
+///
+/// # Errors
+/// One of them is missing or damaged; nothing is to be written.
+pub fn fill(issue: &Issue, secrets: &BTreeMap<String, Secret>, now: Timestamp) -> Result<Action, IssueError> {
+    let name = &issue.object.reference.name;
+    let mut texts = BTreeMap::new();
+    for entry in &issue.entries {
+        let made = make(entry, name, secrets, now).map_err(|why| IssueError { secret: name.clone(), why })?;
+        texts.extend(made.into_iter().map(|(key, text)| (key.to_owned(), text)));
+    }
+    Ok(issue.with(texts))
+}
+
+fn make<'a>(
+    entry: &'a Entry,
+    own: &str,
+    secrets: &BTreeMap<String, Secret>,
+    now: Timestamp,
+) -> Result<Vec<(&'a str, String)>, String> {
+    let secret = |name: &str| secrets.get(name).ok_or_else(|| format!("there is no Secret {name}"));
+    let kept = |key: &str| secrets.get(own)?.get(key).ok();
+    let damaged =
+        |name: &str, error: rcgen::Error| format!("sign with Secret {name}: {error}; restore or delete it");
+    Ok(match entry {
+        Entry::Text { key, text } => vec![(key, text.clone())],
+        Entry::Copy { key, from } => {
+            let mut text = String::new();
+            for (name, key) in from {
+                let part = secret(name)?.get(key).unwrap_or_default().trim();
+                if !text.contains(part) {
+                    text.extend([part, "\n"]);
+                }
+            }
+            vec![(key, text)]
+        }
+        Entry::InnerUser => {
+            let drawn: String = draw(SECRET_BYTES)?.iter().map(|byte| format!("{byte:02x}")).collect();
+            vec![(INNER_USERS, kept(INNER_USERS).map_or(format!("{INNER_USER}:{drawn}\n"), str::to_owned))]
+        }
+        Entry::SuperUser { from } => vec![(SUPER_USERS, secret(from)?.user()?)],
+        Entry::Authority { name, until } => {
+            let made = authority(params(name, &BTreeSet::new(), now, *until)?, kept(SERVER.key));
+            [SERVER.certificate, SERVER.key]
+                .into_iter()
+                .zip(made.map_err(|error| damaged(own, error))?)
+                .collect()
+        }
+        Entry::Certificate { keys, authority, names, until } => {
+            let mut params = params(own, names, now, *until)?;
+            // The servers' certificate must not pass for a client's.
+            params.extended_key_usages =
+                if *keys == MEMBER { vec![ServerAuth, ClientAuth] } else { vec![ServerAuth] };
+            let signer = secret(authority)?;
+            let made = signed(params, signer.get(SERVER.certificate)?, signer.get(SERVER.key)?);
+            [keys.certificate, keys.key]
+                .into_iter()
+                .zip(made.map_err(|error| damaged(authority, error))?)
+                .collect()
+        }
+    })
+}
+
+fn params(
+    subject: &str,
+    names: &BTreeSet<String>,
+    now: Timestamp,
+    until: i64,
+) -> Result<CertificateParams, String> {
+    let time =
+        |second: i64| rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(second.max(0).unsigned_abs());
+    let mut params =
+        CertificateParams::new(Vec::from_iter(names.clone())).map_err(|error| error.to_string())?;
+    params.distinguished_name.push(DnType::CommonName, subject);
+    params.serial_number = Some(draw(SERIAL_BYTES)?.into());
+    (params.not_before, params.not_after) = (time(now.as_second() - BACKDATED_S), time(until));
+    Ok(params)
+}
+
+/// Returns certificate and key. Keys are ECDSA P-256, whose handshakes cost a fraction of RSA's.
+fn authority(mut params: CertificateParams, key: Option<&str>) -> Result<[String; 2], rcgen::Error> {
+    let key = key.map_or_else(KeyPair::generate, KeyPair::from_pem)?;
+    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+    Ok([params.self_signed(&key)?.pem(), key.serialize_pem()])
+}
+
+fn signed(
+    mut params: CertificateParams,
+    authority: &str,
+    its_key: &str,
+) -> Result<[String; 2], rcgen::Error> {
+    let issuer = Issuer::from_ca_cert_pem(authority, KeyPair::from_pem(its_key)?)?;
+    let key = KeyPair::generate()?;
+    params.is_ca = IsCa::ExplicitNoCa;
+    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+    params.use_authority_key_identifier_extension = true;
+    Ok([params.signed_by(&key, &issuer)?.pem(), key.serialize_pem()])
+}
+
+fn draw(count: usize) -> Result<Vec<u8>, String> {
+    let mut bytes = vec![0; count];
+    let random = rustls::crypto::ring::default_provider().secure_random;
+    random.fill(&mut bytes).map_err(|_| "the system gives no random numbers".to_owned())?;
+    Ok(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use planner::object::{Kind, Object, ObjectRef};
+    use rustls::RootCertStore;
+    use rustls::client::WebPkiServerVerifier;
+    use rustls::client::danger::ServerCertVerifier;
+    use rustls::pki_types::pem::PemObject;
+    use rustls::pki_types::{CertificateDer, UnixTime};
+
+    use super::*;
+
+    const NOW: i64 = 1_900_000_000;
+
+    /// Fills the Secret `ca`, which held `before`.
+    fn filled(entry: Entry, before: &Secret) -> Secret {
+        let object = Object { reference: ObjectRef::new(Kind::Secret, "ca"), json: serde_json::json!({}) };
+        let secrets = BTreeMap::from([("ca".to_owned(), before.clone())]);
+        let issue = Issue { object, over: None, entries: vec![entry] };
+        match fill(&issue, &secrets, Timestamp::from_second(NOW).unwrap()).unwrap() {
+            Action::Create(object) => Secret::of_json(&object.json),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    fn authority(before: &Secret) -> Secret {
+        filled(Entry::Authority { name: "mq-ca".to_owned(), until: NOW + 9_000 }, before)
+    }
+
+    fn certificate(authority: &Secret) -> Secret {
+        let names = ["*.hl.example.com", "10.0.0.1"].map(str::to_owned).into();
+        filled(
+            Entry::Certificate { keys: SERVER, authority: "ca".to_owned(), names, until: NOW + 120 },
+            authority,
+        )
+    }
+
+    fn verifies(authorities: &[&Secret], server: &Secret, name: &str, after_s: i64) -> bool {
+        let der =
+            |secret: &Secret| CertificateDer::from_pem_slice(secret.data["tls.crt"].as_bytes()).unwrap();
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(authorities.iter().map(|secret| der(secret)));
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let verifier =
+            WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build().unwrap();
+        let at = UnixTime::since_unix_epoch(Duration::from_secs((NOW + after_s).unsigned_abs()));
+        verifier.verify_server_cert(&der(server), &[], &name.try_into().unwrap(), &[], at).is_ok()
+    }
+
+    #[test]
+    fn a_certificate_holds_for_its_names_and_its_time() {
+        let authority = authority(&Secret::default());
+        let server = certificate(&authority);
+        let cases = [("a.hl.example.com", -60), ("10.0.0.1", 120), ("10.0.0.1", 121), ("10.0.0.2", 0)];
+        let verified = cases.map(|(name, after_s)| verifies(&[&authority], &server, name, after_s));
+        assert_eq!(verified, [true, true, false, false]);
+    }
+
+    #[test]
+    fn clients_need_no_new_copy_of_an_authority_that_was_renewed_but_of_one_that_was_replaced() {
+        let first = authority(&Secret::default());
+        let (renewed, replaced) = (authority(&first), authority(&Secret::default()));
+        assert_ne!(first.data["tls.crt"], renewed.data["tls.crt"]);
+        assert!(verifies(&[&first], &certificate(&renewed), "10.0.0.1", 0));
+        assert!(verifies(&[&renewed], &certificate(&first), "10.0.0.1", 0));
+        assert!(!verifies(&[&first], &certificate(&replaced), "10.0.0.1", 0));
+        assert!(verifies(&[&first, &replaced], &certificate(&replaced), "10.0.0.1", 0));
+    }
+
+    #[test]
+    fn a_secret_that_members_could_not_use_or_that_would_leak_a_key_is_found_out() {
+        let authority = authority(&Secret::default());
+        let with = |pairs: &[(&str, &str)]| {
+            let mut secret = certificate(&authority);
+            secret.data.extend(pairs.iter().map(|(key, text)| ((*key).to_owned(), (*text).to_owned())));
+            secret
+        };
+        let (pem, key) = (&authority.data["tls.crt"], &authority.data["tls.key"]);
+        let good = with(&[("ca.crt", pem)]).facts().certificate.unwrap();
+        assert_eq!((good.until, good.has_authority), (NOW + 120, true));
+        for pair in
+            [("tls.key", key.as_str()), ("tls.crt", ""), ("ca.crt", "x"), ("ca.crt", &format!("{pem}{key}"))]
+        {
+            assert!(with(&[pair]).facts().certificate.is_err(), "{}", pair.0);
+        }
+        let user = |name, password| with(&[("username", name), ("password", password)]).user().ok();
+        assert_eq!(user("admin\n", "a:b\n").unwrap(), "admin:a:b\n");
+        assert_eq!(
+            [user("a", "b\nc:d"), user("a:b", "c"), user(INNER_USER, "c"), user("a", " ")],
+            [const { None }; 4]
+        );
+    }
+}

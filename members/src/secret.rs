@@ -1,0 +1,113 @@
+//! The content of a Secret, from an API server or from a folder, and what the planner is told of it.
+
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::path::Path;
+use std::{fmt, fs, io};
+
+use client::tls::{Authorities, Identity};
+use planner::access::{INNER_USER, SERVER, text};
+use planner::facts::{CertificateFacts, SecretFacts};
+use serde_json::Value;
+
+/// Kubernetes takes no more in a whole Secret.
+const LARGEST_FILE: u64 = 1 << 20;
+
+/// A Secret's keys that hold text.
+#[derive(Clone, PartialEq, Eq, Default)]
+pub struct Secret {
+    /// Changes with the content.
+    pub version: String,
+    pub data: BTreeMap<String, String>,
+}
+
+impl Secret {
+    /// Returns one that no API server has given a version.
+    pub fn new(data: BTreeMap<String, String>) -> Secret {
+        let mut hasher = DefaultHasher::new();
+        data.hash(&mut hasher);
+        Secret { version: format!("{:016x}", hasher.finish()), data }
+    }
+
+    /// Reads a Kubernetes object. The version ends up in an annotation, so it says nothing about the content.
+    pub fn of_json(json: &Value) -> Secret {
+        let keys = json["data"].as_object().into_iter().flat_map(|data| data.keys());
+        Secret {
+            version: json["metadata"]["resourceVersion"].as_str().unwrap_or_default().to_owned(),
+            data: keys.filter_map(|key| Some((key.clone(), text(json, key)?))).collect(),
+        }
+    }
+
+    /// Reads the text files of a folder, through links.
+    ///
+    /// # Errors
+    /// The folder, or a file in it, cannot be read.
+    pub fn read_folder(folder: &Path) -> io::Result<Secret> {
+        let mut data = BTreeMap::new();
+        for entry in fs::read_dir(folder)? {
+            let entry = entry?;
+            if !fs::metadata(entry.path()).is_ok_and(|file| file.is_file() && file.len() <= LARGEST_FILE) {
+                continue;
+            }
+            let name = entry.file_name().to_string_lossy().into_owned();
+            match fs::read_to_string(entry.path()) {
+                Ok(text) => drop(data.insert(name, text)),
+                Err(error)
+                    if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::InvalidData) => {}
+                Err(error) => return Err(io::Error::new(error.kind(), format!("{name}: {error}"))),
+            }
+        }
+        Ok(Secret::new(data))
+    }
+
+    /// Returns what it is good for.
+    pub fn facts(&self) -> SecretFacts {
+        SecretFacts {
+            version: self.version.clone(),
+            certificate: self.certificate(),
+            user: self.user().map(drop),
+        }
+    }
+
+    pub(crate) fn get(&self, key: &str) -> Result<&str, String> {
+        let text = self.data.get(key).filter(|text| !text.is_empty());
+        text.map(String::as_str).ok_or_else(|| format!("it has no {key}"))
+    }
+
+    /// Returns `username` and `password` as a line of a file of users.
+    pub(crate) fn user(&self) -> Result<String, String> {
+        let (name, password) = (self.get("username")?.trim(), self.get("password")?.trim());
+        let is_odd = |letter: char| letter == ':' || letter.is_whitespace() || letter.is_control();
+        if name.is_empty() || name == INNER_USER || name.starts_with('#') || name.contains(is_odd) {
+            return Err(format!(
+                "username must be one word without a colon or a leading #, and not {INNER_USER}"
+            ));
+        }
+        if password.is_empty() || password.contains(char::is_control) {
+            return Err("password must be one line of text".to_owned());
+        }
+        Ok(format!("{name}:{password}\n"))
+    }
+
+    /// Reads it as members will, so that none is given what it could not start with.
+    fn certificate(&self) -> Result<CertificateFacts, String> {
+        let (chain, key) = (self.get(SERVER.certificate)?, self.get(SERVER.key)?);
+        let identity =
+            Identity::from_pem(chain.as_bytes(), key.as_bytes()).map_err(|error| error.to_string())?;
+        let authorities = self.get(SERVER.authorities).ok();
+        if let Some(pem) = authorities {
+            Authorities::from_pem(pem.as_bytes()).map_err(|error| format!("ca.crt: {error}"))?;
+            if pem.contains("PRIVATE KEY") {
+                return Err("ca.crt holds a private key, and would be published for clients".to_owned());
+            }
+        }
+        let (since, until) = identity.validity.into_inner();
+        Ok(CertificateFacts { since, until, has_authority: authorities.is_some() })
+    }
+}
+
+impl fmt::Debug for Secret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Secret").field(&self.data.keys()).finish()
+    }
+}

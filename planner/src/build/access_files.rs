@@ -1,0 +1,114 @@
+//! How members get the Secret `<cluster>-access`, and the settings in it, which they read again every second.
+
+use std::collections::BTreeMap;
+
+use manifest::cluster::{AclPolicy, ClientAuth, Enforcement, TlsMode};
+use serde_json::{Value, json};
+
+use crate::access::{
+    FOLDER, INNER_USERS, Keys, MEMBER, Posture, Record, SERVER, SERVERS, SUPER_USERS, VOLUME,
+};
+use crate::desired::Desired;
+use crate::names::INTERNAL;
+use crate::properties;
+
+/// The volume's name and folder.
+pub(super) const MOUNT: (&str, &str) = (VOLUME, FOLDER);
+const ACL: &str = "acl.properties";
+
+/// Every cluster mounts it, so that switching on restarts nobody. It is not optional: a member without it would be open.
+pub(super) fn volume(desired: &Desired) -> Value {
+    json!({ "name": VOLUME, "secret": { "secretName": desired.names.access_secret() } })
+}
+
+/// Returns the static settings that name a component's files.
+pub(super) fn settings(component: &str) -> [(String, String); 4] {
+    let tls = tls_file(component);
+    [
+        ("aclFile", ACL),
+        ("innerUserFile", INNER_USERS),
+        ("superUserFile", SUPER_USERS),
+        ("tls.config.file", &tls),
+    ]
+    .map(|(key, file)| (key.to_owned(), format!("{FOLDER}/{file}")))
+}
+
+/// Returns the texts of all files with settings, by key.
+pub(crate) fn texts(desired: &Desired, record: &Record) -> BTreeMap<String, String> {
+    let of_tls = SERVERS.map(|component| (tls_file(component), tls(desired, record, component)));
+    of_tls.into_iter().chain([(ACL.to_owned(), acl(&record.posture))]).collect()
+}
+
+/// Whether the files of the Secret, by key, say that members accept nothing but TLS from each other.
+pub fn requires_member_tls(files: &BTreeMap<String, String>) -> bool {
+    let settings = files.get(&tls_file("broker")).and_then(|text| properties::read(text)).unwrap_or_default();
+    settings.get("tls.internal.mode").is_some_and(|mode| mode == word(TlsMode::Required))
+}
+
+fn tls_file(component: &str) -> String {
+    format!("tls-{component}.properties")
+}
+
+fn acl(posture: &Posture) -> String {
+    let mode = match posture.acl {
+        None => "off",
+        Some(Enforcement::Report) => "report",
+        Some(Enforcement::Enforce) => "enforce",
+    };
+    let policy = match posture.default_policy {
+        AclPolicy::Deny => "deny",
+        AclPolicy::Allow => "allow",
+    };
+    format!("aclDefaultPolicy={policy}\naclMode={mode}\n")
+}
+
+fn tls(desired: &Desired, record: &Record, component: &str) -> String {
+    let posture = &record.posture;
+    let mut settings = BTreeMap::from([("tls.revision".to_owned(), record.revision.to_string())]);
+    let mut put = |key: &str, value: &str| drop(settings.insert(format!("tls.{key}"), value.to_owned()));
+    if posture.internal != TlsMode::Disabled {
+        let Keys { certificate, key, authorities } = MEMBER;
+        put("internal.mode", word(posture.internal));
+        put("internal.certPath", certificate);
+        put("internal.keyPath", key);
+        put("internal.trustCertPath", authorities);
+    }
+    if record.server.is_none() && posture.listeners.is_empty() {
+        return properties::text(&settings);
+    }
+    put("server.mode", word(main_mode(desired, posture, component)));
+    put("server.certPath", SERVER.certificate);
+    put("server.keyPath", SERVER.key);
+    if posture.client_auth != ClientAuth::None {
+        let need = if posture.client_auth == ClientAuth::Required { "require" } else { "optional" };
+        put("server.need.client.auth", need);
+        put("server.trustCertPath", SERVER.authorities);
+    }
+    let others =
+        desired.spec().listeners.iter().map(|listener| &listener.name).filter(|name| *name != INTERNAL);
+    let modes: Vec<String> = others.map(|name| format!("{name}={}", word(posture.mode(name)))).collect();
+    if component == "namesrv" && !modes.is_empty() {
+        put("server.listenerModes", &modes.join(","));
+    }
+    properties::text(&settings)
+}
+
+/// A broker's main port serves the clients of every listener; services of `Required` ones lead to its secure port. The
+/// gRPC clients of a proxy use TLS unless they are told not to.
+fn main_mode(desired: &Desired, posture: &Posture, component: &str) -> TlsMode {
+    let internal = posture.mode(INTERNAL);
+    let differ = || desired.spec().listeners.iter().any(|listener| posture.mode(&listener.name) != internal);
+    match component {
+        "broker" if differ() => TlsMode::Permissive,
+        "proxy" => internal.max(TlsMode::Permissive),
+        _ => internal,
+    }
+}
+
+fn word(mode: TlsMode) -> &'static str {
+    match mode {
+        TlsMode::Disabled => "disabled",
+        TlsMode::Permissive => "permissive",
+        TlsMode::Required => "enforcing",
+    }
+}

@@ -1,0 +1,84 @@
+//! The names in the servers' certificate, and the object that asks cert-manager for it.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use serde_json::json;
+
+use super::addresses::{OWN_POD, cluster_ip, of_broker};
+use super::{endpoints, object};
+use crate::desired::Desired;
+use crate::labels::Part;
+use crate::object::{Kind, Object};
+use crate::seen::child;
+use crate::shape::Shape;
+
+/// Returns every host that clients are told, as far as known, and the names of services. Pods' own addresses are not
+/// among them: they change with every restart.
+pub(crate) fn names(desired: &Desired, shape: &Shape) -> BTreeSet<String> {
+    let names = &desired.names;
+    let name_servers = 0..shape.name_servers.addressed;
+    let mut services: Vec<String> = name_servers.clone().map(|ordinal| names.name_server(ordinal)).collect();
+    services.push(names.name_servers());
+    services.extend(desired.spec().proxy.enabled.then(|| format!("{}-proxy", names.cluster)));
+    if desired.spec().master_service.enabled {
+        services.extend(shape.groups.keys().map(|group| names.master_service(*group)));
+    }
+    let mut hosts = BTreeSet::new();
+    for service in services {
+        let qualified = format!("{service}.{}", names.namespace);
+        hosts.extend(cluster_ip(desired, &service));
+        hosts.extend([names.service_host(&service), format!("{qualified}.svc"), qualified, service]);
+    }
+    let headless = [names.name_servers_headless(), names.brokers_headless(), names.controllers_headless()];
+    hosts.extend(headless.map(|service| names.pod_host("*", &service)));
+    for (listener, port) in desired.listeners() {
+        let brokers = shape.groups.iter().flat_map(|(group, of_group)| {
+            (0..of_group.addressed).map(|ordinal| of_broker(desired, *group, ordinal, listener))
+        });
+        let of_name_servers =
+            name_servers.clone().map(|ordinal| endpoints::of_name_server(desired, ordinal, listener, port));
+        hosts.extend(brokers.chain(of_name_servers).flatten().map(|address| address.host));
+    }
+    hosts.retain(|host| host != OWN_POD && host.is_ascii());
+    hosts
+}
+
+/// Returns the Certificate, where cert-manager is the issuer and is installed.
+pub(super) fn build(desired: &Desired, shape: &Shape) -> Option<Object> {
+    let tls = desired.spec().tls.as_ref().filter(|_| desired.facts.operator.certificate_kind)?;
+    let issuer = tls.issuer.issuer_ref.as_ref()?;
+    let name = desired.names.certificate();
+    let (wanted, asked) = (names(desired, shape), asked(desired, &name));
+    // A node's address is unknown while its pod restarts, which is no reason for two new certificates.
+    let hosts = if wanted.is_subset(&asked) { asked } else { wanted };
+    let (addresses, hosts): (Vec<String>, Vec<String>) =
+        hosts.into_iter().partition(|host| host.parse::<IpAddr>().is_ok());
+    let times = desired.validated.times();
+    let body = json!({ "spec": {
+        "secretName": name,
+        "issuerRef": issuer,
+        "commonName": desired.names.name_servers(),
+        "dnsNames": hosts,
+        "ipAddresses": addresses,
+        "duration": duration(times.certificate_validity.as_secs()),
+        "renewBefore": duration(times.renew_before.as_secs()),
+        "privateKey": { "algorithm": "ECDSA", "size": 256, "encoding": "PKCS8", "rotationPolicy": "Always" },
+        "usages": ["digital signature", "server auth"],
+    } });
+    Some(object(desired, Part::Cluster, Kind::Certificate, &name, body))
+}
+
+fn asked(desired: &Desired, name: &str) -> BTreeSet<String> {
+    let Some(observed) = child(desired, Kind::Certificate, name) else { return BTreeSet::new() };
+    let lists = ["dnsNames", "ipAddresses"].map(|field| observed.json["spec"][field].as_array());
+    lists.into_iter().flatten().flatten().filter_map(|host| host.as_str().map(str::to_owned)).collect()
+}
+
+/// As Go writes it, so that it reads the same after cert-manager has written the object.
+fn duration(seconds: u64) -> String {
+    match (seconds / 3_600, seconds / 60 % 60, seconds % 60) {
+        (0, minutes, seconds) => format!("{minutes}m{seconds}s"),
+        (hours, minutes, seconds) => format!("{hours}h{minutes}m{seconds}s"),
+    }
+}

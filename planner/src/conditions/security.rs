@@ -1,0 +1,100 @@
+//! The conditions of TLS and access control. A cluster that asks for neither has none of them.
+
+use k8s_openapi::jiff::Timestamp;
+use manifest::cluster::status::Certificate;
+use manifest::cluster::{AclPolicy, ClientAuth, ClusterSpec, Enforcement, InternalTls, TlsMode};
+
+use super::{Said, View, said};
+use crate::access::{Chain, MEMBER, SERVER};
+use crate::desired::Desired;
+
+const OF_SECRETS: [&str; 2] = ["SecretMissing", "SecretUnusable"];
+
+impl View<'_, '_> {
+    pub(super) fn secured(&self) -> Option<Said> {
+        let gaps = gaps(self.desired.spec())?;
+        if let Some(waiting) = self.waiting(&OF_SECRETS).or_else(|| self.waiting(&["Securing"])) {
+            return Some(said("False", waiting.reason, waiting.message.clone()));
+        }
+        let posture = crate::plan::access::wanted(self.desired.spec());
+        let holds =
+            self.desired.access.as_ref().is_some_and(|record| record.posture == posture && !record.switching);
+        Some(match (holds, gaps.is_empty()) {
+            (false, _) => said("False", "Securing", "not all members run as spec.tls and spec.acl say"),
+            (true, false) => said("False", "PartlyOpen", gaps.join("; ")),
+            (true, true) => said("True", "Protected", posture.to_string()),
+        })
+    }
+
+    pub(super) fn certificates_valid(&self) -> Option<Said> {
+        let desired = self.desired;
+        desired.spec().tls.as_ref()?;
+        let mut of_secrets =
+            self.outcome.waiting.iter().filter(|waiting| OF_SECRETS.contains(&waiting.reason));
+        if let Some(waiting) = of_secrets.find(|waiting| waiting.message.starts_with("spec.tls")) {
+            return Some(said("False", waiting.reason, waiting.message.clone()));
+        }
+        let Some((name, first)) = chains(desired).min_by_key(|(_, chain)| chain.until) else {
+            return Some(said("False", "Securing", "no certificate has been issued yet"));
+        };
+        let end = format!("{name} expires at {}", time(first.until));
+        // A renewal begins at `renewBefore`; it is overdue when half of that has passed.
+        Some(if first.until - desired.now.as_second() < desired.renew_before_s() / 2 {
+            said("False", "Expiring", end)
+        } else if chains(desired).any(|(_, chain)| chain.trusts_former) {
+            said(
+                "False",
+                "CARotation",
+                "members trust the former authority and the new one, until all use the new one",
+            )
+        } else {
+            said("True", "Valid", end)
+        })
+    }
+}
+
+/// Returns what a manifest with TLS or access control leaves open; `None` for one with neither.
+pub(crate) fn gaps(spec: &ClusterSpec) -> Option<Vec<String>> {
+    let (tls, acl) = (spec.tls.as_ref(), &spec.acl);
+    let plain = spec.listeners.iter().filter(|listener| listener.tls.mode != TlsMode::Required).map(|listener| {
+        format!(
+            "listener {} allows plain text: whoever can read its network can read messages and replay requests",
+            listener.name
+        )
+    });
+    let others = [
+        (
+            tls.is_none_or(|tls| tls.internal == InternalTls::Disabled),
+            "spec.tls.internal is Disabled: members accept plain text from each other",
+        ),
+        (
+            !acl.enabled && tls.is_none_or(|tls| tls.client_auth != ClientAuth::Required),
+            "spec.acl.enabled is false: whoever connects may do everything",
+        ),
+        (
+            acl.enabled && acl.enforcement == Enforcement::Report,
+            "spec.acl.enforcement is Report: requests without the right are logged, and served",
+        ),
+        (
+            acl.enabled && acl.default_policy == AclPolicy::Allow,
+            "spec.acl.defaultPolicy is Allow: every user may do whatever no policy denies",
+        ),
+    ];
+    let others = others.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned());
+    (tls.is_some() || acl.enabled).then(|| plain.chain(others).collect())
+}
+
+/// Returns the certificates that members were given, for the status.
+pub(crate) fn certificates(desired: &Desired) -> Vec<Certificate> {
+    chains(desired).map(|(name, chain)| Certificate { name, not_after: time(chain.until) }).collect()
+}
+
+fn chains<'a>(desired: &'a Desired) -> impl Iterator<Item = (String, &'a Chain)> {
+    let both = desired.access.iter().flat_map(|record| [(SERVER, &record.server), (MEMBER, &record.member)]);
+    let secret = desired.names.access_secret();
+    both.filter_map(move |(keys, chain)| Some((format!("{secret}/{}", keys.certificate), chain.as_ref()?)))
+}
+
+fn time(second: i64) -> String {
+    Timestamp::from_second(second).unwrap_or(Timestamp::MAX).to_string()
+}

@@ -1,0 +1,101 @@
+//! Where certificates come from: an authority of the cluster's own, or a Secret that somebody else fills.
+
+use std::collections::BTreeSet;
+
+use manifest::cluster::{ClientAuth, IssuerType, Tls};
+use serde_json::json;
+
+use super::chain::Origin;
+use super::{Decision, lacks, secret, source, unusable};
+use crate::access::{Entry, MEMBER_NAME, SERVER};
+use crate::build::certificates;
+use crate::desired::Desired;
+use crate::labels::CONTENTS;
+use crate::shape::Shape;
+use crate::step::{Action, Step, Waiting};
+
+/// An authority lasts as long as so many certificates, and is renewed at half of that: clients keep copies of it.
+const AUTHORITY_LIVES: i64 = 20;
+
+/// Returns the origin of the certificate that clients see, if it can be used.
+pub(super) fn of_servers(
+    desired: &Desired,
+    shape: &Shape,
+    tls: &Tls,
+    decision: &mut Decision,
+) -> Option<Origin> {
+    let mut names = certificates::names(desired, shape);
+    if tls.issuer.kind == IssuerType::SelfSigned {
+        // For `gantry up` and forwarded ports.
+        names.extend(["localhost", "127.0.0.1"].map(str::to_owned));
+        return authority(desired, desired.names.authority(), names, decision);
+    }
+    let name = tls.issuer.secret_name.clone().unwrap_or_else(|| desired.names.certificate());
+    ready_made(desired, tls, name).map_err(|waiting| decision.waiting.push(waiting)).ok()
+}
+
+/// Members have an authority of their own: a company's vouches for everyone in the company.
+pub(super) fn of_members(desired: &Desired, decision: &mut Decision) -> Option<Origin> {
+    authority(desired, desired.names.members_authority(), BTreeSet::from([MEMBER_NAME.to_owned()]), decision)
+}
+
+fn ready_made(desired: &Desired, tls: &Tls, name: String) -> Result<Origin, Waiting> {
+    const FIELD: &str = "spec.tls.issuer";
+    let remedy = match (tls.issuer.kind, desired.facts.operator.certificate_kind) {
+        (IssuerType::CertManager, true) => {
+            "cert-manager has not issued it yet; see the Certificate of that name"
+        }
+        (IssuerType::CertManager, false) => {
+            "the kind Certificate is unknown here or may not be read; install cert-manager, and restart Gantry's operator"
+        }
+        _ => "create it with the keys tls.crt, tls.key and ca.crt",
+    };
+    let now = desired.now.as_second();
+    let (version, until) = match source(desired, FIELD, &name, remedy)? {
+        Some(found) => {
+            let certificate = found.certificate.as_ref().map_err(|why| unusable(FIELD, &name, why))?;
+            if !(certificate.since..certificate.until).contains(&now) {
+                return Err(unusable(FIELD, &name, "its certificate has expired or is not valid yet"));
+            }
+            if tls.client_auth != ClientAuth::None && !certificate.has_authority {
+                return Err(unusable(FIELD, &name, "it has no ca.crt, which spec.tls.clientAuth needs"));
+            }
+            (found.version.clone(), certificate.until)
+        }
+        None => {
+            let known = desired.access.as_ref().and_then(|record| record.server.as_ref());
+            (known.map(|chain| chain.version.clone()).unwrap_or_default(), now + desired.validity_s())
+        }
+    };
+    Ok(Origin { id: name.clone(), secret: name, version, ready_made: Some(until), names: BTreeSet::new() })
+}
+
+/// A renewal keeps name and key, so that the old certificate and the new one vouch for the same certificates.
+fn authority(
+    desired: &Desired,
+    name: String,
+    names: BTreeSet<String>,
+    decision: &mut Decision,
+) -> Option<Origin> {
+    let observed = secret(desired, &name);
+    let (now, life) = (desired.now.as_second(), AUTHORITY_LIVES * desired.validity_s());
+    let noted = observed.filter(|observed| !lacks(observed, SERVER.certificate)).and_then(|observed| {
+        observed.json["metadata"]["annotations"][CONTENTS].as_str()?.parse::<i64>().ok()
+    });
+    let lasting = noted.filter(|until| until - now > life / 2);
+    let until = lasting.unwrap_or(now + life);
+    let object = super::object(desired, &name, &json!(until));
+    if let Some(broken) = observed.filter(|it| !it.foreign && !it.deleting && lacks(it, SERVER.key)) {
+        let action = Action::Delete { object: object.reference, uid: broken.uid.clone() };
+        decision
+            .steps
+            .push(Step::quiet(action, format!("Secret {name} has no {}: it is made again", SERVER.key)));
+        return None;
+    }
+    let entry = lasting.is_none().then(|| Entry::Authority { name: name.clone(), until });
+    let event = (observed.is_some() && entry.is_some()).then_some("CertificateRenewed");
+    let reason = format!("the authority in Secret {name} is issued");
+    let is_ours = decision.write(desired, object, entry.into_iter().collect(), reason, event);
+    let id = observed.map(|observed| observed.uid.clone()).unwrap_or_default();
+    is_ours.then(|| Origin { secret: name, id, version: until.to_string(), ready_made: None, names })
+}

@@ -1,0 +1,281 @@
+//! What the Secret `<cluster>-access` is to hold next, and the Secrets that it is made from.
+//!
+//! | File | Decides |
+//! |---|---|
+//! | `posture.rs` | the next modes |
+//! | `issuers.rs`, `chain.rs` | where certificates come from; when they and their authorities are replaced |
+//! | `users.rs` | super user and inner user |
+//! | `delivery.rs` | whether members have taken a revision over |
+
+use manifest::cluster::TlsMode;
+use serde_json::{Value, json};
+
+use super::children::collision;
+use super::ensure;
+use crate::access::{Chain, Entry, Issue, Keys, MEMBER, Posture, Record, SERVER, SUPER_USERS, text};
+use crate::build::{access_files, annotated};
+use crate::desired::Desired;
+use crate::facts::{Observed, SecretFacts};
+use crate::labels::{CONTENTS, Part};
+use crate::object::{Kind, Object, ObjectRef};
+use crate::shape::Shape;
+use crate::step::{Action, Step, Waiting};
+use posture::Given;
+pub(crate) use posture::wanted;
+
+mod chain;
+mod delivery;
+mod issuers;
+mod posture;
+mod users;
+
+/// What was decided.
+#[derive(Default)]
+pub(crate) struct Decision {
+    /// The Secrets as they are to be, without their data.
+    pub(crate) objects: Vec<Object>,
+    pub(crate) steps: Vec<Step>,
+    /// Steps that only hurry kubelets: they hold nothing up.
+    pub(crate) touches: Vec<Step>,
+    pub(crate) waiting: Vec<Waiting>,
+}
+
+pub(crate) fn decide(desired: &Desired, shape: &Shape) -> Decision {
+    let mut decision = Decision::default();
+    let name = desired.names.access_secret();
+    let observed = secret(desired, &name);
+    let before = intact(desired.access.clone().unwrap_or_default(), observed);
+    let (mut next, mut entries) = contents(desired, shape, &before, &mut decision);
+    let reason = if next != before || !entries.is_empty() || !has_settings(desired, &next, observed) {
+        revise(desired, &before, &mut next);
+        entries.extend(
+            access_files::texts(desired, &next).into_iter().map(|(key, text)| Entry::Text { key, text }),
+        );
+        in_words(&name, &before, &next)
+    } else {
+        deliver(desired, &mut next, &mut decision);
+        format!("Secret {name} is at revision {}", next.revision)
+    };
+    decision.waiting.extend(progress(desired, &next, &decision));
+    let event = match observed {
+        Some(_) if next.posture != before.posture => Some("AccessChanged"),
+        Some(_) if is_renewed(&before, &next) => Some("CertificateRenewed"),
+        _ => None,
+    };
+    let object = object(desired, &name, &json!(next));
+    // What it is made from comes first.
+    match decision.steps.is_empty() {
+        true => drop(decision.write(desired, object, entries, reason, event)),
+        false => decision.objects.push(object),
+    }
+    decision
+}
+
+/// Whether a child is one of the Secrets of this module. An authority stays while TLS is off, for clients trust it.
+pub(super) fn owns(desired: &Desired, reference: &ObjectRef) -> bool {
+    let names = &desired.names;
+    let ours = [names.access_secret(), names.authority(), names.members_authority()];
+    reference.kind == Kind::Secret && ours.contains(&reference.name)
+}
+
+/// Returns the next record, and the entries for all in it but the settings.
+fn contents(
+    desired: &Desired,
+    shape: &Shape,
+    before: &Record,
+    decision: &mut Decision,
+) -> (Record, Vec<Entry>) {
+    let mut next = before.clone();
+    let mut entries = Vec::new();
+    entries.extend(users::inner_user(desired, &mut next, decision));
+    entries.extend(users::super_user(desired, &mut next, decision));
+    let tls = desired.spec().tls.as_ref();
+    let of_servers = tls.and_then(|tls| issuers::of_servers(desired, shape, tls, decision));
+    let (settled, all_mount) =
+        (delivery::is_settled(desired, before), delivery::without_mount(desired).is_none());
+    let wanted = posture::wanted(desired.spec());
+    let needs_members = wanted.internal.max(before.posture.internal) != TlsMode::Disabled;
+    let of_members = needs_members.then(|| issuers::of_members(desired, decision)).flatten();
+    let given = Given {
+        settled: settled && before.member.is_some(),
+        certificate: of_servers.is_some(),
+        users: next.super_user.is_some() && all_mount,
+    };
+    next.posture = match desired.access {
+        // A new cluster, or one whose Secret was deleted, is never open for a while, whatever is missing.
+        None if all_mount => wanted,
+        _ => posture::decide(&before.posture, &wanted, given),
+    };
+    let chains = [
+        (SERVER, &mut next.server, of_servers, tls.is_some()),
+        (MEMBER, &mut next.member, of_members, next.posture.internal != TlsMode::Disabled),
+    ];
+    for (keys, state, origin, is_used) in chains {
+        if !is_used {
+            let emptied =
+                state.take().map(|_| [keys.certificate, keys.key, keys.authorities]).into_iter().flatten();
+            entries.extend(emptied.map(|key| Entry::Text { key: key.to_owned(), text: String::new() }));
+        } else if let Some(origin) = origin {
+            let (decided, written) = chain::decide(desired, keys, state.as_ref(), &origin, settled);
+            *state = Some(decided);
+            entries.extend(written);
+        }
+    }
+    (next, entries)
+}
+
+/// Returns a record without what somebody has taken out of the Secret.
+fn intact(mut record: Record, observed: Option<&Observed>) -> Record {
+    let is_gone = |key: &str| observed.is_none_or(|observed| lacks(observed, key));
+    let is_broken = |keys: Keys| is_gone(keys.certificate) || is_gone(keys.key);
+    record.server.take_if(|_| is_broken(SERVER));
+    record.member.take_if(|_| is_broken(MEMBER) || is_gone(MEMBER.authorities));
+    record.super_user.take_if(|_| is_gone(SUPER_USERS));
+    record
+}
+
+fn has_settings(desired: &Desired, record: &Record, observed: Option<&Observed>) -> bool {
+    let Some(observed) = observed.filter(|_| desired.access.is_some()) else { return false };
+    let mut texts = access_files::texts(desired, record).into_iter();
+    !is_read(observed) || texts.all(|(key, wanted)| text(&observed.json, &key) == Some(wanted))
+}
+
+/// Makes `next` a new revision.
+fn revise(desired: &Desired, before: &Record, next: &mut Record) {
+    let is_open = |record: &Record| {
+        record.posture == Posture::default() && record.server.is_none() && record.super_user.is_none()
+    };
+    let concerns_nobody = delivery::servers(desired).next().is_none()
+        || (is_open(before) && is_open(next) && !before.switching);
+    let switches = next.posture != before.posture || next.super_user != before.super_user;
+    next.revision = desired.now.as_second().max(before.revision.saturating_add(1));
+    next.delivered = concerns_nobody.then_some(0);
+    next.switching = !concerns_nobody && (before.switching || switches);
+}
+
+/// Notes that all members have the revision, or hurries those that do not.
+fn deliver(desired: &Desired, record: &mut Record, decision: &mut Decision) {
+    let behind = delivery::behind(desired, record);
+    let Some(first) = behind.first() else {
+        record.delivered.get_or_insert(desired.now.as_second());
+        record.switching = false;
+        return;
+    };
+    decision.touches.extend(behind.iter().filter_map(|pod| delivery::touch(desired, record, pod)));
+    if desired.now.as_second() - record.revision > delivery::SLOW_S
+        && delivery::without_mount(desired).is_none()
+    {
+        let message = format!(
+            "{} has not taken over Secret {} for more than {}s; its log and its events say why",
+            first.name,
+            desired.names.access_secret(),
+            delivery::SLOW_S
+        );
+        decision.waiting.push(Waiting { reason: "StepFailed", message, blocked: true });
+    }
+}
+
+/// Returns what a change of modes, users or authority waits for, unless that is a person.
+fn progress(desired: &Desired, record: &Record, decision: &Decision) -> Option<Waiting> {
+    let rotates = [&record.server, &record.member].into_iter().flatten().any(|chain| chain.trusts_former);
+    let goes_on = record.switching || rotates || record.posture != posture::wanted(desired.spec());
+    (goes_on && decision.waiting.is_empty()).then(|| {
+        let name = desired.names.access_secret();
+        let message = match delivery::without_mount(desired) {
+            Some(pod) => format!("{} has to restart before it gets Secret {name}", pod.name),
+            None => format!("members take over TLS and access control from Secret {name}, step by step"),
+        };
+        Waiting { reason: "Securing", message, blocked: false }
+    })
+}
+
+fn is_renewed(before: &Record, next: &Record) -> bool {
+    let differ = |before: &Option<Chain>, next: &Option<Chain>| {
+        before.as_ref().zip(next.as_ref()).is_some_and(|(before, next)| before.until != next.until)
+    };
+    differ(&before.server, &next.server) || differ(&before.member, &next.member)
+}
+
+fn in_words(name: &str, before: &Record, next: &Record) -> String {
+    if next.posture != before.posture {
+        format!("members switch to: {}", next.posture)
+    } else if is_renewed(before, next) {
+        format!("Secret {name} gets a new certificate")
+    } else {
+        format!("Secret {name} is written")
+    }
+}
+
+impl Decision {
+    /// Writes a Secret, if it has to be. Returns whether it is ours to write.
+    fn write(
+        &mut self,
+        desired: &Desired,
+        mut object: Object,
+        entries: Vec<Entry>,
+        reason: String,
+        event: Option<&'static str>,
+    ) -> bool {
+        let observed = desired.facts.objects.get(&object.reference);
+        if observed.is_some_and(|observed| observed.foreign) {
+            self.waiting.push(collision(&object.reference));
+            return false;
+        }
+        self.objects.push(object.clone());
+        let differs = observed.is_none_or(|observed| {
+            if is_read(observed) {
+                return ensure::difference(&object, observed).is_some();
+            }
+            // A rehearsal must not take what it writes for all that is in it.
+            object.json["type"] = Value::Null;
+            ensure::first_difference(&object.json["metadata"], &observed.json["metadata"], "").is_some()
+        });
+        if differs || !entries.is_empty() {
+            let over = observed.map(|observed| (observed.uid.clone(), observed.resource_version.clone()));
+            self.steps
+                .push(Step { event, ..Step::quiet(Action::Issue(Issue { object, over, entries }), reason) });
+        }
+        true
+    }
+}
+
+fn object(desired: &Desired, name: &str, contents: &Value) -> Object {
+    let annotations = json!({ CONTENTS: contents.to_string() });
+    annotated(desired, Part::Cluster, Kind::Secret, name, annotations, json!({ "type": "Opaque" }))
+}
+
+fn secret<'a>(desired: &Desired<'a>, name: &str) -> Option<&'a Observed> {
+    desired.facts.objects.get(&ObjectRef::new(Kind::Secret, name))
+}
+
+/// `gantry plan` reads only the metadata of Secrets.
+fn is_read(secret: &Observed) -> bool {
+    secret.json["type"].is_string()
+}
+
+fn lacks(secret: &Observed, key: &str) -> bool {
+    is_read(secret) && secret.json["data"][key].as_str().is_none_or(str::is_empty)
+}
+
+/// Returns somebody else's Secret; `None` where it was not looked at, and is taken to be in order.
+fn source<'a>(
+    desired: &Desired<'a>,
+    field: &str,
+    name: &str,
+    remedy: &str,
+) -> Result<Option<&'a SecretFacts>, Waiting> {
+    let missing = || Waiting {
+        reason: "SecretMissing",
+        message: format!("{field}: there is no Secret {name}: {remedy}"),
+        blocked: true,
+    };
+    desired.facts.secrets.get(name).map(|found| found.as_ref().ok_or_else(missing)).transpose()
+}
+
+fn unusable(field: &str, name: &str, why: &str) -> Waiting {
+    Waiting {
+        reason: "SecretUnusable",
+        message: format!("{field}: Secret {name} cannot be used: {why}"),
+        blocked: true,
+    }
+}

@@ -1,0 +1,64 @@
+//! The next modes on the way to those of the manifest. Members take a change over at different times, so each posture
+//! has to work together with all that some member may still have.
+
+use manifest::cluster::TlsMode::{Disabled, Permissive, Required};
+use manifest::cluster::{ClusterSpec, InternalTls};
+
+use crate::access::Posture;
+use crate::names::INTERNAL;
+
+/// What a step may rely on.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Given {
+    /// Every member runs with the present posture.
+    pub(super) settled: bool,
+    /// What the manifest asks of listeners has its certificate.
+    pub(super) certificate: bool,
+    /// There is a super user, and every member signs as the inner user.
+    pub(super) users: bool,
+}
+
+/// Returns what a manifest asks for.
+pub(crate) fn wanted(spec: &ClusterSpec) -> Posture {
+    let modes = spec.listeners.iter().map(|listener| (listener.name.clone(), listener.tls.mode));
+    let tls = spec.tls.clone().unwrap_or_default();
+    let mut posture = Posture {
+        listeners: modes.filter(|(_, mode)| *mode != Disabled).collect(),
+        client_auth: tls.client_auth,
+        internal: Disabled,
+        acl: spec.acl.enabled.then_some(spec.acl.enforcement),
+        default_policy: spec.acl.default_policy,
+    };
+    posture.internal = match tls.internal {
+        InternalTls::Required => Required,
+        // Members use this listener too, and must get in whoever issues its certificate.
+        InternalTls::Disabled if posture.mode(INTERNAL) == Required => Permissive,
+        InternalTls::Disabled => Disabled,
+    };
+    posture
+}
+
+pub(super) fn decide(now: &Posture, wanted: &Posture, given: Given) -> Posture {
+    let mut next = wanted.clone();
+    if !given.certificate {
+        // Members and the clients beside them go on working. Other listeners close rather than stay open.
+        next.client_auth = next.client_auth.min(now.client_auth);
+        next.listeners.insert(INTERNAL.to_owned(), now.mode(INTERNAL).min(wanted.mode(INTERNAL)));
+        next.listeners.retain(|_, mode| *mode != Disabled);
+    }
+    let members_use_tls = given.settled && now.internal != Disabled;
+    if next.mode(INTERNAL) == Required && now.mode(INTERNAL) != Required && !members_use_tls {
+        next.listeners.insert(INTERNAL.to_owned(), Permissive);
+    }
+    next.internal = match (now.internal, wanted.internal) {
+        (Disabled, Disabled) => Disabled,
+        (Required, Required) => Required,
+        (Permissive, Required) if given.settled => Required,
+        (Permissive, Disabled) if given.settled && now.mode(INTERNAL) != Required => Disabled,
+        _ => Permissive,
+    };
+    if now.acl.is_none() && !given.users {
+        next.acl = None;
+    }
+    next
+}

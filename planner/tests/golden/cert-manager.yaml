@@ -1,0 +1,1371 @@
+apiVersion: v1
+automountServiceAccountToken: false
+kind: ServiceAccount
+metadata:
+  annotations:
+    gantry.rs/intent-hash: ef0aab38cb243123
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: edge
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: edge
+  name: edge
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: edge
+    uid: 11111111-2222-3333-4444-555555555555
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 4638bf3b909ddef6
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: edge
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: edge
+  name: edge-internal
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: edge
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    gantry.rs/intent-hash: a95e150d1069e966
+  labels:
+    app.kubernetes.io/component: namesrv
+    app.kubernetes.io/instance: edge
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: edge
+    gantry.rs/component: namesrv
+  name: edge-namesrv-hl
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: edge
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  clusterIP: None
+  ports:
+  - name: internal
+    port: 9876
+    protocol: TCP
+    targetPort: 9876
+  - name: external
+    port: 9877
+    protocol: TCP
+    targetPort: 9877
+  publishNotReadyAddresses: true
+  selector:
+    gantry.rs/cluster: edge
+    gantry.rs/component: namesrv
+  type: ClusterIP
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 1549c99ccaaec0a5
+  labels:
+    app.kubernetes.io/component: namesrv
+    app.kubernetes.io/instance: edge
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: edge
+    gantry.rs/component: namesrv
+  name: edge-namesrv
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: edge
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ports:
+  - name: internal
+    port: 9876
+    protocol: TCP
+    targetPort: 9876
+  - name: external
+    port: 9877
+    protocol: TCP
+    targetPort: 9877
+  publishNotReadyAddresses: false
+  selector:
+    gantry.rs/cluster: edge
+    gantry.rs/component: namesrv
+  type: ClusterIP
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    gantry.rs/intent-hash: f1967d4d757df910
+  labels:
+    app.kubernetes.io/component: namesrv
+    app.kubernetes.io/instance: edge
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: edge
+    gantry.rs/component: namesrv
+  name: edge-namesrv-0
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: edge
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ports:
+  - name: internal
+    port: 9876
+    protocol: TCP
+    targetPort: 9876
+  - name: external
+    port: 9877
+    protocol: TCP
+    targetPort: 9877
+  publishNotReadyAddresses: false
+  selector:
+    gantry.rs/cluster: edge
+    statefulset.kubernetes.io/pod-name: edge-namesrv-0
+  type: ClusterIP
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    gantry.rs/intent-hash: ba9442827182bfc2
+  labels:
+    app.kubernetes.io/component: namesrv
+    app.kubernetes.io/instance: edge
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: edge
+    gantry.rs/component: namesrv
+  name: edge-namesrv-0-external
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: edge
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  externalTrafficPolicy: Local
+  ports:
+  - name: remoting
+    port: 9877
+    protocol: TCP
+    targetPort: 9877
+  publishNotReadyAddresses: false
+  selector:
+    gantry.rs/cluster: edge
+    statefulset.kubernetes.io/pod-name: edge-namesrv-0
+  type: LoadBalancer
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    gantry.rs/intent-hash: dc6950324d2ee377
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: edge
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: edge
+    gantry.rs/component: broker
+  name: edge-broker-hl
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: edge
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  clusterIP: None
+  ports:
+  - name: ha
+    port: 10912
+    protocol: TCP
+    targetPort: 10912
+  - name: admin
+    port: 5558
+    protocol: TCP
+    targetPort: 5558
+  publishNotReadyAddresses: true
+  selector:
+    gantry.rs/cluster: edge
+    gantry.rs/component: broker
+  type: ClusterIP
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    gantry.rs/intent-hash: aad6bd0139ebda39
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: edge
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: edge
+    gantry.rs/component: broker
+    gantry.rs/group: "0"
+  name: edge-broker-0-0
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: edge
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ports:
+  - name: remoting
+    port: 10911
+    protocol: TCP
+    targetPort: 10911
+  - name: fast
+    port: 10909
+    protocol: TCP
+    targetPort: 10909
+  publishNotReadyAddresses: true
+  selector:
+    gantry.rs/cluster: edge
+    statefulset.kubernetes.io/pod-name: edge-broker-0-0
+  type: ClusterIP
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    gantry.rs/intent-hash: c52280796b5e27fe
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: edge
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: edge
+    gantry.rs/component: broker
+    gantry.rs/group: "0"
+  name: edge-broker-0-0-external
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: edge
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  externalTrafficPolicy: Local
+  ports:
+  - name: remoting
+    port: 20911
+    protocol: TCP
+    targetPort: 10910
+  - name: fast
+    port: 20909
+    protocol: TCP
+    targetPort: 10910
+  publishNotReadyAddresses: true
+  selector:
+    gantry.rs/cluster: edge
+    statefulset.kubernetes.io/pod-name: edge-broker-0-0
+  type: LoadBalancer
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 97d2b3315f6c1394
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: edge
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: edge
+  name: edge-tls
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: edge
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  commonName: edge-namesrv
+  dnsNames:
+  - "*.edge-broker-hl.default.svc.cluster.local"
+  - "*.edge-controller-hl.default.svc.cluster.local"
+  - "*.edge-namesrv-hl.default.svc.cluster.local"
+  - edge-broker-0-0.mq.example.com
+  - edge-namesrv
+  - edge-namesrv-0
+  - edge-namesrv-0.default
+  - edge-namesrv-0.default.svc
+  - edge-namesrv-0.default.svc.cluster.local
+  - edge-namesrv-0.mq.example.com
+  - edge-namesrv.default
+  - edge-namesrv.default.svc
+  - edge-namesrv.default.svc.cluster.local
+  duration: 2160h0m0s
+  ipAddresses:
+  - "10.96.229.165"
+  - "10.96.74.69"
+  - "10.96.85.162"
+  issuerRef:
+    group: cert-manager.io
+    kind: ClusterIssuer
+    name: company-ca
+  privateKey:
+    algorithm: ECDSA
+    encoding: PKCS8
+    rotationPolicy: Always
+    size: 256
+  renewBefore: 720h0m0s
+  secretName: edge-tls
+  usages:
+  - digital signature
+  - server auth
+---
+apiVersion: v1
+data:
+  edge-namesrv-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    bindAddress=0.0.0.0
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    kvConfigPath=/data/kvConfig.json
+    listenPort=9876
+    listenerPorts=external=9877
+    logFormat=json
+    logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
+    warmUpMillis=10000
+  edge-namesrv-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    bindAddress=0.0.0.0
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    kvConfigPath=/data/kvConfig.json
+    listenPort=9876
+    listenerPorts=external=9877
+    logFormat=json
+    logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
+    warmUpMillis=10000
+  edge-namesrv-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    bindAddress=0.0.0.0
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    kvConfigPath=/data/kvConfig.json
+    listenPort=9876
+    listenerPorts=external=9877
+    logFormat=json
+    logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
+    warmUpMillis=10000
+  edge-namesrv-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    bindAddress=0.0.0.0
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    kvConfigPath=/data/kvConfig.json
+    listenPort=9876
+    listenerPorts=external=9877
+    logFormat=json
+    logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
+    warmUpMillis=10000
+  edge-namesrv-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    bindAddress=0.0.0.0
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    kvConfigPath=/data/kvConfig.json
+    listenPort=9876
+    listenerPorts=external=9877
+    logFormat=json
+    logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
+    warmUpMillis=10000
+  edge-namesrv-5.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    bindAddress=0.0.0.0
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    kvConfigPath=/data/kvConfig.json
+    listenPort=9876
+    listenerPorts=external=9877
+    logFormat=json
+    logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
+    warmUpMillis=10000
+  edge-namesrv-6.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    bindAddress=0.0.0.0
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    kvConfigPath=/data/kvConfig.json
+    listenPort=9876
+    listenerPorts=external=9877
+    logFormat=json
+    logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
+    warmUpMillis=10000
+  edge-namesrv-7.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    bindAddress=0.0.0.0
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    kvConfigPath=/data/kvConfig.json
+    listenPort=9876
+    listenerPorts=external=9877
+    logFormat=json
+    logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
+    warmUpMillis=10000
+  edge-namesrv-8.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    bindAddress=0.0.0.0
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    kvConfigPath=/data/kvConfig.json
+    listenPort=9876
+    listenerPorts=external=9877
+    logFormat=json
+    logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
+    warmUpMillis=10000
+immutable: true
+kind: ConfigMap
+metadata:
+  annotations:
+    gantry.rs/intent-hash: fff1c63c063993e5
+  labels:
+    app.kubernetes.io/component: namesrv
+    app.kubernetes.io/instance: edge
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: edge
+    gantry.rs/component: namesrv
+  name: edge-namesrv-cac4ea2e
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: edge
+    uid: 11111111-2222-3333-4444-555555555555
+---
+apiVersion: v1
+data:
+  clusterName: edge
+  namesrvAddr: edge-namesrv-0.default.svc:9876
+  namesrvAddr.external: edge-namesrv-0.mq.example.com:9877
+  namesrvAddr.ips: 10.96.229.165:9876
+kind: ConfigMap
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 8f8e62be22d89e7c
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: edge
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: edge
+  name: edge-client
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: edge
+    uid: 11111111-2222-3333-4444-555555555555
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  annotations:
+    gantry.rs/intent-hash: fbf519a580bfb5ba
+  labels:
+    app.kubernetes.io/component: namesrv
+    app.kubernetes.io/instance: edge
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: edge
+    gantry.rs/component: namesrv
+  name: edge-namesrv
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: edge
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ingress:
+  - ports:
+    - port: 9876
+      protocol: TCP
+  - ports:
+    - port: 9877
+      protocol: TCP
+  - ports:
+    - port: 5557
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      gantry.rs/cluster: edge
+      gantry.rs/component: namesrv
+  policyTypes:
+  - Ingress
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 218ab852167ad2b9
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: edge
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: edge
+    gantry.rs/component: broker
+    gantry.rs/group: "0"
+  name: edge-broker-0
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: edge
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ingress:
+  - ports:
+    - port: 10911
+      protocol: TCP
+    - port: 10909
+      protocol: TCP
+    - port: 10910
+      protocol: TCP
+  - from:
+    - podSelector:
+        matchLabels:
+          gantry.rs/cluster: edge
+          gantry.rs/component: broker
+          gantry.rs/group: "0"
+    ports:
+    - port: 10912
+      protocol: TCP
+  - from:
+    - namespaceSelector:
+        matchLabels:
+          kubernetes.io/metadata.name: gantry-system
+      podSelector:
+        matchLabels:
+          app.kubernetes.io/name: gantry-operator
+    ports:
+    - port: 5558
+      protocol: TCP
+  - ports:
+    - port: 5557
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      gantry.rs/cluster: edge
+      gantry.rs/component: broker
+      gantry.rs/group: "0"
+  policyTypes:
+  - Ingress
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 9d5bc79334c2a5d5
+  labels:
+    app.kubernetes.io/component: namesrv
+    app.kubernetes.io/instance: edge
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: edge
+    gantry.rs/component: namesrv
+  name: edge-namesrv
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: edge
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  podManagementPolicy: Parallel
+  replicas: 1
+  revisionHistoryLimit: 3
+  selector:
+    matchLabels:
+      gantry.rs/cluster: edge
+      gantry.rs/component: namesrv
+  serviceName: edge-namesrv-hl
+  template:
+    metadata:
+      annotations:
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
+        gantry.rs/template-hash: 134bf5be49bd010e
+      labels:
+        app.kubernetes.io/component: namesrv
+        app.kubernetes.io/instance: edge
+        app.kubernetes.io/managed-by: gantry-operator
+        app.kubernetes.io/name: gantry
+        app.kubernetes.io/version: "0.1.0"
+        gantry.rs/cluster: edge
+        gantry.rs/component: namesrv
+    spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  gantry.rs/cluster: edge
+                  gantry.rs/component: namesrv
+              topologyKey: kubernetes.io/hostname
+            weight: 100
+      automountServiceAccountToken: false
+      containers:
+      - args:
+        - run
+        - --config=/etc/gantry/static/$(POD_NAME).properties
+        env:
+        - name: POD_NAME
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.name
+        - name: POD_NAMESPACE
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.namespace
+        - name: POD_UID
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.uid
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: status.podIP
+        - name: NODE_NAME
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: spec.nodeName
+        image: gantry-namesrv:0.1.0
+        imagePullPolicy: IfNotPresent
+        livenessProbe:
+          failureThreshold: 3
+          httpGet:
+            path: /livez
+            port: health
+            scheme: HTTP
+          periodSeconds: 10
+          timeoutSeconds: 1
+        name: namesrv
+        ports:
+        - containerPort: 9876
+          name: mq-internal
+          protocol: TCP
+        - containerPort: 9877
+          name: mq-external
+          protocol: TCP
+        - containerPort: 5557
+          name: health
+          protocol: TCP
+        readinessProbe:
+          failureThreshold: 2
+          httpGet:
+            path: /readyz
+            port: health
+            scheme: HTTP
+          periodSeconds: 2
+          timeoutSeconds: 1
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        startupProbe:
+          failureThreshold: 30
+          httpGet:
+            path: /startupz
+            port: health
+            scheme: HTTP
+          periodSeconds: 2
+          timeoutSeconds: 1
+        volumeMounts:
+        - mountPath: /etc/gantry/static
+          name: static
+        - mountPath: /data
+          name: data
+        - mountPath: /etc/gantry/access
+          name: gantry-access
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: edge
+      terminationGracePeriodSeconds: 30
+      topologySpreadConstraints:
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: edge
+            gantry.rs/component: namesrv
+        maxSkew: 1
+        topologyKey: topology.kubernetes.io/zone
+        whenUnsatisfiable: ScheduleAnyway
+      volumes:
+      - configMap:
+          name: edge-namesrv-cac4ea2e
+        name: static
+      - emptyDir: {}
+        name: data
+      - name: gantry-access
+        secret:
+          secretName: edge-access
+  updateStrategy:
+    type: OnDelete
+---
+apiVersion: v1
+data:
+  edge-broker-0-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    adminPort=5558
+    adminTokenFile=/etc/gantry/internal/token
+    bindAddress=0.0.0.0
+    brokerClusterName=edge
+    brokerId=0
+    brokerName=edge-broker-0
+    drainTimeoutMillis=60000
+    haListenPort=10912
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    listenPort=10911
+    logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
+  edge-broker-0-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    adminPort=5558
+    adminTokenFile=/etc/gantry/internal/token
+    bindAddress=0.0.0.0
+    brokerClusterName=edge
+    brokerId=1
+    brokerName=edge-broker-0
+    drainTimeoutMillis=60000
+    haListenPort=10912
+    haMasterAddress=edge-broker-0-0.edge-broker-hl.default.svc.cluster.local:10912
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    listenPort=10911
+    logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
+  edge-broker-0-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    adminPort=5558
+    adminTokenFile=/etc/gantry/internal/token
+    bindAddress=0.0.0.0
+    brokerClusterName=edge
+    brokerId=2
+    brokerName=edge-broker-0
+    drainTimeoutMillis=60000
+    haListenPort=10912
+    haMasterAddress=edge-broker-0-0.edge-broker-hl.default.svc.cluster.local:10912
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    listenPort=10911
+    logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
+  edge-broker-0-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    adminPort=5558
+    adminTokenFile=/etc/gantry/internal/token
+    bindAddress=0.0.0.0
+    brokerClusterName=edge
+    brokerId=3
+    brokerName=edge-broker-0
+    drainTimeoutMillis=60000
+    haListenPort=10912
+    haMasterAddress=edge-broker-0-0.edge-broker-hl.default.svc.cluster.local:10912
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    listenPort=10911
+    logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
+  edge-broker-0-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    adminPort=5558
+    adminTokenFile=/etc/gantry/internal/token
+    bindAddress=0.0.0.0
+    brokerClusterName=edge
+    brokerId=4
+    brokerName=edge-broker-0
+    drainTimeoutMillis=60000
+    haListenPort=10912
+    haMasterAddress=edge-broker-0-0.edge-broker-hl.default.svc.cluster.local:10912
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    listenPort=10911
+    logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
+immutable: true
+kind: ConfigMap
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 0c9d5de1d406ec67
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: edge
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: edge
+    gantry.rs/component: broker
+    gantry.rs/group: "0"
+  name: edge-broker-0-0a25ea46
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: edge
+    uid: 11111111-2222-3333-4444-555555555555
+---
+apiVersion: v1
+data:
+  edge-broker-0-0.properties: |
+    autoCreateSubscriptionGroup=true
+    autoCreateTopicEnable=false
+    brokerIP1=10.96.74.69
+    brokerPermission=6
+    brokerRole=ASYNC_MASTER
+    configRevision=1893456000
+    diskMaxUsedSpaceRatio=75
+    diskSpaceCleanForciblyRatio=85
+    diskSpaceWarningLevelRatio=90
+    fileReservedTime=72
+    flushDiskType=ASYNC_FLUSH
+    flushIntervalCommitLog=500
+    haCatchUpBytesPerSecond=0
+    haMaxTimeSlaveNotCatchup=15000
+    inSyncReplicas=1
+    listeners=internal=10.96.74.69:10911,external=edge-broker-0-0.mq.example.com:20911
+    logLevel=info
+    namesrvAddr=edge-namesrv-0.edge-namesrv-hl.default.svc.cluster.local:9876
+    slaveReadEnable=true
+kind: ConfigMap
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 14a17940b1b80548
+    gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
+    gantry.rs/permission-since: "2030-01-01T00:00:00Z"
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: edge
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: edge
+    gantry.rs/component: broker
+    gantry.rs/group: "0"
+  name: edge-broker-0-live
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: edge
+    uid: 11111111-2222-3333-4444-555555555555
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  annotations:
+    gantry.rs/intent-hash: ed9fa6ed1626ec48
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: edge
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: edge
+    gantry.rs/component: broker
+    gantry.rs/group: "0"
+  name: edge-broker-0
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: edge
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  persistentVolumeClaimRetentionPolicy:
+    whenDeleted: Retain
+    whenScaled: Retain
+  podManagementPolicy: Parallel
+  replicas: 1
+  revisionHistoryLimit: 3
+  selector:
+    matchLabels:
+      gantry.rs/cluster: edge
+      gantry.rs/component: broker
+      gantry.rs/group: "0"
+  serviceName: edge-broker-hl
+  template:
+    metadata:
+      annotations:
+        gantry.rs/template-hash: 36f585bf3c156b20
+      labels:
+        app.kubernetes.io/component: broker
+        app.kubernetes.io/instance: edge
+        app.kubernetes.io/managed-by: gantry-operator
+        app.kubernetes.io/name: gantry
+        app.kubernetes.io/version: "0.1.0"
+        gantry.rs/cluster: edge
+        gantry.rs/component: broker
+        gantry.rs/group: "0"
+    spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  gantry.rs/cluster: edge
+                  gantry.rs/component: broker
+                  gantry.rs/group: "0"
+              topologyKey: kubernetes.io/hostname
+            weight: 100
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  gantry.rs/cluster: edge
+                  gantry.rs/component: broker
+              topologyKey: kubernetes.io/hostname
+            weight: 50
+      automountServiceAccountToken: false
+      containers:
+      - args:
+        - run
+        - --config=/etc/gantry/static/$(POD_NAME).properties
+        - --live=/etc/gantry/live/$(POD_NAME).properties
+        - --store=/data/store
+        env:
+        - name: POD_NAME
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.name
+        - name: POD_NAMESPACE
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.namespace
+        - name: POD_UID
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.uid
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: status.podIP
+        - name: NODE_NAME
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: spec.nodeName
+        image: gantry-broker:0.1.0
+        imagePullPolicy: IfNotPresent
+        livenessProbe:
+          failureThreshold: 3
+          httpGet:
+            path: /livez
+            port: health
+            scheme: HTTP
+          periodSeconds: 10
+          timeoutSeconds: 1
+        name: broker
+        ports:
+        - containerPort: 10911
+          name: remoting
+          protocol: TCP
+        - containerPort: 10909
+          name: fast
+          protocol: TCP
+        - containerPort: 10912
+          name: ha
+          protocol: TCP
+        - containerPort: 5557
+          name: health
+          protocol: TCP
+        - containerPort: 5558
+          name: admin
+          protocol: TCP
+        - containerPort: 10910
+          name: secure
+          protocol: TCP
+        readinessProbe:
+          failureThreshold: 2
+          httpGet:
+            path: /readyz
+            port: health
+            scheme: HTTP
+          periodSeconds: 2
+          timeoutSeconds: 1
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        startupProbe:
+          failureThreshold: 30
+          httpGet:
+            path: /startupz
+            port: health
+            scheme: HTTP
+          periodSeconds: 2
+          timeoutSeconds: 1
+        volumeMounts:
+        - mountPath: /data
+          name: data
+        - mountPath: /etc/gantry/static
+          name: static
+        - mountPath: /etc/gantry/live
+          name: live
+        - mountPath: /etc/gantry/internal
+          name: internal
+        - mountPath: /etc/gantry/access
+          name: gantry-access
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: edge
+      terminationGracePeriodSeconds: 120
+      topologySpreadConstraints:
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: edge
+            gantry.rs/component: broker
+            gantry.rs/group: "0"
+        maxSkew: 1
+        topologyKey: topology.kubernetes.io/zone
+        whenUnsatisfiable: ScheduleAnyway
+      volumes:
+      - configMap:
+          name: edge-broker-0-0a25ea46
+        name: static
+      - configMap:
+          name: edge-broker-0-live
+        name: live
+      - name: internal
+        secret:
+          items:
+          - key: token
+            path: token
+          secretName: edge-internal
+      - name: gantry-access
+        secret:
+          secretName: edge-access
+  updateStrategy:
+    type: OnDelete
+  volumeClaimTemplates:
+  - apiVersion: v1
+    kind: PersistentVolumeClaim
+    metadata:
+      annotations:
+        gantry.rs/cluster-uid: 11111111-2222-3333-4444-555555555555
+      labels:
+        gantry.rs/cluster: edge
+        gantry.rs/component: broker
+        gantry.rs/group: "0"
+      name: data
+    spec:
+      accessModes:
+      - ReadWriteOnce
+      resources:
+        requests:
+          storage: 10Gi
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 2ba387377afb4bc5
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: edge
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: edge
+  name: edge
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: edge
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  groups:
+  - name: gantry
+    rules:
+    - alert: GantryMemberNotReady
+      annotations:
+        description: "`gantry explain edge` says why its pod does not run. A pod on a node that is lost comes back when the node does, or when you delete the node from Kubernetes."
+        runbook: docs/troubleshooting.md#membernotready
+        summary: "{{ $labels.pod }} is not ready; see kubectl gantry explain"
+      expr: >-
+        kube_pod_status_ready{namespace="default",pod=~"edge-namesrv-[0-9]+|edge-broker-[0-9]+-[0-9]+",condition="true"} == 0
+      for: 5m
+      labels:
+        severity: warning
+    - alert: GantryMessagesRefused
+      annotations:
+        description: >-
+          Raise `brokers.storage.size`, or keep messages for less time
+          (`brokers.storage.fileReservedTime`); both need no restart of producers.
+        runbook: docs/troubleshooting.md#storagepressure
+        summary: the disk of {{ $labels.pod }} is so full that it refuses messages
+      expr: >-
+        gantry_broker_writes_refused{namespace="default",pod=~"edge-broker-[0-9]+-[0-9]+"} == 1
+      for: 1m
+      labels:
+        severity: critical
+    - alert: GantryDiskNearlyFull
+      annotations:
+        description: >-
+          Raise `brokers.storage.size`, or keep messages for less time
+          (`brokers.storage.fileReservedTime`); both need no restart of producers.
+        runbook: docs/troubleshooting.md#storagepressure
+        summary: "the disk of {{ $labels.pod }} is {{ $value }} percent full: its oldest messages go before their time"
+      expr: >-
+        max_over_time(gantry_broker_disk_used_percent{namespace="default",pod=~"edge-broker-[0-9]+-[0-9]+"}[15m]) >= 85
+      for: 0s
+      labels:
+        severity: warning
+    - alert: GantrySlaveOutOfSync
+      annotations:
+        description: "Wait: it catches up by itself, `gantry status edge` shows how far it is. If it never does, its disk or network is slower than what producers send, or `brokers.replication.catchUpBytesPerSecond` holds it back."
+        runbook: docs/troubleshooting.md#replicaoutofsync
+        summary: "{{ $labels.pod }} does not have all of its master's messages; see kubectl gantry status"
+      expr: >-
+        gantry_broker_slave_connected{namespace="default",pod=~"edge-broker-[0-9]+-[0-9]+"} == 0 or gantry_broker_slave_lag_seconds{namespace="default",pod=~"edge-broker-[0-9]+-[0-9]+"} > 60
+      for: 15m
+      labels:
+        severity: warning
+    - alert: GantryDeadLetters
+      annotations:
+        description: "`gantry dead-letters show GROUP` lists them, `gantry message show ID` has all of one; the logs of the consumers say why they failed. When that is mended, `gantry dead-letters resend GROUP` sends them again."
+        runbook: docs/troubleshooting.md#deadletters
+        summary: >-
+          consumers of {{ $labels.group }} gave up on messages; see gantry dead-letters
+          show {{ $labels.group }}
+      expr: >-
+        sum by (group)
+        (delta(gantry_broker_dead_letters{namespace="default",pod=~"edge-broker-[0-9]+-[0-9]+"}[15m]) and on (pod)
+        gantry_broker_followers{namespace="default",pod=~"edge-broker-[0-9]+-[0-9]+"}) > 0
+      for: 0s
+      labels:
+        severity: warning
+    - alert: GantryConsumersFail
+      annotations:
+        description: "`gantry group describe GROUP` shows who consumes; the logs of these clients say why they fail. When it is mended, messages that wait come by themselves, and `gantry dead-letters resend GROUP` sends those again that were given up."
+        runbook: docs/troubleshooting.md#consumersfail
+        summary: >-
+          consumers of {{ $labels.group }} fail on nearly everything; see gantry group
+          describe {{ $labels.group }}
+      expr: >-
+        sum by (group)
+        (increase(gantry_broker_failed_messages_total{namespace="default",pod=~"edge-broker-[0-9]+-[0-9]+"}[5m])) > 10 and sum by (group)
+        (increase(gantry_broker_failed_messages_total{namespace="default",pod=~"edge-broker-[0-9]+-[0-9]+"}[5m])) > 0.9 * sum by (group) (increase(gantry_broker_consumed_messages_total{namespace="default",pod=~"edge-broker-[0-9]+-[0-9]+"}[5m]))
+      for: 10m
+      labels:
+        severity: critical
+    - alert: GantryTransactionsUndecided
+      annotations:
+        description: "`gantry transaction list` shows the messages and their groups. Start a producer of the group: it is asked within half a minute. What was given up is kept in the topic `TRANS_CHECK_MAX_TIME_TOPIC`, and nobody gets it."
+        runbook: docs/troubleshooting.md#transactionsundecided
+        summary: >-
+          nobody decides about transactions at {{ $labels.pod }}; see gantry transaction
+          list
+      expr: >-
+        gantry_broker_oldest_transaction_seconds{namespace="default",pod=~"edge-broker-[0-9]+-[0-9]+"} > 600 or increase(gantry_broker_transactions_given_up_total{namespace="default",pod=~"edge-broker-[0-9]+-[0-9]+"}[15m]) > 0
+      for: 0s
+      labels:
+        severity: warning
+    - alert: GantryDelayedMessagesLate
+      annotations:
+        description: "If the broker's disk takes nothing, its log says `delayed messages are late` and why. Without such a line more are due than it can write: most often retries of a group that fails on everything, which `gantry group describe GROUP` shows."
+        runbook: docs/troubleshooting.md#delayedmessageslate
+        summary: >-
+          delayed messages and retries of {{ $labels.pod }} come {{ $value |
+          humanizeDuration }} late
+      expr: >-
+        gantry_broker_delayed_late_seconds{namespace="default",pod=~"edge-broker-[0-9]+-[0-9]+"} > 60
+      for: 5m
+      labels:
+        severity: warning
+    - alert: GantryCertificateExpiring
+      annotations:
+        description: >-
+          With issuer `Secret`, put a new certificate into your Secret. With
+          `CertManager`, see `kubectl describe certificate edge-tls`. With any issuer, the operator
+          must be running and the cluster not paused.
+        runbook: docs/troubleshooting.md#expiring
+        summary: >-
+          the {{ $labels.certificate }} certificate of {{ $labels.pod }} expires in {{
+          $value | humanizeDuration }}
+      expr: >-
+        (gantry_certificate_not_after_seconds{namespace="default",pod=~"edge-(broker|controller|namesrv|proxy)-.+"} > 0) - time() < 1296000
+      for: 1m
+      labels:
+        severity: critical
+    - alert: GantryWrongSignatures
+      annotations:
+        description: "Find user and address in the `audit` lines of the brokers' logs: an application has an old password, or somebody is guessing."
+        runbook: docs/troubleshooting.md#wrongsignatures
+        summary: requests keep coming with a wrong password
+      expr: >-
+        sum(increase(gantry_refused_requests_total{namespace="default",pod=~"edge-(broker|controller|namesrv|proxy)-.+",reason="signature"}[5m])) > 0
+      for: 10m
+      labels:
+        severity: warning
+    - alert: GantryNoNameServer
+      annotations:
+        description: "`gantry explain edge` says why their pods do not run."
+        runbook: docs/troubleshooting.md#nonameserver
+        summary: "no name server of default/edge is ready: clients find no routes"
+      expr: >-
+        (sum(kube_pod_status_ready{namespace="default",pod=~"edge-namesrv-[0-9]+",condition="true"}) or vector(0)) == 0
+      for: 1m
+      labels:
+        severity: critical
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":\"Enforce\",\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{\"external\":\"Required\"}},\"revision\":1893456000,\"server\":{\"issuer\":\"edge-tls\",\"names\":[],\"trusted\":\"edge-tls\",\"trustsFormer\":false,\"until\":1901232000,\"validityS\":7776000,\"version\":\"\"},\"superUser\":\"\",\"switching\":false}"
+    gantry.rs/intent-hash: a02c0ae7ec4a9f65
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: edge
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: edge
+  name: edge-access
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: edge
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque

@@ -1,0 +1,82 @@
+//! TLS and access control under load: certificates that live two minutes are renewed, the members' authority is replaced
+//! and rights are switched on, without a failed send or a restart.
+
+use planner::Timestamp;
+
+use crate::cluster::{Cluster, LONG, Manifest};
+use crate::kube::{Kube, until};
+use crate::load::{Login, Options};
+use crate::say;
+use crate::tools::{gantry, words};
+
+const PASSWORD: &str = "correct-horse-battery";
+const MORE: &str = "  tls: { validity: 2m, renewBefore: 80s }
+  listeners: [ { name: internal, type: PodService, port: 10911, tls: { mode: Permissive } } ]
+";
+const REQUIRED_AND_REPORT: &str = r#"{"tls": {"internal": "Required"},
+    "listeners": [{"name": "internal", "type": "PodService", "port": 10911, "tls": {"mode": "Required"}}],
+    "acl": {"enabled": true, "enforcement": "Report", "superUserSecretRef": {"name": "admin"}}}"#;
+
+/// The Java client verifies certificates and signs from the start, as applications do before rights are enforced.
+pub fn access(kube: &Kube, namespace: &str) -> String {
+    let cluster = Cluster::ready(kube, namespace, &Manifest { more: MORE, ..Manifest::named("safe") });
+    let (first_end, pods) = (certificate_end(&cluster), cluster.identities(""));
+    let login = Login { client_config: "safe-client", user: "admin", password: PASSWORD };
+    let load = cluster.load(&Options { login: Some(login), ..Options::default() });
+    let before = load.mark();
+    // The command finds the authority by itself.
+    let describe = |more: &[&str]| {
+        gantry(namespace, &[&["topic", "describe", "load", "--cluster", "safe"], more].concat())
+    };
+
+    cluster.patch(REQUIRED_AND_REPORT);
+    cluster.until_condition("Secured", "False", "SecretMissing", LONG);
+    kube.ctl(&format!(
+        "create secret generic admin -n {namespace} --from-literal=username=admin --from-literal=password={PASSWORD}"
+    ));
+    let open = cluster.until_condition("Secured", "False", "PartlyOpen", LONG);
+    assert!(open.starts_with("spec.acl.enforcement is Report"), "{open}");
+    until("a command without a user is served", LONG, || {
+        let output = describe(&[]);
+        output.status.success().then_some(()).ok_or_else(|| words(&output))
+    });
+    say!("access", "TLS is required, rights are reported");
+
+    kube.ctl(&format!("delete secret -n {namespace} safe-members-ca"));
+    cluster.patch(r#"{"acl": {"enforcement": "Enforce"}}"#);
+    cluster.until_condition("Secured", "True", "Protected", LONG);
+    until("a command without a user is refused", LONG, || {
+        let said = words(&describe(&[]));
+        said.contains("username cannot be null").then_some(()).ok_or(said)
+    });
+    say!("access", "rights are enforced, members have another authority");
+
+    until("the first certificate has expired", LONG, || {
+        (Timestamp::now().as_second() > first_end.as_second())
+            .then_some(())
+            .ok_or(format!("it lasts until {first_end}"))
+    });
+    let file = tempfile::NamedTempFile::new().expect("a temporary file");
+    std::fs::write(&file, PASSWORD).expect("a file of our own");
+    let signed = describe(&["--user", "admin", "--secret-file", &file.path().display().to_string()]);
+    assert!(signed.status.success(), "a new connection gets a valid certificate: {}", words(&signed));
+    cluster.until_settled(LONG);
+    let ledger = load.judge();
+    assert_eq!(ledger.failed, before.failed, "{ledger:?}");
+    assert_eq!(cluster.identities(""), pods, "nobody restarted");
+    for pod in pods.keys() {
+        assert!(!kube.ctl(&format!("logs -n {namespace} {pod}")).contains(PASSWORD), "the log of {pod}");
+    }
+    format!(
+        "certificates renewed, TLS required, rights reported and enforced, no restart; {}",
+        ledger.words()
+    )
+}
+
+fn certificate_end(cluster: &Cluster<'_>) -> Timestamp {
+    until("the status shows a certificate", LONG, || {
+        let status = cluster.status();
+        let end = status["certificates"][0]["notAfter"].as_str().and_then(|time| time.parse().ok());
+        end.ok_or_else(|| status.to_string())
+    })
+}
