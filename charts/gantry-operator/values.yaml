@@ -30,6 +30,8 @@ rbac:
   nodes: true
   # Reads storage classes: to say beforehand whether a volume can grow.
   storage: true
+  # Reads the labels of namespaces: for a spec.allowedNamespaces that selects by more than their names.
+  namespaces: false
   # Makes PodMonitors and PrometheusRules for clusters that ask for them.
   monitoring: true
   # Makes cert-manager's Certificates for clusters that have it as their issuer.

@@ -2920,6 +2920,9 @@ rules:
 - apiGroups: [gantry.rs]
   resources: [rocketmqclusters, rocketmqclusters/status, rocketmqclusters/scale]
   verbs: [get, list, watch]
+- apiGroups: [gantry.rs]
+  resources: [rocketmqtopics, rocketmqconsumergroups, rocketmqusers]
+  verbs: [get, list, watch]
 # `kubectl gantry plan --live` compares what a cluster made.
 - apiGroups: [monitoring.coreos.com]
   resources: [podmonitors, prometheusrules]
@@ -2938,7 +2941,7 @@ metadata:
     meta.helm.sh/release-namespace: gantry-system
 rules:
 - apiGroups: [gantry.rs]
-  resources: [rocketmqclusters]
+  resources: [rocketmqclusters, rocketmqtopics, rocketmqconsumergroups, rocketmqusers]
   verbs: [create, update, patch, delete, deletecollection]
 - apiGroups: [gantry.rs]
   resources: [rocketmqclusters/scale]

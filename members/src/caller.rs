@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use client::tls::Connector;
-use client::{ClientOptions, Credentials, Signer};
+use client::{ClientOptions, Connections, Credentials, Signer};
 use planner::access::{INNER_USERS, MEMBER, requires_member_tls};
 
 use crate::Secret;
@@ -21,6 +21,11 @@ impl Caller {
     /// Returns how to connect and sign.
     pub fn options(&self) -> ClientOptions {
         ClientOptions { tls: self.connector(), signer: Signer::new(self.user()), ..ClientOptions::default() }
+    }
+
+    /// Returns new connections with these options.
+    pub fn connections(&self) -> Connections {
+        Connections::new(self.options())
     }
 
     pub(crate) fn user(&self) -> Option<Credentials> {

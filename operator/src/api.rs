@@ -51,6 +51,14 @@ pub fn clusters() -> ApiResource {
     named(manifest::API_VERSION, manifest::KIND, "rocketmqclusters")
 }
 
+pub fn documents(kind: manifest::documents::Kind) -> ApiResource {
+    named(manifest::API_VERSION, kind.as_str(), &kind.plural())
+}
+
+pub fn namespaces() -> ApiResource {
+    named("v1", "Namespace", "namespaces")
+}
+
 pub fn pods() -> ApiResource {
     named("v1", "Pod", "pods")
 }

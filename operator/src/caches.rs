@@ -229,6 +229,11 @@ impl Caches {
 pub struct Json(Box<[u8]>);
 
 impl Json {
+    /// Whether its text contains this; far cheaper than [`Json::tree`].
+    pub fn mentions(&self, text: &str) -> bool {
+        std::str::from_utf8(&self.0).is_ok_and(|json| json.contains(text))
+    }
+
     /// Returns it as a tree.
     pub fn tree(&self) -> Value {
         // It was written from one.

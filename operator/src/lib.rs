@@ -7,6 +7,7 @@
 //! | `observe.rs` | from caches or from the API server, and from members, to facts |
 //! | `decide.rs` | plans with the manifest, or with the last one that could be applied (`planner::accepted`) |
 //! | `apply.rs`, `whole.rs` | carries out one step; how a child is written so that nothing is left of what it was |
+//! | `documents/` | topics, groups and users: a loop of their own |
 //! | `owner.rs` | which of several operators that watch a cluster acts for it |
 //! | `watch.rs`, `caches.rs` | what is watched, and what is kept of it |
 //! | `elections.rs` | the held request by which controllers wake the reconciler |
@@ -22,6 +23,7 @@ pub mod api;
 mod apply;
 pub mod caches;
 mod decide;
+mod documents;
 mod elections;
 mod events;
 mod failure;

@@ -321,7 +321,7 @@ impl Addresses {
         })
     }
 
-    fn names(&self) -> Names {
+    pub fn names(&self) -> Names {
         Names {
             cluster: self.cluster.name.clone(),
             namespace: self.cluster.namespace.clone(),

@@ -18,6 +18,7 @@ use tokio::task::JoinSet;
 
 use crate::apply::Executor;
 use crate::caches::Caches;
+use crate::documents::{Documents, Shelves};
 use crate::events::Events;
 use crate::leader::{self, Candidate, Times};
 use crate::members::Members;
@@ -105,6 +106,14 @@ pub async fn run(
         memories: Mutex::new(HashMap::new()),
         turns: Semaphore::new(AT_WORK),
     });
+    let documents = Documents {
+        clusters: reconciler.clone(),
+        shelves: Shelves::default(),
+        queue: Arc::default(),
+        namespaces: scope.namespaces.clone(),
+    };
+    documents.shelves.register(&metrics);
+    let listed = watch::start_documents(&client, &documents.shelves, &documents.queue, &scope, &shutdown);
     let work = {
         let shutdown = shutdown.clone();
         async move {
@@ -120,6 +129,7 @@ pub async fn run(
             for _ in 0..WORKERS {
                 workers.spawn(worker(reconciler.clone(), queue.clone(), shutdown.clone()));
             }
+            workers.spawn(documents.run(listed, shutdown));
             while workers.join_next().await.is_some() {}
         }
     };

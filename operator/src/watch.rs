@@ -17,10 +17,15 @@ use tokio::sync::Notify;
 
 use crate::api;
 use crate::caches::{Caches, ClusterKey, Entry, Facts, Shelf};
+use crate::documents::{self, Shelves};
 use crate::queue::Queue;
 
 /// How long one request for changes lasts. A connection that went without a word is noticed then.
 const WATCH_TIMEOUT: Duration = Duration::from_secs(120);
+/// The same for documents and their Secrets, which are less urgent; the client gives a silent connection up after 295 s.
+pub const LONG_WATCH: Duration = Duration::from_secs(280);
+/// Until a kind of document that is not installed, or may not be read, is asked for again.
+const ABSENT: Duration = Duration::from_secs(60);
 /// How many objects are listed at a time: a start needs no more memory than work.
 const PAGE: u32 = 50;
 /// After a failed list or watch; short, since deleted children are to be back soon.
@@ -62,7 +67,34 @@ pub struct Scope {
     pub certificates: bool,
 }
 
-/// Starts all watches; they end with the shutdown.
+impl Scope {
+    fn places(&self) -> Vec<Option<&str>> {
+        match self.namespaces.is_empty() {
+            true => vec![None],
+            false => self.namespaces.iter().map(|name| Some(name.as_str())).collect(),
+        }
+    }
+}
+
+/// Starts the watches of documents. A kind that is not installed counts as listed and empty.
+pub fn start_documents(
+    client: &Client,
+    shelves: &Shelves,
+    queue: &Arc<Queue>,
+    scope: &Scope,
+    shutdown: &Shutdown,
+) -> Arc<Synced> {
+    let synced = Arc::new(Synced::default());
+    let all = Watches { client, caches: &Arc::default(), queue, synced: &synced, shutdown };
+    for namespace in scope.places() {
+        for kind in manifest::documents::Kind::ALL {
+            all.start(api::documents(kind), namespace, Of::Reference, shelves.of_kind(kind));
+        }
+    }
+    synced
+}
+
+/// Starts all watches of clusters and their parts; they end with the shutdown.
 pub fn start(
     client: &Client,
     caches: &Arc<Caches>,
@@ -72,11 +104,7 @@ pub fn start(
 ) -> Arc<Synced> {
     let synced = Arc::new(Synced::default());
     let all = Watches { client, caches, queue, synced: &synced, shutdown };
-    let namespaces: Vec<Option<&str>> = match scope.namespaces.is_empty() {
-        true => vec![None],
-        false => scope.namespaces.iter().map(|name| Some(name.as_str())).collect(),
-    };
-    for namespace in namespaces {
+    for namespace in scope.places() {
         all.start(api::clusters(), namespace, Of::Itself, &caches.clusters);
         all.start(api::pods(), namespace, Of::Label, &caches.pods);
         all.start(api::claims(), namespace, Of::Label, &caches.claims);
@@ -100,6 +128,8 @@ enum Of {
     Itself,
     /// The one that its label names.
     Label,
+    /// The one that its `spec.clusterRef` names.
+    Reference,
     /// None; all are concerned.
     Nobody,
 }
@@ -114,6 +144,7 @@ impl Of {
                 let name = metadata.labels.as_ref()?.get(CLUSTER)?.clone();
                 Some(ClusterKey { namespace: namespace()?, name })
             }
+            Of::Reference => documents::shelf_key(object),
             Of::Nobody => Some(ClusterKey::nobody()),
         }
     }
@@ -166,7 +197,8 @@ struct Watch<F> {
 
 impl<F: Facts> Watch<F> {
     async fn run(mut self, api: Api<DynamicObject>) {
-        let mut config = watcher::Config::default().timeout(WATCH_TIMEOUT.as_secs() as u32).page_size(PAGE);
+        let timeout = if self.of == Of::Reference { LONG_WATCH } else { WATCH_TIMEOUT };
+        let mut config = watcher::Config::default().timeout(timeout.as_secs() as u32).page_size(PAGE);
         if self.of == Of::Label {
             config = config.labels(CLUSTER);
         }
@@ -178,10 +210,20 @@ impl<F: Facts> Watch<F> {
                     was_forbidden = false;
                     self.on_event(event);
                 }
+                Err(error) if self.of == Of::Reference && matches!(code(&error), Some(403 | 404)) => {
+                    if let Some(synced) = self.synced.take() {
+                        let kind = &self.resource.kind;
+                        tracing::info!(
+                            "{kind} is ignored until the charts' definition and role are installed: {error}"
+                        );
+                        synced.one_is_done();
+                    }
+                    tokio::time::sleep(ABSENT).await;
+                }
                 Err(error) => {
                     // An API server that is down for a minute is nobody's mistake; that nothing is seen shows elsewhere.
                     tracing::debug!("watch {}: {error}", self.resource.plural);
-                    if is_forbidden(&error) && !was_forbidden {
+                    if matches!(code(&error), Some(401 | 403)) && !was_forbidden {
                         was_forbidden = true;
                         let what = &self.resource.plural;
                         tracing::error!(
@@ -258,19 +300,21 @@ impl<F: Facts> Watch<F> {
         match self.of {
             Of::Itself => self.queue.urgent(key),
             Of::Label => self.queue.news(key),
+            Of::Reference => self.queue.urgent(&documents::cluster_of(key)),
             Of::Nobody => self.caches.clusters.keys().iter().for_each(|key| self.queue.news(key)),
         }
     }
 }
 
-fn is_forbidden(error: &watcher::Error) -> bool {
+/// Returns the HTTP status that the API server answered with.
+fn code(error: &watcher::Error) -> Option<u16> {
     use watcher::Error::{InitialListFailed, WatchFailed, WatchStartFailed};
     match error {
         InitialListFailed(kube::Error::Api(status))
         | WatchStartFailed(kube::Error::Api(status))
-        | WatchFailed(kube::Error::Api(status)) => [401, 403].contains(&status.code),
-        watcher::Error::WatchError(status) => [401, 403].contains(&status.code),
-        _ => false,
+        | WatchFailed(kube::Error::Api(status)) => Some(status.code),
+        watcher::Error::WatchError(status) => Some(status.code),
+        _ => None,
     }
 }
 

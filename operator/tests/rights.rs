@@ -25,6 +25,10 @@ fn the_chart_grants_what_the_operator_uses_and_nothing_else() {
     add(&mut used, &api::clusters(), "/status", "update");
     // Children name the cluster as an owner that waits for them; some API servers ask for this right then.
     add(&mut used, &api::clusters(), "/finalizers", "update");
+    for kind in manifest::documents::Kind::ALL {
+        add(&mut used, &api::documents(kind), "", &format!("{watched} patch"));
+        add(&mut used, &api::documents(kind), "/status", "update");
+    }
     add(&mut used, &api::pods(), "", &format!("{watched} patch delete"));
     add(&mut used, &api::pods(), "/eviction", "create");
     add(&mut used, &api::claims(), "", &format!("{watched} patch delete"));

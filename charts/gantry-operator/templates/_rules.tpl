@@ -6,6 +6,18 @@
 - apiGroups: [gantry.rs]
   resources: [rocketmqclusters/status, rocketmqclusters/finalizers]
   verbs: [update]
+- apiGroups: [gantry.rs]
+  resources: [rocketmqtopics, rocketmqconsumergroups, rocketmqusers]
+  verbs: [list, watch, patch]
+- apiGroups: [gantry.rs]
+  resources: [rocketmqtopics/status, rocketmqconsumergroups/status, rocketmqusers/status]
+  verbs: [update]
+{{- if .Values.rbac.namespaces }}
+{{- /* For spec.allowedNamespaces. In a Role it means that namespace alone. */}}
+- apiGroups: [""]
+  resources: [namespaces]
+  verbs: [get]
+{{- end }}
 - apiGroups: [apps]
   resources: [statefulsets]
   verbs: [get, list, watch, create, patch, delete]

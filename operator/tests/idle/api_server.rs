@@ -33,6 +33,8 @@ pub struct Store {
     pub objects: BTreeMap<Key, Arc<Value>>,
     /// Requests by verb and kind; a watch counts when it begins.
     pub requests: BTreeMap<(String, String), u64>,
+    /// Kinds that are answered with an error, and its code.
+    pub refused: BTreeMap<&'static str, u16>,
     changes: Vec<Change>,
     version: watch::Sender<u64>,
     /// Where members are asked, and who has which address.
@@ -53,6 +55,7 @@ pub async fn start(admin: u16) -> (SocketAddr, Shared) {
     let store = Store {
         objects: BTreeMap::new(),
         requests: BTreeMap::new(),
+        refused: BTreeMap::new(),
         changes: Vec::new(),
         version: watch::channel(1).0,
         members: kubelet::Addresses::new(admin),
@@ -101,6 +104,9 @@ async fn serve(State(store): State<Shared>, request: Request) -> Response {
     let watches = query.get("watch").is_some_and(|value| value == "true");
     let verb = if watches { "WATCH" } else { parts.method.as_str() };
     *store.lock().requests.entry((verb.to_owned(), place.kind.clone())).or_default() += 1;
+    if let Some(code) = store.lock().refused.get(place.kind.as_str()) {
+        return failure(*code);
+    }
     let sent: Value = serde_json::from_slice(&body).unwrap_or_default();
     match parts.method {
         Method::GET if watches => watch_changes(store, place, &query),

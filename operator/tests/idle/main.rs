@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod api_server;
+mod documents;
 mod kubelet;
 
 use std::collections::BTreeMap;

@@ -12,6 +12,9 @@ rules:
 - apiGroups: [gantry.rs]
   resources: [rocketmqclusters, rocketmqclusters/status, rocketmqclusters/scale]
   verbs: [get, list, watch]
+- apiGroups: [gantry.rs]
+  resources: [rocketmqtopics, rocketmqconsumergroups, rocketmqusers]
+  verbs: [get, list, watch]
 # `kubectl gantry plan --live` compares what a cluster made.
 - apiGroups: [monitoring.coreos.com]
   resources: [podmonitors, prometheusrules]
@@ -26,7 +29,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
 - apiGroups: [gantry.rs]
-  resources: [rocketmqclusters]
+  resources: [rocketmqclusters, rocketmqtopics, rocketmqconsumergroups, rocketmqusers]
   verbs: [create, update, patch, delete, deletecollection]
 - apiGroups: [gantry.rs]
   resources: [rocketmqclusters/scale]

@@ -1,0 +1,275 @@
+//! Topics, groups and users: one look for all documents of a cluster, apart from the looks at the cluster itself, so that
+//! neither waits for the other. A cluster without documents and `allowedNamespaces` is never looked at.
+//!
+//! | File | Idea |
+//! |---|---|
+//! | `shelves.rs` | what is kept of documents |
+//! | `triggers.rs` | what else calls for a look: other masters, an edited Secret |
+//! | `objects.rs` | reads and writes at the API server |
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use daemon::signals::Shutdown;
+use futures::future::{BoxFuture, join_all};
+use futures::{FutureExt, StreamExt, stream};
+use manifest::documents::selector::Selector;
+use members::documents::{Session, Target};
+use planner::Timestamp;
+use planner::documents::{Cluster, Facts, Outcome, RESYNC, Reason};
+use planner::object::Kind;
+use serde_json::Value;
+
+use crate::caches::ClusterKey;
+use crate::failure::Failure;
+use crate::observe::Addresses;
+use crate::owner::Whose;
+use crate::queue::{Ended, Queue};
+use crate::reconcile::Reconciler;
+use crate::watch::Synced;
+use objects::Objects;
+use shelves::Cached;
+pub use shelves::{Shelves, cluster_of, shelf_key};
+
+mod objects;
+mod shelves;
+mod triggers;
+
+/// How many clusters are looked at at a time, and how many requests each has under way at the API server.
+const WORKERS: usize = 4;
+const REQUESTS_AT_ONCE: usize = 8;
+/// How long a look waits for the rest of a `kubectl apply`.
+const GATHER: Duration = Duration::from_millis(500);
+
+/// Looks after documents.
+pub struct Documents {
+    pub clusters: Arc<Reconciler>,
+    pub shelves: Shelves,
+    pub queue: Arc<Queue>,
+    /// The namespaces that are watched; all when empty.
+    pub namespaces: Vec<String>,
+}
+
+/// All of a cluster that its documents depend on.
+#[derive(PartialEq)]
+struct Setting {
+    uid: String,
+    /// Whether it is paused, being deleted, or not this operator's.
+    is_left_alone: bool,
+    target: Target,
+    allowed_namespaces: Value,
+    client_config: BTreeMap<String, String>,
+}
+
+impl Documents {
+    /// Works until the shutdown. A look may be cut short anywhere.
+    pub async fn run(self, listed: Arc<Synced>, shutdown: Shutdown) {
+        // With half of the documents, the wrong one of two could win.
+        tokio::select! {
+            () = shutdown.wait() => return,
+            () = listed.wait() => {}
+        }
+        tokio::select! {
+            () = shutdown.wait() => {}
+            _ = join_all((0..WORKERS).map(|_| self.worker())) => {}
+            () = self.follow_clusters() => {}
+            () = self.follow_secrets() => {}
+        }
+    }
+
+    async fn worker(&self) {
+        loop {
+            let key = self.queue.next().await;
+            tokio::time::sleep(GATHER).await;
+            let ended = self.look(&key).await.unwrap_or_else(|failure| {
+                self.clusters.counters.failed(failure.reason());
+                match failure {
+                    Failure::Conflict { .. } | Failure::Ending { .. } | Failure::NotLeading => {
+                        tracing::debug!(cluster = %key, "documents: {failure}")
+                    }
+                    _ => tracing::warn!(cluster = %key, "documents: {failure}; tried again"),
+                }
+                Ended::Failed
+            });
+            self.queue.ended(&key, ended);
+        }
+    }
+
+    async fn look(&self, key: &ClusterKey) -> Result<Ended, Failure> {
+        if !self.watches(&key.namespace) {
+            return Ok(Ended::Gone);
+        }
+        let (cached, objects) = (self.shelves.of(key), self.objects());
+        let Some((addresses, setting)) = self.setting(key)? else {
+            let outcomes =
+                cached.iter().map(|one| Outcome::without_cluster(&one.facts.document, &key.to_string()));
+            self.report(&cached, outcomes.collect(), &Facts::default()).await?;
+            return Ok(Ended::Gone);
+        };
+        if setting.is_left_alone {
+            return Ok(Ended::Again(RESYNC));
+        }
+        let record = objects.record(key).await?;
+        let documents = cached.iter().map(|one| one.facts.document.clone()).collect();
+        let mut facts = Facts { documents, claims: record.claims(), ..Facts::default() };
+        facts.cluster = Cluster {
+            namespace: key.namespace.clone(),
+            name: key.name.clone(),
+            allowed: self.allowed(key, &setting.allowed_namespaces, &facts).await?,
+            client_config: setting.client_config,
+        };
+        self.add_secrets(&mut facts).await?;
+
+        let is_stopped = setting.target.groups.iter().all(|group| group.master.is_none());
+        let connections = addresses.groups().caller.connections();
+        let (session, mut plan) =
+            Session::plan(connections, setting.target, &mut facts, Timestamp::now()).await;
+        objects.keep_record(&addresses.cluster, &record, &plan).await?;
+        objects.may_write()?;
+        let failures = session.carry_out(&mut plan).await;
+        match (failures.first(), plan.calls.first()) {
+            (Some((entity, why)), _) => {
+                tracing::warn!(cluster = %key, failed = failures.len(), "documents: {entity}: {why}; tried again")
+            }
+            (None, Some(call)) => {
+                tracing::info!(cluster = %key, changes = plan.calls.len(), "documents: applied, first {}", call.entity)
+            }
+            (None, None) => {}
+        }
+        self.report(&cached, plan.outcomes, &facts).await?;
+        Ok(match cached.is_empty() && plan.claims.is_empty() {
+            true => Ended::Gone,
+            false => Ended::Again(if is_stopped { RESYNC } else { plan.again }),
+        })
+    }
+
+    fn watches(&self, namespace: &String) -> bool {
+        self.namespaces.is_empty() || self.namespaces.contains(namespace)
+    }
+
+    fn objects(&self) -> Objects<'_> {
+        let executor = &self.clusters.executor;
+        Objects { client: &executor.client, leads: &executor.leads, shelves: &self.shelves }
+    }
+
+    /// Returns what the caches say of a cluster, if it exists.
+    fn setting(&self, key: &ClusterKey) -> Result<Option<(Addresses, Setting)>, Failure> {
+        let observer = &self.clusters.observer;
+        let (Some(addresses), Some(entry)) =
+            (observer.addresses(key)?, observer.caches.clusters.get(key, &key.name))
+        else {
+            return Ok(None);
+        };
+        let spec = entry.facts.tree()["spec"].take();
+        let config =
+            observer.caches.children_of(Kind::ConfigMap).get(key, &addresses.names().client_config());
+        let config =
+            config.and_then(|config| serde_json::from_value(config.facts.tree()["data"].take()).ok());
+        let setting = Setting {
+            uid: addresses.cluster.uid.clone(),
+            is_left_alone: spec["paused"] == true
+                || addresses.cluster.deleting
+                || self.clusters.owner.by(&addresses.cluster.annotations) != Whose::Ours,
+            target: Target::of(&addresses.groups(), spec["clusterName"].as_str().unwrap_or(&key.name)),
+            allowed_namespaces: spec["allowedNamespaces"].clone(),
+            client_config: config.unwrap_or_default(),
+        };
+        Ok(Some((addresses, setting)))
+    }
+
+    /// Returns the other namespaces with documents or claims that the cluster allows.
+    async fn allowed(
+        &self,
+        key: &ClusterKey,
+        given: &Value,
+        facts: &Facts,
+    ) -> Result<BTreeSet<String>, Failure> {
+        let mut selector = Selector::read(given);
+        if selector.is_err() && !given.is_null() {
+            // A typing mistake must not take the rights of every other namespace away.
+            let accepted = self.clusters.observer.cached(key)?.and_then(|view| view.accepted());
+            selector = Selector::read(&accepted.unwrap_or_default()["allowedNamespaces"]);
+        }
+        let mut allowed = BTreeSet::new();
+        let Ok(selector) = selector else { return Ok(allowed) };
+        let others: BTreeSet<&String> = facts
+            .documents
+            .iter()
+            .map(|document| &document.namespace)
+            .chain(facts.claims.namespaces())
+            .collect();
+        for namespace in others {
+            if *namespace != key.namespace
+                && self.watches(namespace)
+                && self.selects(&selector, namespace).await?
+            {
+                allowed.insert(namespace.clone());
+            }
+        }
+        Ok(allowed)
+    }
+
+    async fn selects(&self, selector: &Selector, namespace: &str) -> Result<bool, Failure> {
+        if let Some(selects) = selector.selects_name(namespace) {
+            return Ok(selects);
+        }
+        match self.objects().labels(namespace).await {
+            // The right is optional; the status of the namespace's documents names it.
+            Err(Failure::Forbidden { .. }) => Ok(false),
+            labels => Ok(labels?.is_some_and(|labels| selector.selects(&labels))),
+        }
+    }
+
+    async fn add_secrets(&self, facts: &mut Facts) -> Result<(), Failure> {
+        let (objects, mut wanted) = (self.objects(), BTreeSet::new());
+        for document in &facts.documents {
+            if document.namespace == facts.cluster.namespace
+                || facts.cluster.allowed.contains(&document.namespace)
+            {
+                wanted.extend(document.secrets().into_iter().map(|name| (document.namespace.clone(), name)));
+            }
+        }
+        let found = together(
+            wanted.iter().map(|(namespace, name)| objects.secret(namespace, name).boxed()).collect(),
+        )
+        .await?;
+        facts.secrets =
+            wanted.into_iter().zip(found).filter_map(|(place, data)| Some((place, data?))).collect();
+        Ok(())
+    }
+
+    async fn report(&self, cached: &[Cached], outcomes: Vec<Outcome>, facts: &Facts) -> Result<(), Failure> {
+        let reports =
+            cached.iter().zip(outcomes).map(|(one, outcome)| self.report_one(one, outcome, facts).boxed());
+        together(reports.collect()).await.map(drop)
+    }
+
+    /// Writes Secret, finalizer and status, in this order: who sees Ready can rely on the other two.
+    async fn report_one(&self, cached: &Cached, mut outcome: Outcome, facts: &Facts) -> Result<(), Failure> {
+        let (objects, document) = (self.objects(), &cached.facts.document);
+        let mut written = Ok(());
+        if let Some(change) = outcome.secret.take() {
+            let found = facts.secrets.get(&(document.namespace.clone(), document.credentials_secret()));
+            written = objects
+                .change_secret(document, found, change)
+                .await
+                .inspect_err(|why| outcome.fail(&why.to_string()));
+        }
+        let holds = if document.deleting { !outcome.release } else { document.reclaims() };
+        let version = objects.hold(cached, holds).await?;
+        let status = outcome.status(document, Timestamp::now());
+        if outcome.reason == Reason::Deleted {
+            tracing::info!(document = document.path(), "{}", outcome.message);
+        }
+        if !outcome.release && status != document.status {
+            objects.write_status(document, &version, &status).await?;
+        }
+        written
+    }
+}
+
+/// Makes all requests, whether or not some fail, and returns their answers or the first failure.
+async fn together<T>(requests: Vec<BoxFuture<'_, Result<T, Failure>>>) -> Result<Vec<T>, Failure> {
+    stream::iter(requests).buffered(REQUESTS_AT_ONCE).collect::<Vec<_>>().await.into_iter().collect()
+}

@@ -1,0 +1,85 @@
+//! What calls for a look at documents that have not changed themselves.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures::StreamExt;
+use k8s_openapi::api::core::v1::Secret;
+use kube::Api;
+use kube::api::{ObjectMeta, PartialObjectMeta};
+use kube::runtime::WatchStreamExt;
+use kube::runtime::watcher::{self, Event};
+use manifest::documents::Kind;
+use tokio::time::sleep;
+
+use super::{Documents, cluster_of};
+use crate::caches::ClusterKey;
+use crate::watch::LONG_WATCH;
+
+/// Between two looks into the caches; they cost no request.
+const TICK: Duration = Duration::from_secs(2);
+
+impl Documents {
+    /// Queues each cluster that has come, gone, or changed in what its documents depend on. Never returns.
+    pub(super) async fn follow_clusters(&self) {
+        let mut known = BTreeMap::new();
+        loop {
+            let before = std::mem::take(&mut known);
+            // Claims outlive their documents, and a cluster that allows other namespaces may have some.
+            let shared =
+                self.clusters.observer.caches.clusters.keys().into_iter().filter(|key| self.is_shared(key));
+            for key in self.shelves.clusters().into_iter().chain(shared) {
+                let setting = self.setting(&key).ok().flatten().map(|(_, setting)| setting);
+                if before.get(&key) != Some(&setting) {
+                    self.queue.urgent(&key);
+                }
+                known.insert(key, setting);
+            }
+            before.keys().filter(|key| !known.contains_key(*key)).for_each(|key| self.queue.news(key));
+            sleep(TICK).await;
+        }
+    }
+
+    fn is_shared(&self, key: &ClusterKey) -> bool {
+        let cluster = self.clusters.observer.caches.clusters.get(key, &key.name);
+        cluster.is_some_and(|cluster| cluster.facts.mentions("\"allowedNamespaces\":"))
+    }
+
+    /// Queues the cluster of each user whose Secret has changed. Only metadata is watched, only once there is a user, and
+    /// nothing of it is kept. Never returns.
+    pub(super) async fn follow_secrets(&self) {
+        while self.shelves.of_kind(Kind::User).keys().is_empty() {
+            sleep(TICK).await;
+        }
+        let client = &self.clusters.observer.client;
+        let apis: Vec<Api<PartialObjectMeta<Secret>>> = match self.namespaces.is_empty() {
+            true => vec![Api::all(client.clone())],
+            false => {
+                self.namespaces.iter().map(|namespace| Api::namespaced(client.clone(), namespace)).collect()
+            }
+        };
+        let config = watcher::Config::default().timeout(LONG_WATCH.as_secs() as u32);
+        let watch = |api| watcher::watcher(api, config.clone()).default_backoff().boxed();
+        let mut events = futures::stream::select_all(apis.into_iter().map(watch));
+        while let Some(event) = events.next().await {
+            match event {
+                Ok(Event::Apply(secret) | Event::InitApply(secret) | Event::Delete(secret)) => {
+                    self.on_secret(&secret.metadata)
+                }
+                Ok(Event::Init | Event::InitDone) => {}
+                Err(error) => tracing::debug!("watch secrets: {error}"),
+            }
+        }
+        std::future::pending().await
+    }
+
+    fn on_secret(&self, secret: &ObjectMeta) {
+        let (Some(namespace), Some(name)) = (&secret.namespace, &secret.name) else { return };
+        let users = self.shelves.of_kind(Kind::User);
+        for key in users.keys().iter().filter(|key| key.namespace == *namespace) {
+            if users.of(key).values().any(|user| user.facts.document.secrets().contains(name)) {
+                self.queue.news(&cluster_of(key));
+            }
+        }
+    }
+}
