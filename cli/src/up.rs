@@ -13,7 +13,7 @@ use client::Connections;
 use client::health::{Row, judge, observe};
 use client::routes::Routes;
 use local::{Cluster, Event, LocalOptions, StartError};
-use manifest::Validated;
+use manifest::{Bundle, Validated};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::exit::{BAD_MANIFEST, CANNOT_START, Failure, MEMBER_FAILED};
@@ -32,7 +32,7 @@ mod watched;
 /// two runs.
 #[derive(Args)]
 pub struct Arguments {
-    /// The manifest, a YAML file with one RocketMQCluster; without it a quickstart, one name server and one broker
+    /// The manifest, a YAML file with one RocketMQCluster and any topics, groups, users and Secrets; without it a quickstart, one name server and one broker
     file: Option<PathBuf>,
     /// Keeps data and logs in this folder, also for the next run; without it they go at the end
     #[arg(long, value_name = "DIR")]
@@ -58,7 +58,7 @@ const BUILT_IN: &str = "no manifest was given: this is the quickstart; gantry up
 const INTERRUPTED: i32 = 130;
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    let (manifest, file) = match &arguments.file {
+    let (Bundle { cluster: manifest, documents }, file) = match &arguments.file {
         Some(file) => {
             let text = manifest_file::read(file)?;
             (read_manifest(&file.display().to_string(), &text)?, Some(Watched::new(file, text)))
@@ -66,6 +66,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         None => (read_manifest("that is built in", manifest_file::QUICKSTART)?, None),
     };
     let mut options = LocalOptions::new(std::env::current_exe().context("find this command's own file")?);
+    options.documents = documents;
     options.data = arguments.data.clone();
     options.secrets = arguments.secrets.iter().cloned().collect();
     options.port_offset = arguments.port_offset;
@@ -78,8 +79,8 @@ fn named_folder(text: &str) -> Result<(String, PathBuf), &'static str> {
         .ok_or("must be NAME=DIR, such as admin=./admin")
 }
 
-fn read_manifest(which: &str, text: &str) -> anyhow::Result<Validated> {
-    manifest::load(text).map_err(|problems| {
+fn read_manifest(which: &str, text: &str) -> anyhow::Result<Bundle> {
+    manifest::load_all(text).map_err(|problems| {
         let lines = problems.0.iter().map(|problem| format!("\n  {problem}")).collect::<String>();
         Failure::because(BAD_MANIFEST, format!("manifest {which} cannot be used:{lines}"))
     })
@@ -161,11 +162,11 @@ async fn follow<T>(file: &mut Option<Watched>, cluster: &Cluster, lines: &SyncSe
     let Some(file) = file else { return pending().await };
     loop {
         match file.edited().await {
-            Ok(manifest) => {
-                if let Some(note) = ignored(&manifest) {
+            Ok(bundle) => {
+                if let Some(note) = ignored(&bundle.cluster) {
                     tell(lines, Line::Event(Event::Note(note)));
                 }
-                cluster.edit(manifest);
+                cluster.edit_all(bundle);
             }
             Err(problems) => tell(lines, Line::Event(Event::EditRefused { problems })),
         }

@@ -4,15 +4,18 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use manifest::{Role, Validated};
+use manifest::documents::Documents;
+use manifest::{Bundle, Role, Validated};
 use members::{Caller, Secret};
 use planner::access::SERVER;
+use planner::documents::record_name;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::board::{Board, MemberFailed};
 use crate::control::Call;
+use crate::documents::{Declared, Keeper};
 use crate::event::Event;
 use crate::machine::Machine;
 use crate::options::LocalOptions;
@@ -24,6 +27,8 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// From one look at all members to the next: while something comes of it, and at most.
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
+/// How long a cluster whose members are ready waits for its documents to be applied.
+const APPLIED_WITHIN: Duration = Duration::from_secs(60);
 
 /// A cluster of child processes. Stop it with [`Cluster::stop`]; dropping it asks the members to stop
 /// too, but nobody waits for them then.
@@ -35,6 +40,9 @@ pub struct Cluster {
     listener: Listener,
     orders: watch::Sender<Orders>,
     owner: JoinHandle<()>,
+    keeper: JoinHandle<()>,
+    /// Whether the documents have been applied once.
+    applied: watch::Receiver<bool>,
 }
 
 /// What the owner of the machine is told.
@@ -42,7 +50,7 @@ pub struct Cluster {
 struct Orders {
     stop: bool,
     /// The manifest as it was edited last.
-    edited: Option<Validated>,
+    edited: Option<(Validated, Option<Documents>)>,
 }
 
 impl Cluster {
@@ -72,18 +80,39 @@ impl Cluster {
         )?;
         let (data, access) = (machine.data().to_owned(), machine.access_folder());
         let (orders, told) = watch::channel(Orders::default());
-        let owner = tokio::spawn(look_after(machine, told, called));
-        Ok(Cluster { board, data, access, name: manifest.name().to_owned(), listener, orders, owner })
+        let (declared, (done, applied)) = (watch::Sender::new(machine.declared()), watch::channel(false));
+        let keeper = Keeper::open(data.join(record_name(manifest.name())), Arc::clone(&listener));
+        let keeper = tokio::spawn(keeper.run(declared.subscribe(), done));
+        let owner = tokio::spawn(look_after(machine, told, called, declared));
+        Ok(Cluster {
+            board,
+            data,
+            access,
+            name: manifest.name().to_owned(),
+            listener,
+            orders,
+            owner,
+            keeper,
+            applied,
+        })
     }
 
     /// Waits until every member is ready, but for slaves that still catch up when their time is over; a note
-    /// names those. Safe to cancel.
+    /// names those. Then waits for the documents. Safe to cancel.
     ///
     /// # Errors
     /// A member was given up; stop the cluster.
     pub async fn ready(&self) -> Result<(), MemberFailed> {
+        let ready = async {
+            self.board.all_ready(None).await;
+            if timeout(APPLIED_WITHIN, self.applied.clone().wait_for(|applied| *applied)).await.is_err() {
+                (self.listener)(Event::Note(
+                    "topics, groups and users are not on every master yet".to_owned(),
+                ));
+            }
+        };
         tokio::select! {
-            () = self.board.all_ready(None) => Ok(()),
+            () = ready => Ok(()),
             failed = self.board.first_failure() => Err(failed),
         }
     }
@@ -96,6 +125,15 @@ impl Cluster {
     /// Hands over the manifest as it is now. What comes of it is told by [`Event`]s; one that cannot be followed changes
     /// nothing.
     pub fn edit(&self, manifest: Validated) {
+        self.order(manifest, None);
+    }
+
+    /// The same with the documents beside it, which are followed only if the manifest is.
+    pub fn edit_all(&self, bundle: Bundle) {
+        self.order(bundle.cluster, Some(bundle.documents));
+    }
+
+    fn order(&self, manifest: Validated, documents: Option<Documents>) {
         let refused = |problem: String| (self.listener)(Event::EditRefused { problems: vec![problem] });
         if manifest.name() != self.name {
             return refused(format!(
@@ -107,7 +145,7 @@ impl Cluster {
         if let Err(error) = can_run(&manifest) {
             return refused(error.to_string());
         }
-        self.orders.send_modify(|orders| orders.edited = Some(manifest));
+        self.orders.send_modify(|orders| orders.edited = Some((manifest, documents)));
     }
 
     /// Returns the name servers' addresses the way clients take them: `127.0.0.1:9876;127.0.0.1:9877`.
@@ -140,6 +178,9 @@ impl Cluster {
     /// time and is killed after that. Then removes what goes with the cluster: volumes that are not kept, and a
     /// temporary data folder.
     pub async fn stop(self) {
+        // First, or it could write into a folder that is being removed.
+        self.keeper.abort();
+        let _ = self.keeper.await;
         self.orders.send_modify(|orders| orders.stop = true);
         // An owner that panicked has dropped the members, which end with their standard input.
         let _ = self.owner.await;
@@ -162,6 +203,7 @@ async fn look_after(
     mut machine: Machine,
     mut orders: watch::Receiver<Orders>,
     mut calls: mpsc::Receiver<Call>,
+    declared: watch::Sender<Declared>,
 ) {
     let mut pause = FIRST_PAUSE;
     loop {
@@ -182,8 +224,8 @@ async fn look_after(
             () = sleep(pause) => {}
         }
         let news = edited.is_some();
-        if let Some(manifest) = edited {
-            machine.edit(&manifest);
+        if let Some((manifest, documents)) = edited {
+            machine.edit(&manifest, documents);
         }
         let mut stop = orders.clone();
         let wrote = tokio::select! {
@@ -191,6 +233,10 @@ async fn look_after(
             // Also when nobody is left who could tell.
             _ = stop.wait_for(|orders| orders.stop) => break,
         };
+        let now = machine.declared();
+        if *declared.borrow() != now {
+            declared.send_replace(now);
+        }
         if let Some(caller) = caller {
             // It may have given up.
             let _ = caller.send(machine.cluster());

@@ -53,6 +53,8 @@ pub enum Event {
     },
     /// What was edited is done: all is as the manifest says.
     AsWanted,
+    /// Brokers were changed to match the documents of these topics, groups and users.
+    DocumentsApplied { changed: Vec<String> },
     /// Something the user should know that stops nothing.
     Note(String),
 }

@@ -11,6 +11,7 @@
 //! | `cluster.rs` | a running cluster: launch, ready, edit, failed, stop |
 //! | `world/` | pure: the cluster on the planner's Kubernetes in memory, and what is kept of it |
 //! | `machine.rs` | makes processes, folders and files of the world, and owns them |
+//! | `documents.rs` | the topics, groups and users beside the manifest |
 //! | `questions.rs` | where members are reached, so that they can be asked |
 //! | `control.rs` | the socket at which commands read and annotate a cluster with controllers |
 //! | `told.rs` | pure: what the user hears of plans, once |
@@ -35,6 +36,7 @@ mod board;
 mod child;
 mod cluster;
 pub mod control;
+mod documents;
 mod event;
 mod files;
 mod free_ports;

@@ -6,8 +6,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use manifest::documents::Documents;
 use manifest::units::ByteSize;
 use manifest::{Role, Validated};
+use members::documents::Target;
 use members::{Answers, Members, Secret};
 use planner::Timestamp;
 use planner::facts::Answer;
@@ -17,6 +19,7 @@ use tokio::task::JoinSet;
 
 use crate::board::{Board, Standing};
 use crate::control::{Annotation, Call, Socket};
+use crate::documents::Declared;
 use crate::event::Event;
 use crate::files::{self, DataFolder};
 use crate::free_ports::ports_in_use;
@@ -40,6 +43,7 @@ const LEAVING: [&str; 5] = ["master", "slave", "broker", "controller", "name ser
 /// The processes, folders and files of a cluster.
 pub(crate) struct Machine {
     world: World,
+    documents: Documents,
     site: Site,
     data: DataFolder,
     options: Arc<LocalOptions>,
@@ -103,6 +107,7 @@ impl Machine {
         };
         let mut machine = Machine {
             world,
+            documents: options.documents.clone(),
             site,
             data,
             options: Arc::new(options),
@@ -190,10 +195,13 @@ impl Machine {
     }
 
     /// Follows an edited manifest, or tells why not and goes on.
-    pub(crate) fn edit(&mut self, manifest: &Validated) {
+    pub(crate) fn edit(&mut self, manifest: &Validated, documents: Option<Documents>) {
         let here = manifest.elsewhere().map_err(Refused::from);
         match here.and_then(|here| self.world.follow(here, &self.answers, now())) {
             Ok(()) => {
+                if let Some(documents) = documents {
+                    self.documents = documents;
+                }
                 self.told.edited();
                 (self.listener)(Event::EditAccepted);
             }
@@ -288,7 +296,25 @@ impl Machine {
 
     /// Returns the user's Secrets as they are now. One that cannot be read is missing, which the plan reports.
     fn given_secrets(&self) -> BTreeMap<String, Secret> {
-        secrets::read(&self.options.secrets).flatten().collect()
+        let written =
+            self.documents.secrets.iter().map(|(name, data)| (name.clone(), Secret::new(data.clone())));
+        written.chain(secrets::read(&self.options.secrets).flatten()).collect()
+    }
+
+    /// Returns the documents with all that they depend on.
+    pub(crate) fn declared(&self) -> Declared {
+        let (groups, manifest) = (groups(&self.world, &self.site), self.world.manifest());
+        let secrets = self.given_secrets().into_iter().map(|(name, secret)| (name, secret.data)).collect();
+        let mut client_config = self.world.client_config();
+        client_config.retain(|key, _| ["clusterName", "ca.crt"].contains(&key.as_str()));
+        client_config.insert("namesrvAddr".to_owned(), groups.name_servers.join(";"));
+        Declared {
+            documents: Documents { declared: self.documents.declared.clone(), secrets },
+            cluster: manifest.name().to_owned(),
+            client_config,
+            target: Target::of(&groups, &manifest::resolve(manifest).cluster_name),
+            caller: groups.caller,
+        }
     }
 
     fn mount(&mut self) -> Result<(), StartError> {
@@ -453,7 +479,7 @@ impl Machine {
     }
 }
 
-fn now() -> Timestamp {
+pub(crate) fn now() -> Timestamp {
     let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     Timestamp::from_second(i64::try_from(since.as_secs()).unwrap_or(i64::MAX))
         .unwrap_or(Timestamp::UNIX_EPOCH)

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use manifest::documents::Documents;
+
 use crate::restart::RestartPolicy;
 
 /// Where and how a cluster runs on this machine.
@@ -16,6 +18,8 @@ pub struct LocalOptions {
     pub port_offset: u16,
     /// Folders that stand for the Secrets that the manifest refers to, by name; each file is a key.
     pub secrets: BTreeMap<String, PathBuf>,
+    /// The topics, groups, users and Secrets that it starts with. A folder wins over a Secret of its name.
+    pub documents: Documents,
     /// The command each member runs as: `<gantry_bin> member <role> ...`.
     pub gantry_bin: PathBuf,
     pub restart: RestartPolicy,
@@ -37,6 +41,7 @@ impl LocalOptions {
             data: None,
             port_offset: 0,
             secrets: BTreeMap::new(),
+            documents: Documents::default(),
             gantry_bin,
             restart: RestartPolicy::default(),
             ready_within: Duration::from_secs(120),

@@ -142,6 +142,9 @@ impl Line {
             Line::Event(Event::Waiting { reason, text, blocked }) => {
                 json!({ "event": "waiting", "reason": reason, "text": text, "blocked": blocked })
             }
+            Line::Event(Event::DocumentsApplied { changed }) => {
+                json!({ "event": "documents_applied", "changed": changed })
+            }
             Line::Event(Event::AsWanted) => json!({ "event": "as_wanted" }),
             Line::Event(Event::Note(text)) => json!({ "event": "note", "text": text }),
             Line::ClusterReady(summary) => {
@@ -199,6 +202,10 @@ impl Line {
             Line::Event(Event::Step { text, .. }) => format!("edit: {text}"),
             Line::Event(Event::Waiting { text, blocked: false, .. }) => format!("edit: waiting: {text}"),
             Line::Event(Event::Waiting { text, blocked: true, .. }) => format!("note: {text}"),
+            Line::Event(Event::DocumentsApplied { changed }) => match changed.len() {
+                ..=5 => format!("applied: {}", changed.join(", ")),
+                count => format!("applied: {} and {} more", changed[..3].join(", "), count - 3),
+            },
             Line::Event(Event::AsWanted) => "edit: done, the cluster is as the manifest says".to_owned(),
             Line::Event(Event::Note(text)) => format!("note: {text}"),
             Line::ClusterReady(summary) => summary.text(),

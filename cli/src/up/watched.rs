@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use manifest::Validated;
+use manifest::Bundle;
 use tokio::time::sleep;
 
 use crate::manifest_file;
@@ -33,7 +33,7 @@ impl Watched {
     ///
     /// # Errors
     /// What is wrong with it; the user edits it again.
-    pub async fn edited(&mut self) -> Result<Validated, Vec<String>> {
+    pub async fn edited(&mut self) -> Result<Bundle, Vec<String>> {
         loop {
             sleep(PAUSE).await;
             let now = read(&self.path);
@@ -42,7 +42,7 @@ impl Watched {
             if complete && self.found != self.taken {
                 self.taken = self.found.clone();
                 return match &self.taken {
-                    Ok(text) => manifest::load(text)
+                    Ok(text) => manifest::load_all(text)
                         .map_err(|problems| problems.0.iter().map(ToString::to_string).collect()),
                     Err(why) => Err(vec![why.clone()]),
                 };

@@ -175,6 +175,13 @@ impl World {
         self.access_json().map(Secret::of_json).unwrap_or_default()
     }
 
+    /// Returns what clients are told, with the addresses of Kubernetes.
+    pub(crate) fn client_config(&self) -> BTreeMap<String, String> {
+        let object =
+            self.kept.world.objects.get(&ObjectRef::new(Kind::ConfigMap, self.names().client_config()));
+        object.and_then(|object| serde_json::from_value(object.json["data"].clone()).ok()).unwrap_or_default()
+    }
+
     /// Whether some member may not have taken it over yet.
     pub(crate) fn delivers(&self) -> bool {
         self.access_json().and_then(Record::read).is_some_and(|record| record.delivered.is_none())

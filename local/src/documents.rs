@@ -1,0 +1,198 @@
+//! The topics, groups and users of a manifest's file, looked after by a task of their own. What Kubernetes would keep is
+//! in one folder: the documents with their status, who owns what, and a folder for each user's Secret.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use manifest::documents::{Document, Documents, Kind};
+use members::documents::{Session, Target};
+use members::{Caller, Secret};
+use planner::documents::{Facts, OWNERS, Outcome, Reason, SecretChange};
+use serde_json::json;
+use tokio::sync::watch;
+use tokio::time::timeout;
+
+use crate::event::Event;
+use crate::machine::now;
+use crate::start_error::StartError;
+use crate::supervisor::Listener;
+use crate::{files, secrets};
+
+const KEPT: &str = "documents.json";
+/// Until the next look while a master does not answer.
+const SOON: Duration = Duration::from_secs(1);
+
+/// Everything that calls for a look when it changes.
+#[derive(Clone, PartialEq)]
+pub(crate) struct Declared {
+    pub documents: Documents,
+    pub cluster: String,
+    pub client_config: BTreeMap<String, String>,
+    pub target: Target,
+    pub caller: Caller,
+}
+
+/// What is remembered from one look to the next.
+pub(crate) struct Keeper {
+    folder: PathBuf,
+    listener: Listener,
+    known: Vec<Document>,
+    /// What was last reported as wrong, so that it is said once.
+    said: BTreeSet<String>,
+}
+
+impl Keeper {
+    /// Finds the documents of the last run. Without them nothing is deleted, so a damaged file stops nothing.
+    pub fn open(folder: PathBuf, listener: Listener) -> Keeper {
+        let path = folder.join(KEPT);
+        let known = fs::read(&path)
+            .map_or(Ok(Vec::new()), |bytes| serde_json::from_slice(&bytes))
+            .unwrap_or_else(|error| {
+                listener(Event::Note(format!(
+                    "read {}: {error}; what documents of earlier runs declared is retained",
+                    path.display()
+                )));
+                Vec::new()
+            });
+        Keeper { folder, listener, known, said: BTreeSet::new() }
+    }
+
+    /// Runs until the machine is gone. `applied` is set once a look has reached every master, or there is nothing to apply.
+    pub async fn run(mut self, mut declared: watch::Receiver<Declared>, applied: watch::Sender<bool>) {
+        loop {
+            let wanted = declared.borrow_and_update().clone();
+            let again = match wanted.documents.declared.is_empty() && self.known.is_empty() {
+                true => Some(planner::documents::RESYNC),
+                false => self.look(wanted).await,
+            };
+            if again.is_some() {
+                applied.send_replace(true);
+            }
+            if let Ok(Err(_)) = timeout(again.unwrap_or(SOON), declared.changed()).await {
+                return;
+            }
+        }
+    }
+
+    /// Returns when to look again; `None` if a master did not answer, or refused while it was starting.
+    async fn look(
+        &mut self,
+        Declared { mut documents, cluster, client_config, target, caller }: Declared,
+    ) -> Option<Duration> {
+        documents.declared = follow(&self.known, documents.declared);
+        for name in documents
+            .declared
+            .iter()
+            .filter(|one| one.entity().kind == Kind::User)
+            .map(Document::credentials_secret)
+        {
+            if let Ok(secret) = Secret::read_folder(&self.folder.join(&name)) {
+                documents.secrets.entry(name).or_insert(secret.data);
+            }
+        }
+        let mut facts = Facts::of_file(documents);
+        (facts.cluster.name, facts.cluster.client_config) = (cluster, client_config);
+        let are_ready = target.groups.iter().all(|group| group.master_is_ready);
+        let (session, mut plan) = Session::plan(caller.connections(), target, &mut facts, now()).await;
+        let failures = session.carry_out(&mut plan).await;
+
+        let mut problems = BTreeSet::new();
+        self.known.clear();
+        for (document, mut outcome) in facts.documents.into_iter().zip(plan.outcomes) {
+            if let Err(error) = self.change_secret(&document, &mut outcome) {
+                outcome.fail(&error.to_string());
+            }
+            if !matches!(outcome.reason, Reason::InSync | Reason::ClusterNotReady) {
+                let kind = document.entity().kind.as_str();
+                problems.insert(format!("{kind} {}: {}: {}", document.name, outcome.reason, outcome.message));
+            }
+            if !outcome.release {
+                self.known.push(Document { status: outcome.status(&document, now()), ..document });
+            }
+        }
+        let record = [
+            (KEPT.to_owned(), format!("{:#}\n", json!(self.known))),
+            (OWNERS.to_owned(), plan.owners.to_string()),
+        ];
+        let kept = secrets::mount(&self.folder, &Secret::default(), &Secret::new(record.into()));
+        problems.extend(kept.err().map(|error| error.to_string()));
+
+        let mut changed: BTreeSet<_> = plan.calls.iter().map(|call| &call.entity).collect();
+        failures.iter().for_each(|(entity, _)| _ = changed.remove(entity));
+        if !changed.is_empty() {
+            (self.listener)(Event::DocumentsApplied {
+                changed: changed.iter().map(ToString::to_string).collect(),
+            });
+        }
+        problems.difference(&self.said).for_each(|text| (self.listener)(Event::Note(text.clone())));
+        self.said = problems;
+        let all_answered = facts.masters.iter().all(|master| master.tables.is_ok());
+        (all_answered && (are_ready || failures.is_empty())).then_some(plan.again)
+    }
+
+    fn change_secret(&self, user: &Document, outcome: &mut Outcome) -> Result<(), StartError> {
+        let folder = self.folder.join(user.credentials_secret());
+        match outcome.secret.take() {
+            None => Ok(()),
+            Some(SecretChange::Delete) => files::remove_folder(&folder),
+            Some(SecretChange::Write(data)) => {
+                let before = Secret::read_folder(&folder).unwrap_or_default();
+                secrets::mount(&folder, &before, &Secret::new(data))?;
+                if before.data.is_empty() {
+                    (self.listener)(Event::Note(format!(
+                        "the credentials of {} are in {}",
+                        user.entity(),
+                        folder.display()
+                    )));
+                }
+                Ok(())
+            }
+        }
+    }
+}
+
+/// Does what an API server does with an edit: keeps the status, counts generations, and holds what has left the file until
+/// it is reclaimed. A document that only names something else now deletes nothing.
+fn follow(known: &[Document], mut written: Vec<Document>) -> Vec<Document> {
+    let mut left: BTreeMap<_, _> = known.iter().map(|document| (document.entity(), document)).collect();
+    let names: BTreeSet<_> =
+        written.iter().map(|document| (document.entity().kind, document.name.clone())).collect();
+    for document in &mut written {
+        if let Some(before) = left.remove(&document.entity()) {
+            document.status = before.status.clone();
+            document.generation = before.generation
+                + i64::from((&before.common, &before.spec) != (&document.common, &document.spec));
+        }
+    }
+    left.retain(|entity, document| {
+        document.reclaims() && !names.contains(&(entity.kind, document.name.clone()))
+    });
+    written.extend(left.into_values().map(|document| Document { deleting: true, ..document.clone() }));
+    written
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_document_that_has_left_the_file_and_asked_for_it_deletes_its_topic() {
+        let topic = |name: &str, topic: &str, policy: &str| {
+            let spec =
+                json!({ "clusterRef": { "name": "dev" }, "topicName": topic, "reclaimPolicy": policy });
+            Document::read(Kind::Topic, &json!({ "metadata": { "name": name }, "spec": spec })).unwrap()
+        };
+        let cases = [
+            ("Delete", vec![], true),
+            ("Retain", vec![], false),
+            ("Delete", vec![topic("renamed", "orders", "Delete")], false),
+            ("Delete", vec![topic("a", "odrers", "Delete")], false),
+        ];
+        for (policy, written, deletes) in cases {
+            let followed = follow(&[topic("a", "orders", policy)], written);
+            assert_eq!(followed.iter().any(|document| document.deleting), deletes, "{followed:?}");
+        }
+    }
+}
