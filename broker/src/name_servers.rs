@@ -2,6 +2,9 @@
 //! and leaves when the broker stops (P§9). A name server that goes from the list is informed a while longer, for clients
 //! still ask it. A slave learns from the answers where its master is.
 //!
+//! External name servers belong to a cluster that is being replaced. They get one listener's address and a permission of their
+//! own, are left without delay, and neither make the broker ready nor tell a slave where its master is.
+//!
 //! | File | Does |
 //! |---|---|
 //! | `name_servers/registration.rs` | decides what is said |
@@ -104,6 +107,7 @@ struct Crew {
 /// The task of one name server.
 struct Hired {
     number: u64,
+    external: bool,
     stay: watch::Sender<Stay>,
     /// When one that lingers is left.
     leaves: Option<Instant>,
@@ -117,18 +121,26 @@ impl Crew {
 
     /// Takes up name servers that are new in the list; those that have gone from it linger.
     fn follow_the_list(&mut self, linger: Duration) {
-        let wanted: BTreeSet<String> = self.broker().live.load().name_servers.iter().cloned().collect();
+        let live = self.broker().live.load();
+        let wanted: BTreeSet<String> =
+            live.name_servers.iter().chain(live.external_in_effect()).cloned().collect();
         // Nothing ends the task of a member but a mistake in it; then it begins anew.
         self.hired.retain(|_, hired| !hired.task.is_finished());
         let mut gone = Vec::new();
         for (name, hired) in &mut self.hired {
             match (wanted.contains(name), hired.leaves) {
+                (true, _) if hired.external == live.name_servers.contains(name) => {
+                    // It is in the other list now, and is taken up again when it has been left.
+                    hired.leaves = None;
+                    hired.stay.send_replace(Stay::Leaves);
+                }
                 (true, Some(_)) => {
                     hired.leaves = None;
                     hired.stay.send_replace(Stay::Member);
                 }
                 (false, None) => {
                     info!(name_server = name, "no name server of the cluster any more");
+                    let linger = if hired.external { Duration::ZERO } else { linger };
                     hired.leaves = Some(Instant::now() + linger);
                     hired.stay.send_replace(Stay::Lingers);
                     gone.push(name.clone());
@@ -147,16 +159,18 @@ impl Crew {
     fn hire(&mut self, name: String) {
         self.hires += 1;
         let (number, stay) = (self.hires, watch::Sender::new(Stay::Member));
+        let external = !self.broker().live.load().name_servers.contains(&name);
         let name_server = NameServer {
             name: name.clone(),
             number,
+            external,
             registrations: self.registrations.clone(),
             rounds: self.rounds.subscribe(),
             stay: stay.subscribe(),
             reports: self.report.clone(),
         };
         let task = tokio::spawn(name_server.serve());
-        self.hired.insert(name, Hired { number, stay, leaves: None, task });
+        self.hired.insert(name, Hired { number, external, stay, leaves: None, task });
     }
 
     fn next_leave(&self) -> Option<Instant> {
@@ -187,6 +201,9 @@ impl Crew {
                 self.hire(name);
             }
             News::Left => _ = self.hired.remove(&name),
+            News::Knows { generation, .. } if is_member && hired.external => {
+                self.broker().known.on_told(&name, generation)
+            }
             News::Knows { master, generation } if is_member => {
                 self.broker().known.on_told(&name, generation);
                 self.masters.insert(name, master);

@@ -317,3 +317,28 @@ async fn a_name_server_that_hangs_holds_up_a_new_topic_for_a_moment_and_nobody_e
     assert_eq!((answer.opaque, answer.code), (first, ResponseCode::SUCCESS));
     member.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_external_name_server_gets_one_listeners_address_and_a_permission_of_its_own() {
+    let (mut own, mut external) = (NameServer::start().await, NameServer::start().await);
+    let settings = [("externalNamesrvAddr", external.addr.as_str()), ("externalListener", "out")];
+    let member = Member::start_lingering(&settings, Duration::from_secs(3_600)).await;
+    member.set("listeners", "out=mq:1");
+    let (address, listeners, topics) = external.registered().await;
+    assert_eq!((address.as_str(), listeners, topics["TBW102"]), ("mq:1", None, 4));
+    until("it knows the broker", || member.broker.known.name_servers().len() == 1).await;
+    assert!(!*member.registered.borrow(), "only the cluster's own name servers make it ready");
+    member.set("namesrvAddr", &own.addr);
+    assert_eq!(own.registered().await.2["TBW102"], 7);
+
+    for (key, value, wanted) in [("externalPermission", "6", 7), ("brokerPermission", "4", 4)] {
+        member.set(key, value);
+        soon("the route changes", async { while external.registered().await.2["TBW102"] != wanted {} }).await;
+    }
+    member.set("listeners", "out=mq:2");
+    assert_eq!(external.left().await, "mq:1");
+    assert_eq!(external.registered().await.0, "mq:2", "RocketMQ 4 has dropped both");
+    member.set("externalNamesrvAddr", "");
+    assert_eq!(external.left().await, "mq:2");
+    member.stop().await;
+}

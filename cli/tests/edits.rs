@@ -25,7 +25,7 @@ fn manifest(groups: u32, replicas: u32, more: &str) -> String {
         "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
          spec: {{ version: {}, nameServers: {{ replicas: 1 }}, brokers: {{ groups: {groups}, \
          replicasPerGroup: {replicas}, replication: {{ mode: Async }}, storage: {{ size: 1Gi }}, \
-         scaleIn: {{ minDrainTime: 1s }}{more} }} }}\n",
+         scaleOut: {{ readOnlyTime: 1s }}, scaleIn: {{ minDrainTime: 1s }}{more} }} }}\n",
         env!("CARGO_PKG_VERSION")
     )
 }

@@ -21,7 +21,7 @@ fn stand_in_member() {
 fn manifest(groups: u32, replicas: u32, more: &str) -> Validated {
     brokers(&format!(
         "groups: {groups}, replicasPerGroup: {replicas}, replication: {{ mode: Async }}, storage: {{ size: 1Gi }}, \
-         topicInheritance: None, scaleIn: {{ policy: Force }}{more}"
+         topicInheritance: None, scaleOut: {{ readOnlyTime: 0s }}, scaleIn: {{ policy: Force }}{more}"
     ))
 }
 

@@ -367,6 +367,17 @@ spec:
                         - Force
                         type: string
                     type: object
+                  scaleOut:
+                    default: {}
+                    description: How groups are added.
+                    properties:
+                      readOnlyTime:
+                        default: 60s
+                        description: "How long a new group is readable before it takes messages, a duration up to `1h`. A consumer may start at the end of a queue that is new to it, and needs up to 50 s to find one. Default: `60s`. Operator."
+                        maxLength: 32
+                        pattern: ^([0-9]+(ms|s|m|h))+$
+                        type: string
+                    type: object
                   scheduling:
                     default:
                       antiAffinity: Preferred
@@ -1144,13 +1155,26 @@ spec:
                     maxProperties: 128
                     type: object
                   external:
-                    description: "Other name servers, host:port, at most 9, that the brokers register at too: to adopt a running cluster. Live."
+                    description: "Other name servers, host:port, at most 9, that the brokers also register with: those of the cluster that `gantry migrate` replaces. Live."
                     items:
                       maxLength: 259
                       minLength: 3
                       type: string
                     maxItems: 9
                     type: array
+                  externalAccess:
+                    default: ReadOnly
+                    description: "Whom external name servers route to the brokers: `ReadOnly`: consumers; `ReadWrite`: producers too. Default: `ReadOnly`. Live."
+                    enum:
+                    - ReadOnly
+                    - ReadWrite
+                    type: string
+                  externalListener:
+                    default: internal
+                    description: "The listener whose addresses external name servers give to clients. Default: `internal`. Live."
+                    maxLength: 12
+                    minLength: 1
+                    type: string
                   podTemplate:
                     description: >-
                       A partial PodTemplateSpec, merged last; the name server's own container is

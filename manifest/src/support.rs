@@ -20,7 +20,6 @@ const LATER: &[(&str, &str)] = &[
     ("spec.controllers.config", "all settings of controllers are fields"),
     ("spec.image.overrides.proxy", "there is no gRPC proxy yet"),
     ("spec.logging.targets", "one level holds for the whole member"),
-    ("spec.nameServers.external", "brokers register only at the cluster's own name servers"),
     ("spec.proxy", "there is no gRPC proxy yet"),
 ];
 
@@ -55,6 +54,7 @@ const KUBERNETES: &[&str] = &[
     "spec.listeners",
     "spec.masterService",
     "spec.monitoring",
+    "spec.nameServers.externalListener",
     "spec.nameServers.podTemplate",
     "spec.nameServers.resources",
     "spec.nameServers.scheduling",

@@ -62,6 +62,8 @@ pub struct Times {
     pub grace_period: Duration,
     /// `spec.brokers.rollout.pauseBetween`
     pub pause_between: Duration,
+    /// `spec.brokers.scaleOut.readOnlyTime`
+    pub read_only: Duration,
     /// `spec.brokers.scaleIn.minDrainTime`
     pub min_drain: Duration,
     /// `spec.brokers.scaleIn.drainTimeout`
@@ -85,6 +87,7 @@ impl Times {
             warm_up: parse_duration(&spec.name_servers.warm_up)?,
             grace_period: parse_duration(&brokers.termination_grace_period)?,
             pause_between: parse_duration(&brokers.rollout.pause_between)?,
+            read_only: parse_duration(&brokers.scale_out.read_only_time)?,
             min_drain: parse_duration(&brokers.scale_in.min_drain_time)?,
             drain_timeout: parse_duration(&brokers.scale_in.drain_timeout)?,
             ignore_idle_groups_after: parse_duration(&brokers.scale_in.ignore_idle_groups_after)?,
@@ -134,6 +137,7 @@ pub fn validate(cluster: RocketMQCluster) -> Result<Validated, Problems> {
     found.0.0.extend(security_rules::check(&cluster.spec));
     check_metadata(&cluster.metadata, &mut found);
     check_spec(&cluster, &mut found);
+    check_external_name_servers(&cluster.spec, &mut found);
     match check_brokers(&cluster, &mut found) {
         Some(amounts) if found.0.0.is_empty() => {
             Ok(Validated { cluster, amounts, ignored_elsewhere: only_on_kubernetes(&spec) })
@@ -207,6 +211,28 @@ fn check_spec(cluster: &RocketMQCluster, found: &mut Found) {
         found.refuse("spec.version", spec.version.as_str(), "must be a semantic version, such as 0.1.0");
     }
     found.0.0.extend(check_config("spec.nameServers.config", &spec.name_servers.config, NAME_SERVER_KEYS).0);
+}
+
+fn check_external_name_servers(spec: &ClusterSpec, found: &mut Found) {
+    let is_address = |(host, port): (&str, &str)| {
+        let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-_:[]".contains(&byte);
+        !host.is_empty() && host.bytes().all(allowed) && port.parse::<u16>().is_ok_and(|port| port > 0)
+    };
+    for (index, address) in spec.name_servers.external.iter().enumerate() {
+        if !address.rsplit_once(':').is_some_and(is_address) {
+            let path = format!("spec.nameServers.external[{index}]");
+            found.refuse(
+                &path,
+                address.as_str(),
+                "must be one host:port, such as namesrv-0.example.com:9876",
+            );
+        }
+    }
+    let named = spec.name_servers.external_listener.as_str();
+    // A missing listener `internal` has its own refusal.
+    if named != "internal" && !spec.listeners.iter().any(|listener| listener.name == named) {
+        found.refuse("spec.nameServers.externalListener", named, "must be the name of one of spec.listeners");
+    }
 }
 
 /// Returns the amounts, if all of them can be read.

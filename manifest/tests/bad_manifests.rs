@@ -228,9 +228,10 @@ fn bad_cluster_settings_are_refused() {
             &[r#"spec.nameServers.warmUp: "1h": must be between 0s and 10m"#],
         ),
         (
-            spec(r#"nameServers: { external: ["a:1"] }"#),
+            spec(r#"nameServers: { external: ["a:1", "b:1;c:1"], externalListener: out }"#),
             &[
-                r#"spec.nameServers.external: ["a:1"]: not supported yet: brokers register only at the cluster's own name servers; remove it"#,
+                r#"spec.nameServers.externalListener: "out": must be the name of one of spec.listeners"#,
+                r#"spec.nameServers.external[1]: "b:1;c:1": must be one host:port, such as namesrv-0.example.com:9876"#,
             ],
         ),
         (

@@ -448,7 +448,10 @@ impl View<'_, '_> {
             .iter()
             .find(|group| group.state == GroupState::Joining || (known && members(group) < wanted))
         {
-            let text = format!("group {} gets its members, then its topics, then messages", group.index);
+            let text = format!(
+                "group {} gets its members, then its topics, then consumers, then messages",
+                group.index
+            );
             return said("True", "ScalingOut", text);
         }
         if let Some(group) = self.groups.iter().find(|group| members(group) > wanted) {

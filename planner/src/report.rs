@@ -264,7 +264,7 @@ fn between(before: &BTreeMap<i32, GroupState>, after: &BTreeMap<i32, GroupState>
             continue;
         }
         told.push(match (before.get(group), state) {
-            (_, GroupState::Joining) => format!("group {group} joins; no route leads to it until it has the topics of the others"),
+            (_, GroupState::Joining) => format!("group {group} joins; no route leads to it until it has the topics of the others, and consumers come before producers"),
             (Some(GroupState::Draining), GroupState::Active) => format!("group {group} takes messages again: its drain is taken back"),
             (_, GroupState::Active) => format!("group {group} takes messages"),
             (_, GroupState::Draining) => {

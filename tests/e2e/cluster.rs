@@ -52,6 +52,7 @@ spec:
   brokers:
     config: {{ mappedFileSizeCommitLog: 64MiB }}
     groups: {groups}
+    scaleOut: {{ readOnlyTime: 2s }}
     replicasPerGroup: {replicas}
     storage: {{ {storage} }}
 {more}"

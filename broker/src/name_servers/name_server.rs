@@ -63,6 +63,8 @@ pub(super) struct NameServer {
     pub(super) name: String,
     /// Of all tasks that had, or have, this name server.
     pub(super) number: u64,
+    /// Whether it belongs to another cluster.
+    pub(super) external: bool,
     pub(super) registrations: Arc<Registrations>,
     /// Another number: something is to be told.
     pub(super) rounds: watch::Receiver<u64>,
@@ -127,7 +129,14 @@ impl NameServer {
         let elsewhere = || format!("its name does not lead to {peer} any more");
         loop {
             let round = *self.rounds.borrow_and_update();
-            let registration = self.registrations.of(round);
+            let registration = match self.external {
+                true => self.registrations.external(&self.name),
+                false => Some(self.registrations.of(round)),
+            };
+            let Some(registration) = registration else {
+                self.rounds.changed().await.map_err(|e| e.to_string())?;
+                continue;
+            };
             let broker = &self.registrations.broker;
             // The name server forgets a broker with its connection, so the old one stays until the new one has registered.
             let outdated = match connected.client.is_outdated() {
@@ -135,7 +144,7 @@ impl NameServer {
                 false => None,
             };
             let registered = tokio::select! {
-                told = connected.tell(broker, &registration) => told?,
+                told = connected.tell(broker, &registration, self.external) => told?,
                 () = resolver.moved_from(peer) => return Err(elsewhere()),
             };
             let generation = registration.generation;
@@ -173,7 +182,12 @@ impl NameServer {
 }
 
 impl Connected {
-    async fn tell(&mut self, broker: &Broker, registration: &Registration) -> Result<Registered, String> {
+    async fn tell(
+        &mut self,
+        broker: &Broker,
+        registration: &Registration,
+        external: bool,
+    ) -> Result<Registered, String> {
         // Noted first: a request that nobody waits for any more may have been carried out.
         let before = self.told.replace(registration.address.clone());
         let header = registration.header(&broker.config);
@@ -183,6 +197,11 @@ impl Connected {
             // Only now, so that the routes are never without the broker.
             let left = namesrv::unregister_broker(&self.client, &identity(broker, &before)).await;
             left.map_err(|e| e.to_string())?;
+            if external {
+                // A name server of RocketMQ 4 unregisters by id, so it has dropped the new address.
+                let again = namesrv::register_broker(&self.client, &header, &registration.body).await;
+                again.map_err(|e| e.to_string())?;
+            }
         }
         Ok(registered)
     }

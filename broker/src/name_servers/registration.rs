@@ -16,7 +16,7 @@ use crate::settings::config::Config;
 
 const READ_WRITE: i32 = perm::READ | perm::WRITE;
 
-/// One registration, the same for all name servers.
+/// One registration, the same for all name servers of the cluster.
 pub(super) struct Registration {
     /// What the broker is in its group: 0 for the master.
     id: i64,
@@ -93,14 +93,38 @@ impl Registrations {
         let live = self.broker.live.load();
         last.opened |= live.permission != 0;
         let (address, listeners) = addresses(&live.listeners, &self.broker.address().to_string());
+        let made = self.make(address, listeners, live.permission, last.opened);
+        (last.round, last.made) = (round, Arc::downgrade(&made));
+        made
+    }
+
+    /// Returns the registration for an external name server, which knows one address per broker; `None` if the broker is
+    /// about to leave it.
+    pub(super) fn external(&self, name_server: &str) -> Option<Arc<Registration>> {
+        let mut last = self.last.lock();
+        let live = self.broker.live.load();
+        live.external_in_effect().find(|name| *name == name_server)?;
+        last.opened |= live.permission != 0;
+        let address = live.listeners.get(&live.external_listener);
+        let address = address.map_or_else(|| self.broker.address().to_string(), str::to_owned);
+        Some(self.make(address, None, live.permission & live.external_permission, last.opened))
+    }
+
+    fn make(
+        &self,
+        address: String,
+        listeners: Option<String>,
+        permission: i32,
+        opened: bool,
+    ) -> Arc<Registration> {
         // First: what changes in between may be in the body already, and is told again.
         let generation = self.broker.topics.generation();
-        let mut topics = decide_topics(self.broker.topics.all(), live.permission, last.opened);
+        let mut topics = decide_topics(self.broker.topics.all(), permission, opened);
         if self.broker.failover.is_some() {
             // Name servers leave id 0 to the later epoch. Before the id, so that a deposed master never claims it with that.
             topics.data_version.state_version = self.broker.store.epochs().promised as i64;
         }
-        let made = Arc::new(Registration {
+        Arc::new(Registration {
             id: self.broker.terms.id(),
             address,
             ha_address: self.broker.ha_address(),
@@ -111,9 +135,7 @@ impl Registrations {
                 filter_server_list: Vec::new(),
                 topic_config_serialize_wrapper: topics.into(),
             },
-        });
-        (last.round, last.made) = (round, Arc::downgrade(&made));
-        made
+        })
     }
 }
 

@@ -18,6 +18,7 @@ spec:
     replicasPerGroup: 2
     replication: { mode: Async }
     storage: { size: 1Gi }
+    scaleOut: { readOnlyTime: 20s }
     scaleIn: { minDrainTime: 1s }
 ";
 
@@ -165,6 +166,12 @@ fn a_group_comes_and_goes_while_the_others_serve_and_its_ports_are_given_again()
     stage.pass();
     assert_eq!(stage.states(), [Active, Joining]);
     assert!(stage.live("dev-broker-1-0").contains("brokerPermission=0\n"));
+    let mut read_only_s = 0;
+    for _ in 0..60 {
+        stage.pass();
+        read_only_s += u32::from(stage.live("dev-broker-1-0").contains("brokerPermission=4\n"));
+    }
+    assert_eq!(read_only_s, 20, "consumers find its queues before the first message comes");
     stage.pass_until_as_wanted();
     assert_eq!(stage.states(), [Active, Active]);
     assert_eq!(stage.world.kept.places["dev-broker-1-0"], 2);

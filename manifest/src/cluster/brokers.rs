@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::change::{Rollout, ScaleIn, TopicInheritance};
+use super::change::{Rollout, ScaleIn, ScaleOut, TopicInheritance};
 use super::kubernetes::{Object, Resources, Scheduling};
 use super::schema;
 use super::storage::Storage;
@@ -45,6 +45,8 @@ pub struct Brokers {
     /// More settings of the broker by key, at most 128. Live or restart, by key.
     #[schemars(schema_with = "schema::settings", extend("maxProperties" = 128))]
     pub config: BTreeMap<String, String>,
+    /// How groups are added.
+    pub scale_out: ScaleOut,
     /// How groups go.
     pub scale_in: ScaleIn,
     /// How members restart.
@@ -163,6 +165,7 @@ impl Default for Brokers {
             auto_create_topics: false,
             auto_create_consumer_groups: true,
             config: BTreeMap::new(),
+            scale_out: ScaleOut::default(),
             scale_in: ScaleIn::default(),
             rollout: Rollout::default(),
             fenced: Vec::new(),

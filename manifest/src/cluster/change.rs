@@ -13,6 +13,16 @@ pub enum TopicInheritance {
     CopyUnmanaged,
 }
 
+/// How groups are added.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ScaleOut {
+    /// How long a new group is readable before it takes messages, a duration up to `1h`. A consumer may start at the end
+    /// of a queue that is new to it, and needs up to 50 s to find one. Default: `60s`. Operator.
+    #[schemars(schema_with = "schema::duration")]
+    pub read_only_time: String,
+}
+
 /// How groups go.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
@@ -101,6 +111,12 @@ pub enum Approval {
     #[default]
     Automatic,
     Supervised,
+}
+
+impl Default for ScaleOut {
+    fn default() -> Self {
+        ScaleOut { read_only_time: "60s".to_owned() }
+    }
 }
 
 impl Default for ScaleIn {

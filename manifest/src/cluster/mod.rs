@@ -41,7 +41,8 @@ mod storage;
 
 pub use brokers::{Brokers, FencedMember, Flush, FlushMode, Replication, ReplicationMode};
 pub use change::{
-    Approval, IdleGroups, PrimaryUpdate, Rollout, RolloutWindow, ScaleIn, ScaleInPolicy, TopicInheritance,
+    Approval, IdleGroups, PrimaryUpdate, Rollout, RolloutWindow, ScaleIn, ScaleInPolicy, ScaleOut,
+    TopicInheritance,
 };
 pub use controllers::{ControllerLoss, ControllerStorage, Controllers, Failover, UncleanElection};
 pub use kubernetes::{
@@ -51,7 +52,7 @@ pub use kubernetes::{
 pub use listeners::{
     AddressType, Advertised, Listener, ListenerTls, ListenerType, LoadBalancer, NodePort, TlsMode,
 };
-pub use name_servers::NameServers;
+pub use name_servers::{ExternalAccess, NameServers};
 pub use observe::{LogFormat, LogLevel, Logging, Monitoring, PodMonitor, PrometheusRule};
 pub use proxy::{Autoscaling, Proxy, ProxyService, ServiceType};
 pub use security::{

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use k8s_openapi::jiff::Timestamp;
+use manifest::cluster::ExternalAccess;
 use manifest::config_keys::{BROKER_KEYS, KeyClass};
 use serde_json::{Value, json};
 
@@ -19,7 +20,7 @@ use crate::names::INTERNAL;
 use crate::object::{Kind, Object, ObjectRef};
 use crate::properties;
 use crate::seen::child;
-use crate::shape::{ControllersShape, GroupShape, Shape};
+use crate::shape::{ControllersShape, GroupShape, READ_WRITE, Shape};
 
 /// Keys that fields of the manifest set and that are live.
 const LIVE_FIELDS: &[&str] = &[
@@ -119,6 +120,16 @@ fn settings(desired: &Desired, shape: &Shape, group: u32, ordinal: u32) -> BTree
     let mut put = |key: &str, value: String| settings.insert(key.to_owned(), value);
     put("logLevel", desired.spec().logging.level.as_str().to_owned());
     put("namesrvAddr", endpoints::for_brokers(desired, shape.name_servers.listed));
+    let name_servers = &desired.spec().name_servers;
+    if !name_servers.external.is_empty() {
+        put("externalNamesrvAddr", name_servers.external.join(";"));
+    }
+    if name_servers.external_listener != INTERNAL {
+        put("externalListener", name_servers.external_listener.clone());
+    }
+    if name_servers.external_access == ExternalAccess::ReadWrite {
+        put("externalPermission", READ_WRITE.to_string());
+    }
     if desired.is_to_migrate(group) {
         let members = shape.groups.get(&group).map_or(1, |group| group.replicas);
         let (role, acks) = of_former_mode(desired, group, members);

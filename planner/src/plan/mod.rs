@@ -50,6 +50,7 @@ mod replicas;
 mod restarts;
 mod roll;
 pub(crate) mod scale_in;
+mod scale_out;
 pub(crate) mod shaping;
 mod states;
 mod told;

@@ -9,13 +9,13 @@ use super::name_servers::NameServers;
 use super::replicas::Replicas;
 use super::roll::{How, Roll};
 use super::told::{name_servers_since, permission_since};
-use super::{Outcome, controllers, identity, name_servers, replicas, turning, volumes};
+use super::{Outcome, controllers, identity, name_servers, replicas, scale_out, turning, volumes};
 use crate::build::{self, live_config};
 use crate::desired::Desired;
 use crate::facts::{Leader, StoreState};
 use crate::labels::{REPLACE, STORE_ID};
 use crate::seen::{Seen, SeenGroup};
-use crate::shape::{GroupShape, HIDDEN, READ_ONLY, READ_WRITE, Shape, VolumeShape};
+use crate::shape::{GroupShape, READ_ONLY, READ_WRITE, Shape, VolumeShape};
 use crate::step::Waiting;
 use manifest::cluster::status::GroupState;
 
@@ -80,7 +80,7 @@ pub(super) fn shape(
         let volumes = group_volumes(desired, group);
         outcome.waiting.extend(volumes.waiting.clone());
         let permission = match record.state {
-            GroupState::Joining => HIDDEN,
+            GroupState::Joining => scale_out::permission(desired, seen, index, outcome),
             GroupState::Draining | GroupState::Removing => READ_ONLY,
             GroupState::Active if desired.spec().stopped || roll.quiet.contains(&index) => READ_ONLY,
             GroupState::Active => READ_WRITE,

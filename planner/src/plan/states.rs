@@ -3,9 +3,9 @@
 use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::WhenScaled;
 
-use super::members::inherits;
 use super::scale_in::Progress;
-use super::told::{is_confirmed, permission_since, told_permission, unconfirmed};
+use super::scale_out::has_joined;
+use super::told::{permission_since, told_permission, unconfirmed};
 use super::{Outcome, groups, scale_in};
 use crate::desired::Desired;
 use crate::facts::Answer;
@@ -95,13 +95,6 @@ fn takes_messages(desired: &Desired, seen: &Seen, group: u32) -> bool {
             .groups
             .get(&group)
             .is_some_and(|group| group.master_is_ready() && group.has_permission(READ_WRITE))
-}
-
-pub(super) fn has_joined(desired: &Desired, seen: &Seen, group: u32) -> bool {
-    let complete = !inherits(desired) || desired.facts.copies.get(&group) == Some(&Answer::Known(0));
-    complete
-        && seen.groups.get(&group).is_some_and(|group| group.role.all_ready())
-        && is_confirmed(desired, seen, group)
 }
 
 pub(super) fn is_gone(desired: &Desired, seen: &Seen, group: u32) -> bool {

@@ -160,6 +160,7 @@ mod tests {
             bindAddress=::1 brokerClusterName=c brokerIP1=::1 brokerId=3 brokerName=n brokerRole=SLAVE \
             channelExpiredTimeout=1001 defaultTopicQueueNums=9 deleteWhen=05 diskMaxUsedSpaceRatio=76 \
             diskSpaceCleanForciblyRatio=86 diskSpaceWarningLevelRatio=91 drainTimeoutMillis=1 enablePropertyFilter=false fileReservedTime=73 \
+            externalListener=out externalNamesrvAddr=e:1;f:2 externalPermission=6 \
             flushConsumerOffsetInterval=101 flushDiskType=SYNC_FLUSH flushIntervalCommitLog=501 \
             frameTimeoutMillis=101 haCatchUpBytesPerSecond=65536 haHousekeepingInterval=20001 haListenPort=77 \
             haMasterAddress=m:1 haMaxTimeSlaveNotCatchup=101 haSendHeartbeatInterval=5001 haTransferBatchSize=4096 \

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use daemon::config::{Reader, Unit};
 use daemon::logs;
-use protocol::listeners::ListenerAddresses;
+use protocol::listeners::{INTERNAL, ListenerAddresses};
 use store::retention::RetentionPolicy;
 
 /// Copies of a message at most that an acknowledgement may wait for, the master's among them.
@@ -93,6 +93,14 @@ pub struct LiveSettings {
     pub permission: i32,
     /// `namesrvAddr`: name servers, `host:port` separated by `;`. Default none.
     pub name_servers: Vec<String>,
+    /// `externalNamesrvAddr`: name servers of another cluster that the broker also registers with, in the same form.
+    /// Default none.
+    pub external_name_servers: Vec<String>,
+    /// `externalListener`: the listener whose address they get. While it has none, the broker does not register with
+    /// them. Default `internal`.
+    pub external_listener: String,
+    /// `externalPermission`: the most that their routes permit, 6 or 4. Default 4.
+    pub external_permission: i32,
     /// `brokerIP1`: the address clients reach the broker at. Default: `podIP`; without that the one it listens on, or
     /// the one that reaches the first name server.
     pub advertised_ip: Option<IpAddr>,
@@ -111,7 +119,7 @@ pub struct LiveSettings {
 
 impl LiveSettings {
     /// The keys of the live settings.
-    pub const KEYS: [&str; 22] = [
+    pub const KEYS: [&str; 25] = [
         "brokerRole",
         "inSyncReplicas",
         "flushDiskType",
@@ -130,6 +138,9 @@ impl LiveSettings {
         "logLevel",
         "brokerPermission",
         "namesrvAddr",
+        "externalNamesrvAddr",
+        "externalListener",
+        "externalPermission",
         "brokerIP1",
         "listeners",
         "expectedStoreId",
@@ -172,6 +183,14 @@ impl LiveSettings {
                 "host:port, several separated by ;",
                 read_addresses,
             ),
+            external_name_servers: read.parsed(
+                "externalNamesrvAddr",
+                Vec::new(),
+                "host:port, several separated by ;",
+                read_addresses,
+            ),
+            external_listener: read.text("externalListener", INTERNAL),
+            external_permission: read.choice("externalPermission", 4, &[("6", 6), ("4", 4)]),
             advertised_ip: read.parsed("brokerIP1", None, "an IP address", |text| text.parse().ok().map(Some)),
             listeners: read.parsed(
                 "listeners",
@@ -212,6 +231,9 @@ impl LiveSettings {
             self.log_level.clone(),
             self.permission.to_string(),
             self.name_servers.join(";"),
+            self.external_name_servers.join(";"),
+            self.external_listener.clone(),
+            self.external_permission.to_string(),
             self.advertised_ip.map_or_else(String::new, |ip| ip.to_string()),
             self.listeners.to_string(),
             self.expected_store_id.clone().unwrap_or_default(),
@@ -229,6 +251,13 @@ impl LiveSettings {
             BrokerRole::SyncMaster | BrokerRole::Slave => self.in_sync_replicas,
             BrokerRole::AsyncMaster => 1,
         }
+    }
+
+    /// Returns the external name servers to register with now.
+    pub fn external_in_effect(&self) -> impl Iterator<Item = &String> {
+        let has_address =
+            self.external_listener == INTERNAL || self.listeners.get(&self.external_listener).is_some();
+        self.external_name_servers.iter().filter(move |name| has_address && !self.name_servers.contains(name))
     }
 
     /// Says whether the process begins as a slave. What the broker is now, [`crate::role::terms`] says.

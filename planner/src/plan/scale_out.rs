@@ -1,0 +1,42 @@
+//! A group that joins: hidden until it has its members and topics, then read-only for a while, then active.
+//!
+//! A consumer without an offset may start at the end of a queue, and a broadcasting one keeps its offsets itself. Both skip
+//! nothing only if they find the queue while it is still empty.
+
+use super::Outcome;
+use super::members::inherits;
+use super::told::{is_confirmed, permission_since, told_permission};
+use crate::desired::Desired;
+use crate::facts::Answer;
+use crate::seen::Seen;
+use crate::shape::{HIDDEN, READ_ONLY};
+use crate::step::Waiting;
+
+/// Whether the group may take messages.
+pub(super) fn has_joined(desired: &Desired, seen: &Seen, group: u32) -> bool {
+    let time = desired.validated.times().read_only;
+    let until =
+        permission_since(desired, seen, group, READ_ONLY).and_then(|since| since.checked_add(time).ok());
+    is_complete(desired, seen, group) && (time.is_zero() || until.is_some_and(|until| until <= desired.now))
+}
+
+/// Returns its permission until then. Once readable it stays so: a topic that is new elsewhere must not restart the wait.
+pub(super) fn permission(desired: &Desired, seen: &Seen, group: u32, outcome: &mut Outcome) -> u8 {
+    if told_permission(desired, group) != Some(READ_ONLY) && !is_complete(desired, seen, group) {
+        return HIDDEN;
+    }
+    let time = &desired.spec().brokers.scale_out.read_only_time;
+    let message = format!(
+        "group {group} is read-only for {time}, so that consumers find its queues first (spec.brokers.scaleOut.readOnlyTime)"
+    );
+    outcome.waiting.push(Waiting { reason: "ScalingOut", message, blocked: false });
+    READ_ONLY
+}
+
+/// Whether it has all its members and topics.
+fn is_complete(desired: &Desired, seen: &Seen, group: u32) -> bool {
+    let complete = !inherits(desired) || desired.facts.copies.get(&group) == Some(&Answer::Known(0));
+    complete
+        && seen.groups.get(&group).is_some_and(|group| group.role.all_ready())
+        && is_confirmed(desired, seen, group)
+}
