@@ -18,6 +18,7 @@
 //! | `group.rs`, `group/` | `gantry group`: consumer groups, their members, and having them go on elsewhere |
 //! | `access.rs`, `access/` | `gantry access`: users and rights, documents applied once, the import of a `plain_acl.yml` |
 //! | `transaction.rs` | `gantry transaction`: those that wait for their producers, and those given up |
+//! | `migrate.rs`, `migrate/` | `gantry migrate`: replaces a running RocketMQ cluster |
 //! | `store.rs` | `gantry store`: checks and shows a stopped broker's files |
 //! | `bench.rs` | `gantry bench`: measures a broker |
 //! | `completions.rs`, `manual.rs` | `gantry completions`, `gantry man`: what shells and `man` know of the command |
@@ -55,6 +56,7 @@ mod manifest_file;
 mod manual;
 mod member;
 mod message;
+mod migrate;
 mod name_server;
 mod operated;
 mod output;
@@ -101,6 +103,7 @@ enum Command {
     Status(status::Arguments),
     Switchover(switchover::Arguments),
     Controllers(controllers::Arguments),
+    Migrate(migrate::Arguments),
     Restart(requests::Restart),
     Approve(requests::Approve),
     ReplaceStore(requests::ReplaceStore),
@@ -134,6 +137,7 @@ fn main() -> ExitCode {
         Command::Explain(arguments) => explain::run(&arguments),
         Command::Switchover(arguments) => switchover::run(&arguments),
         Command::Controllers(arguments) => controllers::run(&arguments),
+        Command::Migrate(arguments) => migrate::run(&arguments),
         Command::Restart(arguments) => requests::restart(&arguments),
         Command::Approve(arguments) => requests::approve(&arguments),
         Command::ReplaceStore(arguments) => requests::replace_store(&arguments),

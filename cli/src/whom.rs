@@ -90,7 +90,16 @@ impl Arguments {
     /// # Errors
     /// Both a name server and Kubernetes are named, or who is named has no such cluster.
     pub async fn routes(&self) -> anyhow::Result<Routes> {
-        match decide(self, None, About::Topics, Surroundings::look())? {
+        self.routes_for(About::Topics).await
+    }
+
+    /// The same for a command about the cluster as a whole; see [`whom`].
+    pub async fn routes_of_cluster(&self) -> anyhow::Result<Routes> {
+        self.routes_for(About::Cluster).await
+    }
+
+    async fn routes_for(&self, about: About) -> anyhow::Result<Routes> {
+        match decide(self, None, about, Surroundings::look())? {
             Whom::NameServer { address, cluster } => {
                 let routes = Routes::new(Connections::new(self.login.options()?), &address);
                 let Some(cluster) = cluster else { return Ok(routes) };
@@ -151,7 +160,8 @@ fn place(text: &str) -> Result<String, String> {
     }
 }
 
-fn addresses(text: &str) -> Result<String, String> {
+/// Checks a list of name servers.
+pub fn addresses(text: &str) -> Result<String, String> {
     match text.split(';').map(str::trim).find(|one| !one.is_empty() && !one.contains(':')) {
         Some(one) => Err(format!("no port in {one}; a name server is HOST:PORT")),
         None => Ok(text.to_owned()),

@@ -311,6 +311,11 @@ pub async fn runtime_info(client: &Client) -> Result<BTreeMap<String, String>, R
     Ok(KvTable::decode(&response.body).map_err(|error| asked.unreadable(error))?.table)
 }
 
+/// Changes one setting of a running broker. A Java broker also writes it to its configuration file.
+pub async fn set_config(client: &Client, key: &str, value: &str) -> Result<(), RequestError> {
+    plain(client, RequestCode::UPDATE_BROKER_CONFIG, &NoFields, format!("{key}={value}\n").as_bytes()).await
+}
+
 /// Returns how far a master's followers are, or a slave's own link.
 ///
 /// # Errors

@@ -45,9 +45,14 @@ pub async fn producers(client: &Client) -> Result<ProducerTableInfo, RequestErro
     body(client, RequestCode::GET_ALL_PRODUCER_INFO, &NoFields).await
 }
 
-/// Returns how many timer messages wait (61).
+/// Returns how many timer messages wait (61); none on a broker without timers, such as RocketMQ 4.
 pub async fn pending_timers(client: &Client) -> Result<u64, RequestError> {
-    Ok(body::<TimerMetrics>(client, RequestCode::GET_TIMER_METRICS, &NoFields).await?.total())
+    match body::<TimerMetrics>(client, RequestCode::GET_TIMER_METRICS, &NoFields).await {
+        Err(RequestError::Refused { remark, .. }) if remark == "The timer message store is null" => Ok(0),
+        asked => {
+            Ok(unless(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, asked)?.map_or(0, |timers| timers.total()))
+        }
+    }
 }
 
 /// Returns the same for each topic.

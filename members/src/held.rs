@@ -118,7 +118,7 @@ impl Found {
 }
 
 /// Whether a group belongs to brokers and tools.
-pub(crate) fn is_system_group(group: &str) -> bool {
+pub fn is_system_group(group: &str) -> bool {
     names::SYSTEM_GROUPS.contains(&group) || group.starts_with(SYSTEM_GROUP_PREFIX)
 }
 

@@ -11,6 +11,7 @@
 //! | [`documents`] | declared topics, groups and users: read from masters, and told to them |
 //! | `copying`, `accounts` | topics, subscription groups and users for a group that joins               |
 //! | `secret`, [`issue`], `caller` | what is in Secrets; certificates and users for them; calling members with those |
+//! | [`backlog`] | the same count for any master, Java's too: what `gantry migrate` waits for |
 //! | [`fake`] | members whose answers are set, for tests of what is made of them            |
 //!
 //! An answer that did not come is [`Answer::Unknown`], never a zero and never the answer of before.
@@ -19,6 +20,7 @@
 mod accounts;
 mod admin_port;
 mod caller;
+pub mod backlog;
 mod controllers;
 mod copying;
 pub mod documents;
@@ -40,6 +42,8 @@ use planner::facts::{Answer, ControllerFacts, DrainFacts, MemberFacts, OnlyHere}
 use planner::step::Order;
 
 pub use caller::Caller;
+pub use held::is_system_group;
+pub use look::{LookError, each, is_ordered, route};
 pub use questions::{Answers, Group, Groups, Questions};
 pub use real::Real;
 pub use secret::Secret;
@@ -85,7 +89,7 @@ pub struct Draining {
     pub other_masters: Vec<Master>,
     /// Those of them whose groups take messages and are to stay.
     pub heirs: Vec<Master>,
-    /// Every name server that clients may ask as `host:port`, also those that are not ready, and external ones.
+    /// Every name server of the cluster as `host:port`, also those that are not ready.
     pub name_servers: Vec<String>,
     pub caller: Caller,
 }

@@ -21,7 +21,7 @@ const ORDERED: &str = "FIFO";
 
 /// Why something was not found out.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum LookError {
+pub enum LookError {
     #[error(transparent)]
     Call(#[from] CallError),
     #[error(transparent)]
@@ -54,9 +54,16 @@ pub(crate) async fn open(connections: &Connections, master: &Master) -> Result<C
 pub(crate) async fn look(connections: &Connections, draining: &Draining) -> Result<Seen, LookError> {
     let master = open(connections, &draining.master).await?;
     let others = each(draining.other_masters.iter().map(|other| open(connections, other))).await?;
+    let begin = replica::log_bounds(&master).await?.end;
+    let found = look_at(master.clone(), others).await?;
+    let moved = replica::log_bounds(&master).await?.end != begin;
+    Ok(Seen { found, moved })
+}
+
+/// Asks a master and all other masters; whether messages moved meanwhile is not looked at.
+pub(crate) async fn look_at(master: Client, others: Vec<Client>) -> Result<Found, LookError> {
     let all: Vec<Client> = std::iter::once(master.clone()).chain(others).collect();
 
-    let begin = replica::log_bounds(&master).await?.end;
     let mut found = Found { delay_offsets: survey::delay_offsets(&master).await?, ..Found::default() };
     found.pending_timers = survey::pending_timers(&master).await?;
     let tables = each(all.iter().map(replica::groups)).await?;
@@ -87,8 +94,7 @@ pub(crate) async fn look(connections: &Connections, draining: &Draining) -> Resu
     let configs = replica::topics(&master).await?.topic_config_table.into_values();
     let counted = configs.filter(|config| kind(&config.topic_name) != Kind::Notes);
     found.topics = each(counted.map(|config| topic(&master, config))).await?.into_iter().collect();
-    let moved = replica::log_bounds(&master).await?.end != begin;
-    Ok(Seen { found, moved })
+    Ok(found)
 }
 
 /// How producers are led to a group.
@@ -130,7 +136,8 @@ impl Led {
     }
 }
 
-async fn route(client: &Client, topic: &str) -> Result<Option<TopicRouteData>, RequestError> {
+/// Returns a topic's route, if the name server has one.
+pub async fn route(client: &Client, topic: &str) -> Result<Option<TopicRouteData>, RequestError> {
     match namesrv::topic_route(client, topic).await {
         Ok(route) => Ok(Some(route)),
         Err(error) if error.refusal() == Some(ResponseCode::TOPIC_NOT_EXIST) => Ok(None),
@@ -143,10 +150,15 @@ async fn topic(master: &Client, config: TopicConfig) -> Result<(String, Topic), 
     let bounds = |(id, at): (i32, protocol::bodies::stats::TopicOffset)| {
         (id, Bounds { min: at.min_offset, max: at.max_offset })
     };
-    let ordered = config.order
-        || config.is_lite()
-        || config.attributes.get(MESSAGE_TYPE).is_some_and(|kind| kind.as_str() == ORDERED);
+    let ordered = is_ordered(&config);
     Ok((config.topic_name, Topic { ordered, queues: queues.into_iter().map(bounds).collect() }))
+}
+
+/// Whether a topic's settings say that its messages have an order.
+pub fn is_ordered(config: &TopicConfig) -> bool {
+    config.order
+        || config.is_lite()
+        || config.attributes.get(MESSAGE_TYPE).is_some_and(|kind| kind.as_str() == ORDERED)
 }
 
 fn of_connection(connection: ConsumerConnection) -> Connected {
@@ -156,8 +168,8 @@ fn of_connection(connection: ConsumerConnection) -> Connected {
     }
 }
 
-/// Waits for some requests, [`REQUESTS_AT_ONCE`] at a time; one that fails ends it.
-pub(crate) fn each<'a, F, R, E>(requests: impl Iterator<Item = F>) -> BoxFuture<'a, Result<Vec<R>, LookError>>
+/// Waits for some requests, `REQUESTS_AT_ONCE` at a time; one that fails ends it.
+pub fn each<'a, F, R, E>(requests: impl Iterator<Item = F>) -> BoxFuture<'a, Result<Vec<R>, LookError>>
 where
     F: Future<Output = Result<R, E>> + Send + 'a,
     R: Send + 'a,

@@ -154,6 +154,14 @@ impl Kubernetes {
         done.map(|_| ()).map_err(|error| self.in_words(&format!("annotate cluster {name}"), error))
     }
 
+    /// Merges fields into a cluster's spec; null removes one.
+    pub async fn patch_spec(&self, name: &str, spec: &Value) -> anyhow::Result<()> {
+        let patch = serde_json::json!({ "spec": spec });
+        let params = PatchParams { field_manager: Some(MANAGER.to_owned()), ..PatchParams::default() };
+        let done = self.api(&clusters()).patch(name, &params, &Patch::Merge(&patch)).await;
+        done.map(|_| ()).map_err(|error| self.in_words(&format!("edit cluster {name}"), error))
+    }
+
     /// Lists children of a cluster; `None`: this Kubernetes does not know the kind.
     pub async fn children(&self, kind: Kind, cluster: &str) -> anyhow::Result<Option<Vec<Value>>> {
         let resource = resource(kind.api_version(), kind.as_str(), kind.plural());

@@ -32,6 +32,7 @@ impl Kubernetes {
     pub async fn cluster(&self, _: &str) -> anyhow::Result<Option<Value>> { match self.never {} }
     pub async fn the_cluster(&self, _: &str) -> anyhow::Result<Value> { match self.never {} }
     pub async fn annotate(&self, _: &str, _: &str, _: Option<&str>) -> anyhow::Result<()> { match self.never {} }
+    pub async fn patch_spec(&self, _: &str, _: &Value) -> anyhow::Result<()> { match self.never {} }
     pub async fn children(&self, _: Kind, _: &str) -> anyhow::Result<Option<Vec<Value>>> { match self.never {} }
     pub async fn controller_of(&self, _: &ObjectRef) -> anyhow::Result<Option<String>> { match self.never {} }
     pub async fn list<K>(&self, _: &str, _: &ListParams) -> anyhow::Result<Vec<K>> { match self.never {} }

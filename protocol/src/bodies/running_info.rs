@@ -18,6 +18,17 @@ pub struct ConsumerRunningInfo {
     #[serde(deserialize_with = "object_keys")]
     pub mq_pop_table: BTreeMap<MessageQueue, ProcessQueueInfo>,
     pub subscription_set: Vec<SubscriptionData>,
+    /// Its settings.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub properties: BTreeMap<String, serde_json::Value>,
+}
+
+impl ConsumerRunningInfo {
+    /// Whether it consumes each queue in order.
+    #[must_use]
+    pub fn is_orderly(&self) -> bool {
+        self.properties.get("PROP_CONSUMEORDERLY").is_some_and(|value| value == "true" || value == true)
+    }
 }
 
 impl JsonBody for ConsumerRunningInfo {}

@@ -1,0 +1,182 @@
+//! `gantry migrate`: replaces a running RocketMQ cluster, one reversible stage at a time (docs/migration.md).
+//!
+//! A stage is a loop: observe both clusters, decide, act. It keeps no state, so it can be killed and repeated.
+//!
+//! | File | Does |
+//! |---|---|
+//! | `facts.rs`, `observe.rs` | what is known of both clusters, and how it is asked |
+//! | `step.rs`, `runner.rs` | what a stage may decide, and the loop that carries it out |
+//! | `check.rs`, `copy.rs`, `join.rs`, `drain.rs`, `ordered.rs`, `status.rs` | the decisions, pure; `cases.rs` has their tests |
+//! | `reopen.rs` | `drain --undo`, which needs only the old cluster |
+//! | `declare.rs` | the edit of the manifest, in Kubernetes or in a file |
+
+#[cfg(test)]
+mod cases;
+mod check;
+mod copy;
+mod declare;
+mod drain;
+mod facts;
+mod join;
+mod observe;
+mod ordered;
+mod reopen;
+mod runner;
+mod status;
+mod step;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use client::Connections;
+
+use crate::name_server::runtime;
+use crate::whom;
+use declare::Manifest;
+use facts::{Choices, Membership, Side};
+use observe::{Observer, OldCluster};
+use runner::Runner;
+
+/// Replaces a running RocketMQ cluster with this one, without touching its clients.
+///
+/// The stages are check, copy, join, drain and finish. Each can be interrupted and repeated. --from names the old cluster,
+/// -n the new one.
+#[derive(Args)]
+pub struct Arguments {
+    #[command(subcommand)]
+    stage: Stage,
+    /// All name servers of the old cluster, joined by ;
+    #[arg(long, value_name = "HOST:PORT", global = true, value_parser = whom::addresses)]
+    from: Option<String>,
+    /// The old cluster's name, if its name servers serve several
+    #[arg(long, value_name = "NAME", global = true)]
+    from_cluster: Option<String>,
+    /// Topics whose order matters, besides those that are detected. drain moves these and nothing else
+    #[arg(long, value_name = "TOPIC", global = true, value_delimiter = ',')]
+    ordered: Vec<String>,
+    /// Topics that look ordered but may move like any other
+    #[arg(long, value_name = "TOPIC", global = true, value_delimiter = ',')]
+    unordered: Vec<String>,
+    /// Problems found by check, or consumer groups that join waits for, to go on despite
+    #[arg(long, value_name = "NAME", global = true, value_delimiter = ',')]
+    accept: Vec<String>,
+    /// Consumer groups or topics whose unread messages are left behind
+    #[arg(long, value_name = "NAME", global = true, value_delimiter = ',')]
+    abandon: Vec<String>,
+    /// How long clients need to act on a new route: 30 s to fetch it and 20 s to rebalance, by default
+    #[arg(long, value_name = "DURATION", global = true, default_value = "60s", value_parser = duration)]
+    route_time: Duration,
+    /// When a stage stops waiting and fails; nothing is undone then
+    #[arg(long, value_name = "DURATION", global = true, default_value = "24h", value_parser = duration)]
+    timeout: Duration,
+    #[command(flatten)]
+    whom: whom::Arguments,
+}
+
+#[derive(Subcommand)]
+enum Stage {
+    /// Reports what stands in the way; changes nothing
+    Check,
+    /// Creates the old cluster's topics, consumer groups and users on the new one
+    Copy {
+        /// Takes topics and groups from a file of mqadmin exportMetadata instead
+        #[arg(long, value_name = "FILE")]
+        definitions: Option<PathBuf>,
+    },
+    /// Registers the new brokers with the old name servers: for consumers first, then for producers
+    Join {
+        /// Drains the new brokers and removes them from the old name servers
+        #[arg(long)]
+        undo: bool,
+        /// The file that gantry up runs; it is edited in place
+        #[arg(long, value_name = "FILE")]
+        manifest: Option<PathBuf>,
+        /// Prints each edit of the manifest and waits for you to apply it
+        #[arg(long, conflicts_with = "manifest")]
+        print: bool,
+    },
+    /// Routes producers away from the old brokers, and waits until everything there is consumed
+    Drain {
+        /// Lets the old brokers take messages again; with --ordered, moves those topics back
+        #[arg(long)]
+        undo: bool,
+    },
+    /// Confirms that the old brokers can be switched off, and lists what remains to be done
+    Finish,
+    /// Shows how far the migration is
+    Status,
+}
+
+pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
+    runtime()?.block_on(run_stage(arguments))
+}
+
+async fn run_stage(arguments: &Arguments) -> anyhow::Result<()> {
+    let (old, choices) = (arguments.old_cluster()?, arguments.choices()?);
+    let is_ordered = !choices.ordered.is_empty();
+    let new = arguments.whom.routes_of_cluster();
+    if matches!(arguments.stage, Stage::Drain { undo: true }) && !is_ordered {
+        return reopen::reopen(&old, new).await;
+    }
+    let mut runner = Runner::new(Observer::new(old, new.await?), choices, arguments.timeout);
+    match &arguments.stage {
+        Stage::Check => runner.run(&[Side::Old], check::decide).await,
+        Stage::Status => runner.run(&[Side::Old, Side::New], status::decide).await,
+        Stage::Copy { definitions } => {
+            runner.observer.exported = definitions.as_deref().map(observe::exported).transpose()?;
+            runner.run(&[], copy::decide).await
+        }
+        Stage::Join { undo, manifest, print } => {
+            runner.manifest = Manifest::find(&arguments.whom, manifest.as_deref(), *print).await?;
+            // Declared at the end in any case: an interrupted run may have left an edit that brokers have yet to see.
+            runner.ends_with = Some(if *undo { Membership::Outside } else { Membership::ReadWrite });
+            match undo {
+                false => runner.run(&[], join::decide).await,
+                true => runner.run(&[Side::New], join::decide_undo).await,
+            }
+        }
+        Stage::Drain { undo } if is_ordered => {
+            let from = if *undo { Side::New } else { Side::Old };
+            runner.observer.only_topics = arguments.ordered.iter().cloned().collect();
+            runner.run(&[from], |facts, choices| ordered::decide(facts, choices, from)).await
+        }
+        Stage::Drain { .. } => runner.run(&[Side::Old], drain::decide).await,
+        Stage::Finish => runner.run(&[Side::Old], drain::decide_finish).await,
+    }
+}
+
+impl Arguments {
+    fn old_cluster(&self) -> anyhow::Result<OldCluster> {
+        let given = self.from.iter().flat_map(|list| list.split(';')).map(str::trim);
+        let name_servers: Vec<String> =
+            given.filter(|address| !address.is_empty()).map(str::to_owned).collect();
+        match (name_servers.is_empty(), matches!(self.stage, Stage::Copy { definitions: Some(_) })) {
+            (true, false) => {
+                anyhow::bail!("--from is missing; give all name servers of the old cluster, joined by ;")
+            }
+            (false, true) => anyhow::bail!("--from and --definitions are both given; leave one out"),
+            _ => {}
+        }
+        let connections = Connections::default();
+        Ok(OldCluster { connections, name_servers, name: self.from_cluster.clone() })
+    }
+
+    fn choices(&self) -> anyhow::Result<Choices> {
+        if let Some(topic) = self.ordered.iter().find(|topic| self.unordered.contains(topic)) {
+            anyhow::bail!("topic {topic} is given as --ordered and as --unordered; leave one out");
+        }
+        let set = |names: &[String]| names.iter().cloned().collect();
+        Ok(Choices {
+            ordered: set(&self.ordered),
+            unordered: set(&self.unordered),
+            accepted: set(&self.accept),
+            abandoned: set(&self.abandon),
+            route_time: self.route_time,
+        })
+    }
+}
+
+fn duration(text: &str) -> Result<Duration, String> {
+    manifest::units::parse_duration(text).ok_or_else(|| "give a duration such as 90s, 10m or 2h".to_owned())
+}

@@ -1,0 +1,370 @@
+//! The decisions of all stages, as tables of cases: one old group, one new one, and what differs from the usual.
+
+use std::time::{Duration, Instant};
+
+use members::backlog::Backlog;
+use protocol::bodies::message_queue::MessageQueue;
+use protocol::bodies::route::{BrokerData, QueueData};
+use protocol::bodies::running_info::{ConsumerRunningInfo, ProcessQueueInfo};
+use protocol::bodies::subscription_group::SubscriptionGroupConfig;
+use protocol::bodies::topic_config::TopicConfig;
+
+use super::facts::Side::{New, Old};
+use super::facts::{Choices, Consumer, EXTERNAL, Facts, Group, Membership, NameServer, PERMISSION, Side};
+use super::step::{Action, Change, Step, Stopwatch};
+use super::{check, copy, drain, join, ordered, status};
+
+const MINUTE: Duration = Duration::from_secs(60);
+
+struct World {
+    facts: Facts,
+    choices: Choices,
+}
+
+/// Group `g` reads topic `T`, which has one queue with five messages on the old side.
+fn fresh() -> World {
+    let group = |name: &str| Group {
+        name: name.to_owned(),
+        master: format!("{name}:1"),
+        backlog: Some(Backlog::default()),
+        ..Group::default()
+    };
+    let consumer = Consumer {
+        group: "g".into(),
+        id: "c".into(),
+        topics: ["T".into()].into(),
+        connected_to: ["old".into(), "new".into()].into(),
+        report: Some(ConsumerRunningInfo::default()),
+        broadcasts: false,
+    };
+    let facts = Facts {
+        old: vec![group("old")],
+        new: vec![group("new")],
+        consumers: vec![consumer],
+        ..Facts::default()
+    };
+    let mut world = World { facts, choices: Choices { route_time: MINUTE, ..Choices::default() } };
+    world.group(Old).backlog.as_mut().unwrap().ends.insert(("T".into(), 0), 5);
+    world.set(Old, PERMISSION, "6").set(New, "externalListener", "internal").topic(Old, "T", 6).reader(Old)
+}
+
+fn copied() -> World {
+    fresh().topic(New, "T", 6).reader(New)
+}
+
+fn readable() -> World {
+    copied().set(New, EXTERNAL, "ns:1")
+}
+
+fn joined() -> World {
+    readable().set(New, "externalPermission", "6")
+}
+
+fn closed() -> World {
+    joined().set(Old, PERMISSION, "4")
+}
+
+impl World {
+    fn group(&mut self, side: Side) -> &mut Group {
+        if side == Old { &mut self.facts.old[0] } else { &mut self.facts.new[0] }
+    }
+
+    fn with<T>(mut self, edit: impl FnOnce(&mut World) -> T) -> World {
+        edit(&mut self);
+        self
+    }
+
+    fn set(mut self, side: Side, key: &str, value: &str) -> World {
+        let group = self.group(side);
+        group.members.entry(group.master.clone()).or_default().insert(key.into(), value.into());
+        self.registered()
+    }
+
+    fn topic(mut self, side: Side, name: &str, perm: i32) -> World {
+        let topic =
+            TopicConfig { topic_name: name.into(), perm, read_queue_nums: 1, ..TopicConfig::default() };
+        self.group(side).topics.insert(name.into(), topic);
+        self.registered()
+    }
+
+    fn reader(mut self, side: Side) -> World {
+        let group = SubscriptionGroupConfig { group_name: "g".into(), ..Default::default() };
+        self.group(side).groups.insert("g".into(), group);
+        self.with(|w| w.group(side).offsets.insert("T@g".into(), [(0, 5)].into()))
+    }
+
+    fn unread(self, side: Side) -> World {
+        self.with(|w| w.group(side).backlog.as_mut().unwrap().messages = 2)
+    }
+
+    fn orderly(self) -> World {
+        let properties = [("PROP_CONSUMEORDERLY".into(), "true".into())].into();
+        self.with(|w| w.facts.consumers[0].report.as_mut().unwrap().properties = properties)
+    }
+
+    fn broadcasting(mut self, offsets: &[(&str, i64)]) -> World {
+        let consumer = &mut self.facts.consumers[0];
+        consumer.broadcasts = true;
+        for &(broker, commit_offset) in offsets {
+            let queue = MessageQueue { broker_name: broker.into(), topic: "T".into(), queue_id: 0 };
+            consumer
+                .report
+                .as_mut()
+                .unwrap()
+                .mq_table
+                .insert(queue, ProcessQueueInfo { commit_offset, ..Default::default() });
+        }
+        self
+    }
+
+    /// A second name server still has the routes of that world.
+    fn stale(self, before: World) -> World {
+        self.with(|w| w.facts.name_servers.extend(before.facts.name_servers))
+    }
+
+    fn registered(mut self) -> World {
+        let (old, new) = (&self.facts.old[0], &self.facts.new[0]);
+        let guest = match self.facts.membership().1 {
+            Membership::Outside => None,
+            Membership::ReadOnly => Some((new, 4)),
+            Membership::ReadWrite => Some((new, 6)),
+        };
+        let mut server = NameServer { address: "ns:1".into(), ..NameServer::default() };
+        for (group, permission) in guest.into_iter().chain([(old, old.setting(PERMISSION).parse().unwrap())])
+        {
+            let known =
+                BrokerData { broker_addrs: [(0, group.master.clone())].into(), ..BrokerData::default() };
+            server.groups.insert(group.name.clone(), known);
+            for (name, topic) in &group.topics {
+                let queues = QueueData {
+                    broker_name: group.name.clone(),
+                    perm: topic.perm & permission,
+                    ..QueueData::default()
+                };
+                server.routes.entry(name.clone()).or_default().queue_datas.push(queues);
+            }
+        }
+        self.facts.name_servers = vec![server];
+        self
+    }
+}
+
+fn words(step: &Step) -> String {
+    let action = |Action { address, change, .. }: &Action| match change {
+        Change::Topic(topic) => format!("{address} {}={}", topic.topic_name, topic.perm),
+        other => format!("{address} {} {}", other.subject().0, other.subject().1),
+    };
+    match step {
+        Step::Apply(actions) => actions.iter().map(action).collect::<Vec<_>>().join(", "),
+        Step::Declare(membership) => format!("{membership:?}"),
+        Step::After(condition, then) if condition.ends.is_empty() => {
+            format!("{:?}, {}", condition.time, words(then))
+        }
+        Step::After(condition, then) => format!("quiet {:?}, {}", condition.time, words(then)),
+        Step::Wait(why) => format!("wait {why}"),
+        Step::Refuse(why) => format!("refuse {why}"),
+        Step::Done(text) => format!("done {text}"),
+    }
+}
+
+/// An expectation is the whole step, or its beginning, `…` and a part of the rest.
+fn expect<const N: usize>(decide: impl Fn(&Facts, &Choices) -> Step, cases: [(World, &str); N]) {
+    for (row, (world, expected)) in cases.into_iter().enumerate() {
+        let decided = words(&decide(&world.facts, &world.choices));
+        let fits = expected.split_once('…').map_or(decided == expected, |(start, part)| {
+            decided.starts_with(start) && decided.contains(part)
+        });
+        assert!(fits, "row {row}: expected {expected}, decided {decided}");
+    }
+}
+
+#[test]
+fn check_finds_what_clients_would_notice() {
+    let both = |key, old, new| fresh().set(Old, key, old).set(New, key, new);
+    let clash = || fresh().with(|w| w.group(New).name = "old".into());
+    expect(
+        check::decide,
+        [
+            (fresh(), "done…Nothing stands"),
+            (both("maxMessageSize", "9", "10"), "done…"),
+            (both("maxMessageSize", "10", "9"), "refuse…maxMessageSize is 10 on old and 9 on new"),
+            (
+                both("maxMessageSize", "10", "9")
+                    .with(|w| w.choices.accepted.insert("maxMessageSize".into())),
+                "done…",
+            ),
+            (both("messageDelayLevel", "1s 2s", "1s 5s"), "refuse…messageDelayLevel"),
+            (both("flushDiskType", "ASYNC_FLUSH", "SYNC_FLUSH"), "done…"),
+            (both("flushDiskType", "SYNC_FLUSH", "ASYNC_FLUSH"), "refuse…flush.mode"),
+            (both("brokerRole", "SYNC_MASTER", "ASYNC_MASTER"), "refuse…replication.mode"),
+            (fresh().set(Old, "enableLmq", "true"), "refuse…cannot count"),
+            (fresh().set(Old, "namesrvAddr", "a:1;b:1"), "refuse…all of them in --from"),
+            (fresh().set(New, "externalListener", "out"), "refuse…no address for listener out"),
+            (fresh().with(|w| w.group(Old).static_topics.insert("T".into())), "refuse…logical queues"),
+            (clash().with(|w| w.choices.accepted.insert("old".into())), "refuse…another broker named old"),
+            (fresh().orderly(), "done…topic T counts as ordered"),
+            (copied().orderly(), "refuse…writable on both"),
+        ],
+    );
+}
+
+#[test]
+fn copy_creates_what_is_missing_and_holds_ordered_topics_back() {
+    let late = || joined().topic(Old, "U", 6);
+    let unordered = || fresh().orderly().with(|w| w.choices.unordered.insert("T".into()));
+    expect(
+        copy::decide,
+        [
+            (fresh(), "new:1 T=6, new:1 consumer group g"),
+            (copied().with(|w| w.group(New).offsets.clear()), "new:1 first offsets of g"),
+            (joined().with(|w| w.group(New).offsets.clear()), "done…"),
+            (copied(), "done…"),
+            (fresh().orderly().reader(New), "done…except T"),
+            (fresh().with(|w| w.facts.consumers[0].report = None), "new:1 consumer group g"),
+            (unordered(), "new:1 T=6, new:1 consumer group g"),
+            (
+                unordered().with(|w| w.group(Old).topics.get_mut("T").unwrap().order = true),
+                "new:1 consumer group g",
+            ),
+            (late(), "new:1 U=4"),
+            (late().topic(New, "U", 4).with(|w| w.group(New).unopened.insert("U".into())), "60s, new:1 U=6"),
+            (late().topic(New, "U", 4), "done…except U"),
+        ],
+    );
+}
+
+#[test]
+fn join_admits_producers_only_after_consumers() {
+    let cut_off = || readable().with(|w| w.facts.consumers[0].connected_to.remove("new"));
+    expect(
+        join::decide,
+        [
+            (copied().orderly(), "refuse…"),
+            (fresh(), "new:1 T=6…"),
+            (copied(), "ReadOnly"),
+            (readable().stale(copied()), "wait new is not registered…"),
+            (readable(), "60s, ReadWrite"),
+            (cut_off(), "60s, wait consumer c of group g…"),
+            (cut_off().with(|w| w.choices.accepted.insert("g".into())), "60s, ReadWrite"),
+            (readable().broadcasting(&[("old", 5)]), "60s, wait consumer c…"),
+            (readable().broadcasting(&[("old", 5), ("new", -1)]), "60s, ReadWrite"),
+            (joined().stale(readable()), "wait…does not route topic T"),
+            (joined(), "done…"),
+        ],
+    );
+}
+
+#[test]
+fn the_new_brokers_leave_only_when_the_old_ones_take_everything_and_nothing_is_unread() {
+    expect(
+        join::decide_undo,
+        [
+            (closed(), "refuse…drain --undo first"),
+            (joined().topic(New, "U", 6), "old:1 U=4"),
+            (joined().topic(Old, "T", 4), "refuse…drain --undo --ordered T"),
+            (joined().stale(closed()), "wait…does not route topic T to old"),
+            (joined(), "ReadOnly"),
+            (readable().stale(joined()), "wait…still routes producers"),
+            (readable().unread(New), "wait new holds 2…"),
+            (readable(), "quiet 60s, Outside"),
+            (copied().stale(readable()), "wait…still registered"),
+            (copied(), "done…"),
+        ],
+    );
+}
+
+#[test]
+fn drain_and_finish_wait_for_every_reader() {
+    let slave =
+        |w: &mut World| w.group(Old).members.insert("old:2".into(), [(PERMISSION.into(), "6".into())].into());
+    let cases = || {
+        [
+            (readable(), "refuse…join first"),
+            (joined().orderly().with(|w| w.group(New).topics.clear()), "refuse…drain --ordered T"),
+            (joined().stale(readable()), "wait…does not route"),
+            (joined(), "old:1 brokerPermission 4"),
+            (closed().with(slave), "old:2 brokerPermission 4"),
+            (closed().stale(joined()), "wait…still routes producers"),
+            (closed().unread(Old), "wait old holds 2…"),
+            (closed().broadcasting(&[("old", 4)]), "wait…has not read topic T"),
+            (closed().broadcasting(&[]), "wait…does not report"),
+            (closed().broadcasting(&[]).with(|w| w.choices.abandoned.insert("g".into())), "quiet 60s, done…"),
+            (closed().broadcasting(&[("old", 5)]), "quiet 60s, done…"),
+        ]
+    };
+    expect(drain::decide, cases());
+    let of_finish = |(world, step): (World, &'static str)| {
+        (world, if step.starts_with("quiet") { step } else { "refuse keep…" })
+    };
+    expect(drain::decide_finish, cases().map(of_finish));
+}
+
+#[test]
+fn an_ordered_topic_is_never_writable_on_both_sides() {
+    let at = |old, new| {
+        joined().topic(Old, "T", old).topic(New, "T", new).with(|w| w.choices.ordered.insert("T".into()))
+    };
+    let pin = |w: &mut World| {
+        w.facts.name_servers[0].routes.get_mut("T").unwrap().order_topic_conf = Some("old:1".into())
+    };
+    expect(
+        |facts, choices| ordered::decide(facts, choices, Old),
+        [
+            (at(6, 4).with(|w| w.choices.ordered.insert("X".into())), "refuse…no topic X"),
+            (at(6, 4).with(pin), "refuse…updateOrderConf"),
+            (at(6, 4).set(New, EXTERNAL, ""), "refuse…join first"),
+            (at(6, 4).with(|w| w.group(New).topics.clear()), "new:1 T=4"),
+            (at(6, 4), "quiet 5s, old:1 T=4"),
+            (at(4, 4).stale(at(6, 4)), "wait…still routes producers"),
+            (at(4, 4).unread(Old), "wait old holds 2…"),
+            (at(4, 4), "quiet 60s, new:1 T=6"),
+            (at(4, 6), "60s, done…"),
+        ],
+    );
+    expect(
+        |facts, choices| ordered::decide(facts, choices, New),
+        [
+            (at(4, 6).set(Old, PERMISSION, "4"), "refuse…drain --undo first"),
+            (at(4, 6), "quiet 5s, new:1 T=4"),
+            (at(4, 4), "quiet 60s, old:1 T=6"),
+        ],
+    );
+}
+
+#[test]
+fn status_names_the_stage() {
+    expect(
+        status::decide,
+        [
+            (fresh(), "done Stage: not started…migrate copy"),
+            (copied(), "done Stage: copied…migrate join"),
+            (readable(), "done Stage: joined read-only…"),
+            (joined(), "done Stage: joined\n…migrate drain"),
+            (closed().unread(Old), "done Stage: draining…"),
+            (closed(), "done Stage: drained…migrate finish"),
+        ],
+    );
+}
+
+#[test]
+fn a_message_or_a_failed_look_restarts_the_wait() {
+    let quiet = |end| {
+        let world =
+            closed().with(|w| w.group(Old).backlog.as_mut().unwrap().ends.insert(("T".into(), 0), end));
+        drain::decide(&world.facts, &world.choices)
+    };
+    let (mut stopwatch, start) = (Stopwatch::default(), Instant::now());
+    let looks = [
+        (0, quiet(5)),
+        (70, quiet(6)),
+        (100, Step::Wait(String::new())),
+        (140, quiet(6)),
+        (200, quiet(6)),
+        (201, quiet(6)),
+    ];
+    let done = looks.map(|(second, step)| {
+        let began = start + Duration::from_secs(second);
+        matches!(stopwatch.on_step(step, began, began + Duration::from_secs(1)), Step::Done(_))
+    });
+    assert_eq!(done, [false, false, false, false, false, true]);
+}

@@ -1,0 +1,187 @@
+//! `check`: where clients would notice a difference. `join` refuses the same problems. Pure.
+
+use std::collections::BTreeMap;
+
+use super::facts::{Choices, EXTERNAL, Facts, Group, Membership, Side};
+use super::step::Step;
+use super::{drain, ordered, status};
+
+/// How a setting of the new cluster must relate to the old one's.
+#[derive(Clone, Copy)]
+enum Rule {
+    Same,
+    AtLeast,
+    /// The same, if the old one has this value.
+    Keeps(&'static str),
+}
+
+const CONFIG: &str = "spec.brokers.config";
+/// Each with the field that sets it.
+const SETTINGS: [(&str, Rule, &str); 11] = [
+    ("autoCreateSubscriptionGroup", Rule::Keeps("true"), "spec.brokers.autoCreateConsumerGroups"),
+    ("autoCreateTopicEnable", Rule::Keeps("true"), "spec.brokers.autoCreateTopics"),
+    ("defaultMessageRequestMode", Rule::Same, CONFIG),
+    ("enablePropertyFilter", Rule::Keeps("true"), CONFIG),
+    ("fileReservedTime", Rule::AtLeast, "spec.brokers.storage.fileReservedTime"),
+    ("flushDiskType", Rule::Keeps("SYNC_FLUSH"), "spec.brokers.flush.mode"),
+    ("maxMessageSize", Rule::AtLeast, CONFIG),
+    ("messageDelayLevel", Rule::Same, CONFIG),
+    ("timerMaxDelaySec", Rule::AtLeast, CONFIG),
+    ("timerWheelEnable", Rule::Keeps("true"), CONFIG),
+    ("traceTopicEnable", Rule::Keeps("true"), CONFIG),
+];
+/// Features of the old brokers that hide messages from a drain.
+const UNCOUNTED: [(&str, &str); 2] = [
+    ("enableLmq", "unread messages of light message queues"),
+    ("popConsumerKVServiceEnable", "popped messages that are not acknowledged"),
+];
+/// Attributes of topics with the only value that Gantry supports.
+const ATTRIBUTES: [(&str, &str); 3] =
+    [("queue.type", "SimpleCQ"), ("cleanup.policy", "DELETE"), ("reserve.time", "-1")];
+
+pub fn decide(facts: &Facts, choices: &Choices) -> Step {
+    let report =
+        [status::groups(facts)].into_iter().chain(notes(facts, choices)).collect::<Vec<_>>().join("\n");
+    match problems(facts, choices).as_slice() {
+        [] => Step::Done(format!("{report}\nNothing stands in the way.\nNext: gantry migrate copy")),
+        problems => {
+            Step::Refuse(format!("the new cluster cannot join yet\n{report}\n{}", problems.join("\n")))
+        }
+    }
+}
+
+/// Returns a line for each problem that has not been accepted.
+pub fn problems(facts: &Facts, choices: &Choices) -> Vec<String> {
+    let mut found: BTreeMap<&str, String> = BTreeMap::new();
+    for old in &facts.old {
+        found.extend(facts.new.iter().flat_map(|new| differences(old, new)));
+        for (key, what) in UNCOUNTED.into_iter().filter(|(key, _)| old.setting(key) == "true") {
+            found.insert(
+                key,
+                format!("{} has {key}=true, so drain cannot count {what}; check those yourself", old.name),
+            );
+        }
+        let listed = old.setting("namesrvAddr");
+        if listed.split(';').filter(|address| !address.trim().is_empty()).count() > facts.name_servers.len() {
+            found.insert(
+                "namesrvAddr",
+                format!("{} registers with {listed}; give all of them in --from", old.name),
+            );
+        }
+    }
+    for (topic, what) in unsupported_topics(facts) {
+        found.insert(
+            topic,
+            format!("topic {topic} has {what}, which Gantry does not support; it stays behind"),
+        );
+    }
+    found.retain(|name, _| !choices.accepted.contains(*name));
+    let acceptable = found.into_iter().map(|(name, text)| format!("{text} (or --accept {name})"));
+    conflicts(facts, choices).into_iter().chain(acceptable).map(|text| format!("problem: {text}")).collect()
+}
+
+/// Returns the old topics that cannot be copied, each with what it has.
+pub fn unsupported_topics(facts: &Facts) -> BTreeMap<&str, String> {
+    let mut found = BTreeMap::new();
+    for group in &facts.old {
+        found.extend(group.static_topics.iter().map(|topic| (topic.as_str(), "logical queues".to_owned())));
+        for (name, topic) in &group.topics {
+            for (key, supported) in ATTRIBUTES {
+                let other = topic.attributes.get(key).filter(|value| *value != supported);
+                found.extend(other.map(|value| (name.as_str(), format!("{key}={value}"))));
+            }
+        }
+    }
+    found
+}
+
+/// Returns the problems that cannot be accepted.
+fn conflicts(facts: &Facts, choices: &Choices) -> Vec<String> {
+    let mut found = Vec::new();
+    for group in &facts.new {
+        let name = &group.name;
+        let mut known = facts.name_servers.iter().filter_map(|server| server.groups.get(name));
+        if known.any(|known| !group.is_registered_as(known)) {
+            found.push(format!("the old name servers know another broker named {name}; create the new cluster with another spec.brokers.groupNameTemplate"));
+        }
+        if group.external_address().is_none() {
+            found.push(format!(
+                "{name} has no address for listener {}; gantry explain says why",
+                group.setting("externalListener")
+            ));
+        }
+        let joined = group.setting(EXTERNAL);
+        if !joined.is_empty()
+            && !facts.name_servers.iter().all(|server| joined.split(';').any(|one| one == server.address))
+        {
+            found.push(format!(
+                "{name} registers with {joined}; make spec.nameServers.external and --from agree"
+            ));
+        }
+    }
+    for (topic, reason) in ordered::topics(facts, choices) {
+        if reason.is_certain && facts.is_open(Side::Old, topic) && facts.is_open(Side::New, topic) {
+            found.push(format!(
+                "topic {topic} is ordered ({}) and writable on both clusters; make it read-only on the new one, or pass --unordered {topic}",
+                reason.words
+            ));
+        }
+    }
+    found
+}
+
+fn differences(old: &Group, new: &Group) -> Vec<(&'static str, String)> {
+    let mut found = Vec::new();
+    for (key, rule, field) in SETTINGS {
+        let (before, after) = (old.setting(key), new.setting(key));
+        let differs = match rule {
+            Rule::Same => !before.is_empty() && !before.split_whitespace().eq(after.split_whitespace()),
+            Rule::AtLeast => after.parse::<u64>().ok() < before.parse().ok(),
+            Rule::Keeps(value) => before == value && after != value,
+        };
+        if differs {
+            found.push((
+                key,
+                format!("{key} is {before} on {} and {after} on {}; set it in {field}", old.name, new.name),
+            ));
+        }
+    }
+    let waits_for_slaves = |group: &Group| {
+        group.setting("brokerRole") == "SYNC_MASTER" || group.setting("enableControllerMode") == "true"
+    };
+    if waits_for_slaves(old) && !waits_for_slaves(new) {
+        let text = format!(
+            "{} replicates synchronously and {} does not; set spec.brokers.replication.mode",
+            old.name, new.name
+        );
+        found.push(("brokerRole", text));
+    }
+    found
+}
+
+fn notes(facts: &Facts, choices: &Choices) -> Vec<String> {
+    let mut notes = Vec::new();
+    let cluster = |side| facts.side(side).first().map_or("", |group| group.setting("brokerClusterName"));
+    let (old, new) = (cluster(Side::Old), cluster(Side::New));
+    if old != new {
+        notes.push(format!(
+            "the cluster's name changes from {old} to {new}; if clients use request-reply or tools name the cluster, create the new one with spec.clusterName: {old}"
+        ));
+    }
+    if facts.membership().1 == Membership::Outside {
+        notes.push(
+            "every client must be able to reach the new addresses above (spec.nameServers.externalListener)"
+                .to_owned(),
+        );
+    }
+    for (topic, reason) in
+        ordered::topics(facts, choices).iter().filter(|(topic, _)| facts.is_open(Side::Old, topic))
+    {
+        notes.push(format!(
+            "topic {topic} counts as ordered: {}; it moves with drain --ordered",
+            reason.words
+        ));
+    }
+    notes.extend(facts.old.iter().filter_map(|group| drain::held(facts, choices, group)));
+    notes.into_iter().map(|note| format!("note: {note}")).collect()
+}

@@ -1,0 +1,223 @@
+//! What is known of both clusters after one look, and what the user has chosen. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use members::backlog::Backlog;
+use protocol::bodies::assignment::SetMessageRequestMode;
+use protocol::bodies::route::{BrokerData, MASTER_ID, TopicRouteData};
+use protocol::bodies::running_info::ConsumerRunningInfo;
+use protocol::bodies::subscription_group::SubscriptionGroupConfig;
+use protocol::bodies::topic_config::{TopicConfig, perm};
+use protocol::listeners::ListenerAddresses;
+
+/// A broker's settings by key.
+pub type Settings = BTreeMap<String, String>;
+
+pub const PERMISSION: &str = "brokerPermission";
+pub const EXTERNAL: &str = "externalNamesrvAddr";
+
+/// One of the two clusters.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Side {
+    Old,
+    New,
+}
+
+/// What a new broker is at the old name servers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Membership {
+    Outside,
+    ReadOnly,
+    ReadWrite,
+}
+
+/// The options that decisions depend on.
+#[derive(Debug, Clone, Default)]
+pub struct Choices {
+    pub ordered: BTreeSet<String>,
+    pub unordered: BTreeSet<String>,
+    pub accepted: BTreeSet<String>,
+    pub abandoned: BTreeSet<String>,
+    pub route_time: Duration,
+}
+
+/// Both clusters.
+#[derive(Debug, Clone, Default)]
+pub struct Facts {
+    pub old: Vec<Group>,
+    pub new: Vec<Group>,
+    /// The old cluster's.
+    pub name_servers: Vec<NameServer>,
+    pub consumers: Vec<Consumer>,
+}
+
+/// A broker group, with its master's tables. Topics and consumer groups that brokers keep for themselves are left out.
+#[derive(Debug, Clone, Default)]
+pub struct Group {
+    pub name: String,
+    /// The master's address.
+    pub master: String,
+    /// By address, the master among them.
+    pub members: BTreeMap<String, Settings>,
+    pub topics: BTreeMap<String, TopicConfig>,
+    pub static_topics: BTreeSet<String>,
+    /// Read-only topics that have never had a message here.
+    pub unopened: BTreeSet<String>,
+    pub groups: BTreeMap<String, SubscriptionGroupConfig>,
+    pub modes: Vec<SetMessageRequestMode>,
+    /// By `topic@group` and queue.
+    pub offsets: BTreeMap<String, BTreeMap<i32, i64>>,
+    /// Only counted for stages that ask for it.
+    pub backlog: Option<Backlog>,
+}
+
+/// What a name server tells clients.
+#[derive(Debug, Clone, Default)]
+pub struct NameServer {
+    pub address: String,
+    pub groups: BTreeMap<String, BrokerData>,
+    pub routes: BTreeMap<String, TopicRouteData>,
+}
+
+/// One connected member of a consumer group.
+#[derive(Debug, Clone, Default)]
+pub struct Consumer {
+    pub group: String,
+    pub id: String,
+    pub topics: BTreeSet<String>,
+    pub broadcasts: bool,
+    /// The broker groups whose masters it is connected to.
+    pub connected_to: BTreeSet<String>,
+    /// What it says of itself, if it was asked and answered.
+    pub report: Option<ConsumerRunningInfo>,
+}
+
+impl Side {
+    pub fn other(self) -> Side {
+        if self == Side::Old { Side::New } else { Side::Old }
+    }
+
+    pub fn word(self) -> &'static str {
+        if self == Side::Old { "old" } else { "new" }
+    }
+}
+
+impl Facts {
+    pub fn side(&self, side: Side) -> &[Group] {
+        if side == Side::Old { &self.old } else { &self.new }
+    }
+
+    pub fn all(&self) -> impl Iterator<Item = &Group> {
+        self.old.iter().chain(&self.new)
+    }
+
+    /// Returns the least and the most that a new broker is at the old name servers, by its settings.
+    pub fn membership(&self) -> (Membership, Membership) {
+        let of = |settings: &Settings| match (
+            setting(settings, EXTERNAL),
+            setting(settings, "externalPermission"),
+        ) {
+            ("", _) => Membership::Outside,
+            (_, "6") => Membership::ReadWrite,
+            _ => Membership::ReadOnly,
+        };
+        let all = || self.new.iter().flat_map(|group| group.members.values()).map(of);
+        (all().min().unwrap_or(Membership::Outside), all().max().unwrap_or(Membership::Outside))
+    }
+
+    /// Whether a topic takes messages on any group of a side, by its own settings.
+    pub fn is_open(&self, side: Side, topic: &str) -> bool {
+        self.side(side)
+            .iter()
+            .any(|group| group.topics.get(topic).is_some_and(|topic| perm::is_writeable(topic.perm)))
+    }
+
+    /// Names a route that withholds from a side some of `wanted` that the topic itself permits.
+    pub fn missing_route(&self, side: Side, wanted: i32) -> Option<String> {
+        self.pairs(side).find_map(|(server, group)| {
+            let is_known = server
+                .groups
+                .get(&group.name)
+                .is_some_and(|known| known.broker_addrs.contains_key(&MASTER_ID));
+            if !is_known {
+                return Some(format!("{} is not registered with name server {}", group.name, server.address));
+            }
+            let lacks = |topic: &&TopicConfig| {
+                topic.perm & wanted & !server.permission(group, &topic.topic_name) != 0
+            };
+            let topic = &group.topics.values().find(lacks)?.topic_name;
+            Some(format!("name server {} does not route topic {topic} to {} yet", server.address, group.name))
+        })
+    }
+
+    /// Names a route that leads producers of the selected topics to a side.
+    pub fn writable_route(&self, side: Side, selects: impl Fn(&str) -> bool) -> Option<String> {
+        self.pairs(side).find_map(|(server, group)| {
+            let leads =
+                |topic: &&String| selects(topic) && perm::is_writeable(server.permission(group, topic));
+            let topic = group.topics.keys().find(leads)?;
+            Some(format!(
+                "name server {} still routes producers of topic {topic} to {}",
+                server.address, group.name
+            ))
+        })
+    }
+
+    fn pairs(&self, side: Side) -> impl Iterator<Item = (&NameServer, &Group)> {
+        self.name_servers
+            .iter()
+            .flat_map(move |server| self.side(side).iter().map(move |group| (server, group)))
+    }
+}
+
+impl Group {
+    /// Returns a setting of the master; empty if it has none of that name.
+    pub fn setting(&self, key: &str) -> &str {
+        self.members.get(&self.master).map_or("", |settings| setting(settings, key))
+    }
+
+    /// Returns the address that a new master gives to the old name servers.
+    pub fn external_address(&self) -> Option<String> {
+        external_address(&self.master, self.members.get(&self.master)?)
+    }
+
+    /// Whether a name server means this new group by its name, and not another one of the same name.
+    pub fn is_registered_as(&self, known: &BrokerData) -> bool {
+        let mut own =
+            self.members.iter().filter_map(|(address, settings)| external_address(address, settings));
+        own.any(|own| known.broker_addrs.values().any(|address| *address == own))
+    }
+}
+
+impl NameServer {
+    fn permission(&self, group: &Group, topic: &str) -> i32 {
+        let mut queues = self.routes.get(topic).into_iter().flat_map(|route| &route.queue_datas);
+        queues.find(|queues| queues.broker_name == group.name).map_or(0, |queues| queues.perm)
+    }
+}
+
+impl Consumer {
+    /// Returns its own offsets on a broker group by topic and queue; `None` if it does not report any.
+    pub fn offsets(&self, group: &str) -> Option<BTreeMap<(String, i32), i64>> {
+        let table = &self.report.as_ref().filter(|report| !report.mq_table.is_empty())?.mq_table;
+        let here = table.iter().filter(|(queue, _)| queue.broker_name == group);
+        Some(here.map(|(queue, info)| ((queue.topic.clone(), queue.queue_id), info.commit_offset)).collect())
+    }
+}
+
+/// Returns a setting; empty if there is none of that name.
+pub fn setting<'a>(settings: &'a Settings, key: &str) -> &'a str {
+    settings.get(key).map_or("", |value| value.trim())
+}
+
+/// Whether a broker lets routes lead producers to it.
+pub fn takes_messages(settings: &Settings) -> bool {
+    setting(settings, PERMISSION).parse().map_or(true, perm::is_writeable)
+}
+
+fn external_address(own: &str, settings: &Settings) -> Option<String> {
+    let (listeners, name) = (setting(settings, "listeners"), setting(settings, "externalListener"));
+    let listeners = ListenerAddresses::parse(listeners).ok()?;
+    listeners.get(name).or((name == protocol::listeners::INTERNAL).then_some(own)).map(str::to_owned)
+}

@@ -1,0 +1,259 @@
+//! Asks both clusters for the facts. A look is complete or it fails: a broker that does not answer may hold anything.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use anyhow::Context;
+use client::admin::Admin;
+use client::groups::requests::running_info;
+use client::routes::Routes;
+use client::{Client, Connections, RequestError, namesrv, replica, survey};
+use members::backlog::{Scope, backlog, is_for_consumers};
+use members::{each, is_system_group};
+use protocol::bodies::heartbeat::MessageModel;
+use protocol::bodies::route::{BrokerData, MASTER_ID};
+use protocol::bodies::subscription_group::SubscriptionGroupWrapper;
+use protocol::bodies::topic_config::{TopicConfigSerializeWrapper, perm};
+use protocol::json::JsonBody;
+use protocol::names::{RETRY_PREFIX, TRACE_TOPIC};
+
+use super::facts::{Choices, Consumer, EXTERNAL, Facts, Group, NameServer, Side};
+use super::step::some_of;
+
+/// Where the old cluster is.
+pub struct OldCluster {
+    pub connections: Connections,
+    pub name_servers: Vec<String>,
+    pub name: Option<String>,
+}
+
+/// Looks at both clusters.
+pub struct Observer {
+    pub old: OldCluster,
+    new: Routes,
+    /// Stands in for the old cluster.
+    pub exported: Option<Group>,
+    /// The topics whose backlog is counted; all if it is empty.
+    pub only_topics: BTreeSet<String>,
+    /// The groups of earlier looks. Name servers forget one that dies, and its messages must not be forgotten with it.
+    seen: BTreeSet<String>,
+}
+
+impl OldCluster {
+    /// Asks a name server for its brokers.
+    pub async fn groups_at(&self, address: &str) -> anyhow::Result<BTreeMap<String, BrokerData>> {
+        let asked = async { namesrv::cluster_info(&self.connections.to(address).await?).await };
+        Ok(asked.await.with_context(|| format!("ask old name server {address}"))?.broker_addr_table)
+    }
+
+    /// Returns which of the clusters at its name servers it is.
+    pub fn choose(&self, clusters: BTreeSet<&str>) -> anyhow::Result<String> {
+        let all = some_of(&clusters);
+        match (&self.name, clusters.first()) {
+            (_, None) => anyhow::bail!(
+                "no old broker is registered with {}; check --from",
+                self.name_servers.join(";")
+            ),
+            (Some(name), _) if clusters.contains(name.as_str()) => Ok(name.clone()),
+            (None, Some(only)) if clusters.len() == 1 => Ok((*only).to_owned()),
+            _ => anyhow::bail!("name one of the clusters at the old name servers with --from-cluster: {all}"),
+        }
+    }
+}
+
+impl Observer {
+    pub fn new(old: OldCluster, new: Routes) -> Observer {
+        Observer { old, new, exported: None, only_topics: BTreeSet::new(), seen: BTreeSet::new() }
+    }
+
+    pub fn connections(&self, side: Side) -> &Connections {
+        if side == Side::Old { &self.old.connections } else { self.new.connections() }
+    }
+
+    /// Looks once, and counts the backlog of these sides.
+    pub async fn look(&mut self, counted: &[Side], choices: &Choices) -> anyhow::Result<Facts> {
+        let mut facts = Facts { new: self.new_groups().await?, ..Facts::default() };
+        if let Some(exported) = &self.exported {
+            return Ok(Facts { old: vec![exported.clone()], ..facts });
+        }
+        for address in &self.old.name_servers {
+            let groups = self.old.groups_at(address).await?;
+            facts.name_servers.push(NameServer { address: address.clone(), groups, routes: BTreeMap::new() });
+        }
+        facts.old = self.old_groups(&facts).await?;
+        let names: BTreeSet<String> = facts.all().map(|group| group.name.clone()).collect();
+        if let Some(gone) = self.seen.difference(&names).next() {
+            anyhow::bail!(
+                "{gone} is no longer registered; bring it back, or repeat the command to go on without it"
+            );
+        }
+        self.seen = names;
+        self.add_routes(&mut facts).await?;
+        let mut masters = Vec::new();
+        for side in [Side::Old, Side::New] {
+            for group in facts.side(side) {
+                masters.push((side, self.connections(side).to(&group.master).await?));
+            }
+        }
+        facts.consumers = consumers(facts.all().zip(masters.iter().map(|(_, master)| master))).await?;
+        let scope = Scope { topics: &self.only_topics, without: &choices.abandoned };
+        for (index, group) in facts.old.iter_mut().chain(&mut facts.new).enumerate() {
+            if counted.contains(&masters[index].0) {
+                let mut others: Vec<Client> = masters.iter().map(|(_, master)| master.clone()).collect();
+                let held = backlog(&others.remove(index), others, scope).await;
+                group.backlog = Some(held.with_context(|| format!("count what {} holds", group.name))?);
+            }
+        }
+        Ok(facts)
+    }
+
+    async fn new_groups(&self) -> anyhow::Result<Vec<Group>> {
+        let known = Admin::new(self.new.clone()).cluster_info().await?.broker_addr_table;
+        let groups = self.read_groups(Side::New, known.values()).await?;
+        anyhow::ensure!(!groups.is_empty(), "the new cluster has no brokers yet; gantry status shows them");
+        if let Some(other) = groups.iter().find(|group| group.setting("externalPermission").is_empty()) {
+            anyhow::bail!(
+                "{} is not a Gantry broker of this version; -n names the new cluster, --from the old one",
+                other.name
+            );
+        }
+        Ok(groups)
+    }
+
+    async fn old_groups(&self, facts: &Facts) -> anyhow::Result<Vec<Group>> {
+        let is_new = |known: &BrokerData| {
+            facts.new.iter().any(|new| new.name == known.broker_name && new.is_registered_as(known))
+        };
+        let mut all: Vec<_> = facts.name_servers.iter().flat_map(|server| &server.groups).collect();
+        // Where name servers differ, the one that knows the most members is believed.
+        all.sort_by_key(|(_, known)| known.broker_addrs.len());
+        let known: BTreeMap<_, _> = all.into_iter().filter(|(_, known)| !is_new(known)).collect();
+        let cluster = self.old.choose(known.values().map(|group| group.cluster.as_str()).collect())?;
+        let groups =
+            self.read_groups(Side::Old, known.into_values().filter(|group| group.cluster == cluster)).await?;
+        // Taken for an old one, it would be closed.
+        if let Some(guest) = groups.iter().find(|group| !group.setting(EXTERNAL).is_empty()) {
+            anyhow::bail!(
+                "{} has joined the old cluster, but the new name servers do not know it; check -n",
+                guest.name
+            );
+        }
+        Ok(groups)
+    }
+
+    async fn read_groups(
+        &self,
+        side: Side,
+        known: impl Iterator<Item = &BrokerData>,
+    ) -> anyhow::Result<Vec<Group>> {
+        let mut groups = Vec::new();
+        for known in known {
+            let group = read_group(self.connections(side), known).await;
+            groups.push(group.with_context(|| format!("ask {} broker {}", side.word(), known.broker_name))?);
+        }
+        Ok(groups)
+    }
+
+    async fn add_routes(&self, facts: &mut Facts) -> anyhow::Result<()> {
+        let topics: BTreeSet<String> = facts.all().flat_map(|group| group.topics.keys().cloned()).collect();
+        for server in &mut facts.name_servers {
+            let client = self.old.connections.to(&server.address).await?;
+            let routes = each(topics.iter().map(|topic| members::route(&client, topic))).await?;
+            server.routes = topics
+                .iter()
+                .zip(routes)
+                .filter_map(|(topic, route)| Some((topic.clone(), route?)))
+                .collect();
+        }
+        Ok(())
+    }
+}
+
+async fn read_group(connections: &Connections, known: &BrokerData) -> anyhow::Result<Group> {
+    let address = known.broker_addrs.get(&MASTER_ID).context("it has no master")?;
+    let master = connections.to(address).await?;
+    let (topics, modes) = (replica::topics(&master).await?, replica::request_modes(&master).await?);
+    let mut group = Group {
+        name: known.broker_name.clone(),
+        master: address.clone(),
+        topics: topics.topic_config_table,
+        static_topics: topics.topic_queue_mapping_detail_map.into_keys().collect(),
+        groups: replica::groups(&master).await?.into_groups(),
+        modes: modes.message_request_mode_map.into_values().flat_map(BTreeMap::into_values).collect(),
+        offsets: replica::offsets(&master).await?,
+        ..Group::default()
+    };
+    for address in known.broker_addrs.values() {
+        group.members.insert(address.clone(), replica::settings(&connections.to(address).await?).await?);
+    }
+    let mut own = survey::system_topics(&master).await?;
+    // A trace topic of another name is an ordinary topic for Gantry.
+    own.retain(|topic| topic == TRACE_TOPIC || topic != group.setting("msgTraceTopicName"));
+    remove_internals(&mut group, &own);
+    for (name, _) in group.topics.iter().filter(|(_, topic)| !perm::is_writeable(topic.perm)) {
+        if survey::queues(&master, name).await?.values().all(|queue| queue.max_offset == 0) {
+            group.unopened.insert(name.clone());
+        }
+    }
+    Ok(group)
+}
+
+/// A group's retry topic stays: its consumers send there themselves when a read-only broker refuses to take a message back.
+fn remove_internals(group: &mut Group, own: &BTreeSet<String>) {
+    group.groups.retain(|name, _| !is_system_group(name));
+    group.topics.retain(|name, _| {
+        let is_owned = name.strip_prefix(RETRY_PREFIX).is_none_or(|of| group.groups.contains_key(of));
+        is_for_consumers(name) && !own.contains(name) && is_owned
+    });
+}
+
+async fn consumers<'a>(
+    masters: impl Iterator<Item = (&'a Group, &'a Client)>,
+) -> anyhow::Result<Vec<Consumer>> {
+    let mut all: BTreeMap<(&String, String), (Consumer, &Client)> = BTreeMap::new();
+    for (at, master) in masters {
+        let answers = each(at.groups.keys().map(|group| survey::consumers(master, group))).await?;
+        for (group, answer) in at.groups.keys().zip(answers) {
+            let Some(answer) = answer else { continue };
+            for id in answer.connection_set.into_iter().map(|connection| connection.client_id) {
+                let new = Consumer { group: group.clone(), id: id.clone(), ..Consumer::default() };
+                let (consumer, _) = all.entry((group, id)).or_insert((new, master));
+                consumer.topics.extend(answer.subscription_table.keys().cloned());
+                consumer.broadcasts |= answer.message_model == MessageModel::Broadcasting;
+                consumer.connected_to.insert(at.name.clone());
+            }
+        }
+    }
+    let mut asked = BTreeSet::new();
+    let reports = all.into_values().map(|(mut consumer, master)| {
+        // One member speaks for a group that shares its queues.
+        let is_asked = asked.insert(consumer.group.clone()) || consumer.broadcasts;
+        async move {
+            if is_asked {
+                let ask = || running_info(master, &consumer.group, &consumer.id);
+                // Silence holds its topics back, so a busy client gets a second chance.
+                consumer.report = match ask().await {
+                    Ok(report) => Some(report),
+                    Err(_) => ask().await.ok(),
+                };
+            }
+            Ok::<_, RequestError>(consumer)
+        }
+    });
+    Ok(each(reports).await?)
+}
+
+/// Reads a file of `mqadmin exportMetadata`.
+pub fn exported(file: &Path) -> anyhow::Result<Group> {
+    let read = || {
+        let bytes = std::fs::read(file)?;
+        let topics = TopicConfigSerializeWrapper::decode(&bytes)?.topic_config_table;
+        let groups = SubscriptionGroupWrapper::decode(&bytes)?.into_groups();
+        anyhow::ensure!(!topics.is_empty() || !groups.is_empty(), "it has no topics and no groups");
+        Ok(Group { topics, groups, ..Group::default() })
+    };
+    let mut group =
+        read().with_context(|| format!("read {} as the output of mqadmin exportMetadata", file.display()))?;
+    remove_internals(&mut group, &BTreeSet::new());
+    Ok(group)
+}

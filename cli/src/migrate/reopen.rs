@@ -1,0 +1,70 @@
+//! `drain --undo`: the old brokers take messages again. It is the emergency exit, so it opens every broker that it can reach,
+//! whatever else is down, the new cluster included.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use client::admin::Admin;
+use client::{broker, replica};
+use client::routes::Routes;
+
+use super::facts::{EXTERNAL, PERMISSION, setting};
+use super::observe::OldCluster;
+use crate::{exit, output};
+
+/// How long the new cluster may take to name its groups, which are not asked then.
+const NEW_CLUSTER_WITHIN: Duration = Duration::from_secs(10);
+
+pub async fn reopen(
+    old: &OldCluster,
+    new: impl Future<Output = anyhow::Result<Routes>>,
+) -> anyhow::Result<()> {
+    let new = async { anyhow::Ok(Admin::new(new.await?).cluster_info().await?.broker_addr_table) };
+    let new =
+        tokio::time::timeout(NEW_CLUSTER_WITHIN, new).await.ok().and_then(Result::ok).unwrap_or_default();
+    let mut failures = Vec::new();
+    let mut brokers = BTreeMap::new();
+    for address in &old.name_servers {
+        let groups = old.groups_at(address).await.map_err(|error| failures.push(exit::in_words(&error)));
+        for (name, group) in groups.unwrap_or_default() {
+            if !new.contains_key(&name) {
+                brokers.extend(
+                    group
+                        .broker_addrs
+                        .into_values()
+                        .map(|address| (address, (name.clone(), group.cluster.clone()))),
+                );
+            }
+        }
+    }
+    let mut reached = Vec::new();
+    for (address, (name, cluster)) in &brokers {
+        match async { replica::settings(&old.connections.to(address).await?).await }.await {
+            Ok(settings) if setting(&settings, EXTERNAL).is_empty() => {
+                reached.push((address, name, cluster.as_str()))
+            }
+            Err(error) if old.name.as_ref().is_none_or(|only| only == cluster) => {
+                failures.push(format!("{name}: {error}"))
+            }
+            _ => {}
+        }
+    }
+    let chosen = old.choose(reached.iter().map(|(.., cluster)| *cluster).collect());
+    let chosen = chosen.map_err(|error| failures.push(error.to_string())).ok();
+    for (address, name, _) in reached.into_iter().filter(|(.., cluster)| Some(*cluster) == chosen.as_deref())
+    {
+        // A Java broker answers when it has told its name servers.
+        match async { broker::set_config(&old.connections.to(address).await?, PERMISSION, "6").await }.await {
+            Ok(()) => output::note(&format!("{name} at {address}: set {PERMISSION} 6")),
+            Err(error) => failures.push(format!("{name}: {error}")),
+        }
+    }
+    anyhow::ensure!(
+        failures.is_empty(),
+        "some old brokers may still be read-only; repeat the command:\n{}",
+        failures.join("\n")
+    );
+    Ok(output::line(
+        "The old brokers take messages again.\nTo go all the way back: gantry migrate join --undo",
+    )?)
+}

@@ -1,0 +1,178 @@
+//! What a master still holds, be it Gantry's or Java's. The rules are those of `held.rs`; added here is what Java's brokers
+//! leave out of their lists and statistics.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use client::broker::{self, Found as Pulled, Queue};
+use client::{Client, RequestError, replica};
+use protocol::names;
+use protocol::requests::{PULL_SUBSCRIPTION, PullMessage};
+
+use crate::held::{Bounds, Found, Kind, held, kind};
+use crate::look::{LookError, look_at};
+
+/// Java's log of popped messages: a checkpoint for each pop, and the acknowledgements.
+const REVIVE_PREFIX: &str = "rmq_sys_REVIVE_LOG_";
+const REVIVE_GROUP: &str = "CID_RMQ_SYS_REVIVE_GROUP";
+const CHECKPOINT_TAG: &str = "ck";
+/// Only brokers with a timer wheel have it.
+const WHEEL_SETTING: &str = "timerRollWindowSlot";
+
+/// What a master holds.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Backlog {
+    /// Messages that are unread, delayed or undecided, once for each group that is owed them, connected or not.
+    pub messages: u64,
+    /// The largest parts of that, in words.
+    pub largest: Vec<String>,
+    /// By topic and queue, the end of each queue that holds messages. Equal in two looks, nothing was written in between.
+    pub ends: BTreeMap<(String, i32), i64>,
+    /// Dead letters that are kept there.
+    pub dead_letters: u64,
+}
+
+/// What is counted.
+#[derive(Debug, Clone, Copy)]
+pub struct Scope<'a> {
+    /// These topics only; all if it is empty.
+    pub topics: &'a BTreeSet<String>,
+    /// But no consumer group or topic of these names.
+    pub without: &'a BTreeSet<String>,
+}
+
+/// Whether applications read a topic of this name: it holds neither dead letters nor the broker's own records.
+pub fn is_for_consumers(topic: &str) -> bool {
+    kind(topic) == Kind::Read
+}
+
+/// Counts what a master holds. `others` are all other masters that its consumers may be connected to.
+///
+/// # Errors
+/// One of them did not answer; nothing is known then.
+pub async fn backlog(master: &Client, others: Vec<Client>, scope: Scope<'_>) -> Result<Backlog, LookError> {
+    let mut found = look_at(master.clone(), others).await?;
+    let config = replica::settings(master).await?;
+    add_unlisted_queues(master, &config, &mut found).await?;
+    let stored = found
+        .topics
+        .get(names::TIMER_TOPIC)
+        .and_then(|topic| topic.queues.get(&0))
+        .map_or(0, |queue| queue.max);
+    // Java counts a timer only when it has moved it from its queue into the wheel.
+    if stored > 0 && config.contains_key(WHEEL_SETTING) {
+        let behind = stored.saturating_sub(replica::timers(master).await?.last_timer_queue_offset);
+        found.pending_timers = found.pending_timers.saturating_add(behind.try_into().unwrap_or(0));
+    }
+    for (name, topic) in found.topics.iter_mut().filter(|(name, _)| name.starts_with(REVIVE_PREFIX)) {
+        let done = found.offsets.get(&format!("{name}@{REVIVE_GROUP}"));
+        for (id, bounds) in &mut topic.queues {
+            // This offset is that of the last checkpoint that is done; it never passes the acknowledgements behind it.
+            let next = done.and_then(|done| done.get(id)).map_or(0, |last| last + 1).max(bounds.min);
+            bounds.min =
+                skip_acknowledgements(master, Queue { topic: name, id: *id }, next, bounds.max).await?;
+        }
+    }
+    Ok(count(found, scope))
+}
+
+/// Java lists 18 delay levels however many it has, and some versions list no half or timer topic. The statistics of
+/// RocketMQ 4 leave out queues that are only read.
+async fn add_unlisted_queues(
+    master: &Client,
+    config: &BTreeMap<String, String>,
+    found: &mut Found,
+) -> Result<(), RequestError> {
+    let levels = config.get("messageDelayLevel").map_or(0, |levels| levels.split_whitespace().count() as i32);
+    let topics = replica::topics(master).await?.topic_config_table;
+    let listed = topics.iter().map(|(name, topic)| (name.as_str(), topic.read_queue_nums));
+    let own = [(names::SCHEDULE_TOPIC, levels), (names::HALF_TOPIC, 1), (names::TIMER_TOPIC, 1)];
+    for (topic, count) in listed.filter(|(name, _)| is_for_consumers(name)).chain(own) {
+        let queues = &mut found.topics.entry(topic.to_owned()).or_default().queues;
+        for id in queues.len() as i32..count {
+            let queue = Queue { topic, id };
+            let (min, max) =
+                (broker::min_offset(master, queue).await?, broker::max_offset(master, queue).await?);
+            queues.insert(id, Bounds { min: min.max(0), max });
+        }
+    }
+    Ok(())
+}
+
+/// Returns an offset before which no checkpoint is left; `end` or more if there is none at all.
+async fn skip_acknowledgements(
+    master: &Client,
+    queue: Queue<'_>,
+    mut next: i64,
+    end: i64,
+) -> Result<i64, RequestError> {
+    while next < end {
+        let request = PullMessage {
+            consumer_group: "TOOLS_CONSUMER".into(),
+            topic: queue.topic.into(),
+            queue_id: queue.id,
+            queue_offset: next,
+            max_msg_nums: 1,
+            sys_flag: PULL_SUBSCRIPTION,
+            commit_offset: 0,
+            suspend_timeout_millis: 0,
+            subscription: Some(CHECKPOINT_TAG.into()),
+            sub_version: 0,
+            expression_type: Some("TAG".into()),
+            max_msg_bytes: None,
+            lite_topic: None,
+        };
+        let pulled = broker::pull(master, &request, broker::TIMEOUT).await?;
+        if pulled.found == Pulled::Messages || pulled.next_offset <= next {
+            break;
+        }
+        next = pulled.next_offset;
+    }
+    Ok(next)
+}
+
+fn count(mut found: Found, scope: Scope<'_>) -> Backlog {
+    let Scope { topics, without } = scope;
+    found.topics.retain(|name, _| (topics.is_empty() || topics.contains(name)) && !without.contains(name));
+    found.groups.retain(|group| !without.contains(group));
+    let held = held(&found);
+    let messages = held.idle.values().map(|idle| idle.remaining).fold(held.remaining, u64::saturating_add);
+    let mut backlog = Backlog { messages, largest: held.top_lags, ..Backlog::default() };
+    for (name, topic) in &found.topics {
+        for (id, bounds) in topic.queues.iter().filter(|(_, bounds)| bounds.max > bounds.min) {
+            backlog.ends.insert((name.clone(), *id), bounds.max);
+            if kind(name) == Kind::DeadLetters {
+                backlog.dead_letters += bounds.max.abs_diff(bounds.min);
+            }
+        }
+    }
+    backlog
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::held::Topic;
+
+    #[test]
+    fn groups_that_are_away_count_until_they_or_their_topics_are_left_out() {
+        let set = |names: &str| names.split_whitespace().map(str::to_owned).collect::<BTreeSet<_>>();
+        let mut found = Found { groups: set("g h"), ..Found::default() };
+        for (topic, max, reader) in [("A", 1, "g"), ("B", 10, "h"), ("%DLQ%g", 100, "g")] {
+            found.topics.insert(
+                topic.to_owned(),
+                Topic { ordered: false, queues: [(0, Bounds { min: 0, max })].into() },
+            );
+            found.note_reader(topic, reader);
+        }
+        let cases =
+            [("", "", (11, 3, 100)), ("A", "", (1, 1, 0)), ("", "g", (10, 3, 100)), ("", "B", (1, 2, 100))];
+        for (topics, without, expected) in cases {
+            let counted = count(found.clone(), Scope { topics: &set(topics), without: &set(without) });
+            assert_eq!(
+                (counted.messages, counted.ends.len(), counted.dead_letters),
+                expected,
+                "{topics} - {without}"
+            );
+        }
+    }
+}
