@@ -39,16 +39,17 @@ sim: ## the simulation of failover with many seeds; SIM_SEEDS=N for another numb
 fuzz: ## ten minutes of every decoder
 	FUZZ_SECONDS=600 cargo test --workspace --test fuzz -- --nocapture
 
-chaos: ## the rings `wire`, `crash`, `replication`, `waiting`, `failover`, both models and the kills of `e2e`, long: ten times the frames, the kills and the faults
+chaos: ## the rings `wire`, `crash`, `replication`, `waiting`, `failover`, `migrate`, both models and the kills of `e2e`, long: ten times the frames, the kills and the faults
 	WIRE_FRAMES=100000 CRASH_KILLS=200 REPLICATION_KILLS=30 SLAVE_FAULTS=10 MESSAGES=200000 CUTS=10 WAITING_KILLS=20 POP_KILLS=20 \
 	  cargo test --workspace --test wire --test crash --test replication --test waiting -- --nocapture
 	FAILOVER_KILLS=50 FAILOVER_ROUNDS=5 FAILOVER_SWITCHOVERS=100 FAILOVER_TABLES=200 FAILOVER_FAULTS=150 FAILOVER_RATE=5000 \
 	  FAILOVER_MESSAGES=3500 FAILOVER_USERS=200 cargo test --workspace --test failover -- --nocapture --test-threads 1
 	FEATURES_SEEDS=10000 LOST_MASTERS=20 cargo test --package broker --test features --test lost_master -- --nocapture
+	MIGRATE_FROM=5.3,4.9 MIGRATE_RATE=2000 MIGRATE_ROUTE_SECONDS=6 cargo test --workspace --test migrate -- --nocapture
 	POP_SEEDS=3000 cargo test --package broker --test pop
 	MODEL_SEEDS=2000 FIELDS=all cargo test --package planner --test model --test fields -- --nocapture
 	@tests/setup e2e
-	E2E=kills E2E_ROUNDS=6 cargo test --package tests --test e2e
+	E2E=kills,migrate E2E_ROUNDS=6 cargo test --package tests --test e2e
 
 images: ## one image per component, as archives in target/images
 	@tests/setup images

@@ -19,6 +19,7 @@ mod kube;
 mod leftovers;
 mod lifecycle;
 mod load;
+mod migrate;
 mod operators;
 mod refusals;
 mod rolling;
@@ -63,10 +64,14 @@ const SCENARIOS: &[Scenario] = &[
     Scenario { name: "leftovers", round: 3, run: leftovers::leftovers },
     Scenario { name: "tools", round: 3, run: tools::tools },
     Scenario { name: "failover", round: 6, run: failover::failover },
+    Scenario { name: "migrate", round: 9, run: migrate::migrate },
     Scenario { name: "kills", round: 4, run: kills::kills },
     Scenario { name: "operators", round: 5, run: operators::two },
     Scenario { name: "drains", round: 5, run: drains::drains },
 ];
+
+/// Too long for every run: `E2E` has to name them.
+const ON_REQUEST: &[&str] = &["migrate"];
 
 /// What became of one.
 struct Outcome {
@@ -97,7 +102,8 @@ fn main() -> ExitCode {
     let mut outcomes = Vec::new();
     for round in 1..=SCENARIOS.iter().map(|scenario| scenario.round).max().unwrap_or(0) {
         let wanted = |scenario: &&Scenario| {
-            scenario.round == round && (chosen.is_empty() || chosen.contains(&scenario.name))
+            let is_usual = chosen.is_empty() && !ON_REQUEST.contains(&scenario.name);
+            scenario.round == round && (is_usual || chosen.contains(&scenario.name))
         };
         outcomes.extend(side_by_side(&kube, SCENARIOS.iter().filter(wanted)));
     }

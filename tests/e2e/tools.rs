@@ -49,10 +49,15 @@ pub fn tools(kube: &Kube, namespace: &str) -> String {
 
 /// Runs the command line as it is in the image.
 pub fn gantry(namespace: &str, words: &[&str]) -> Output {
+    command(namespace, words).output().expect("gantry starts")
+}
+
+/// Prepares the same.
+pub fn command(namespace: &str, words: &[&str]) -> Command {
     let config = run(script().arg("config"));
     let mut command = Command::new(binaries().join("gantry"));
     command.args(words).args(["--namespace", namespace]).env("KUBECONFIG", config.trim());
-    command.output().expect("gantry starts")
+    command
 }
 
 /// Returns everything that a command said.

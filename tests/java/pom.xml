@@ -12,6 +12,8 @@
     <!-- rocketmq-example is not published at 5.3.3. The benchmark classes of 5.5.0 are the same; they run with the 5.3.3 client. -->
     <example.version>5.5.0</example.version>
     <old.version>4.9.8</old.version>
+    <!-- Broker and name server are not published at 4.9.8. -->
+    <old.server.version>4.9.7</old.server.version>
     <jars>${user.home}/.cache/gantry/java</jars>
     <maven.compiler.release>8</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
@@ -34,6 +36,13 @@
       <id>old</id>
       <dependencies>
         <dependency><groupId>org.apache.rocketmq</groupId><artifactId>rocketmq-client</artifactId><version>${old.version}</version></dependency>
+      </dependencies>
+    </profile>
+    <profile>
+      <id>old-server</id>
+      <dependencies>
+        <dependency><groupId>org.apache.rocketmq</groupId><artifactId>rocketmq-namesrv</artifactId><version>${old.server.version}</version></dependency>
+        <dependency><groupId>org.apache.rocketmq</groupId><artifactId>rocketmq-broker</artifactId><version>${old.server.version}</version></dependency>
       </dependencies>
     </profile>
   </profiles>

@@ -43,15 +43,20 @@ pub fn broker(home: &Path, config: &Path, log: &Path) -> Child {
 
 /// Prepares a program of `tests/java` that needs no broker, from its source: compiled ones may be older.
 pub fn program(name: &str) -> Command {
+    program_with(name, "lib", &[])
+}
+
+/// The same with the jars of another folder, and with flags for the JVM.
+pub fn program_with(name: &str, lib: &str, flags: &[String]) -> Command {
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("java/src/main/java/{name}.java"));
     let mut command = Command::new("java");
-    command.args(["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp"]);
-    command.arg(format!("{}/lib/*", jars().display())).arg(source);
+    command.args(flags).args(["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp"]);
+    command.arg(format!("{}/{lib}/*", jars().display())).arg(source);
     command
 }
 
 /// Returns the folder with the jars; `tests/java/fetch` gets them once.
-fn jars() -> &'static Path {
+pub(crate) fn jars() -> &'static Path {
     static JARS: OnceLock<PathBuf> = OnceLock::new();
     JARS.get_or_init(|| {
         let home = || PathBuf::from(std::env::var_os("HOME").expect("a home")).join(".cache/gantry");

@@ -12,6 +12,7 @@
 //! | `failover` | groups with controllers lose nothing that was acknowledged, whatever happens to masters, slaves, disks and controllers |
 //! | `waiting` | delayed messages, retries and transactions outlive killed brokers, and there may be very many of them |
 //! | `cluster` | clusters as a user has them, from the manifest to a clean stop |
+//! | `migrate` | a Java cluster is replaced under load, and no client notices |
 //! | `released` | what released versions understood and stored |
 //! | `clients` | the official Java clients, unmodified |
 //! | `languages` | clients of other languages, unmodified |
@@ -25,6 +26,7 @@
 //! - [`talk`]: one connection that speaks the wire; [`ledger`]: what was sent, and the judge; [`load`]: senders in the
 //!   background, [`sizes`] of what they send; [`consumer`], [`reader`]: what was read; [`waiting`]: messages that wait for
 //!   their time or a verdict, and their judge
+//! - [`migration`]: a Java cluster with applications, and the stages that replace it
 //! - [`replies`]: both sides of request-reply
 //! - [`healthy`]: a client that must be served whatever others do
 //! - [`random`]: one seed for everything; [`mutate`]: breaks good bytes; [`requests`]: good bytes to break
@@ -42,6 +44,7 @@ pub mod java;
 pub mod ledger;
 pub mod load;
 pub mod logs;
+pub mod migration;
 pub mod mutate;
 pub mod options;
 pub mod ports;

@@ -1,0 +1,187 @@
+//! A Java cluster under load is replaced by `gantry migrate`. Where the new cluster runs is the caller's business.
+//!
+//! `MIGRATE_RATE` is the messages per second in all. `MIGRATE_ROUTE_SECONDS` is `--route-time`, and the clients' timers are in
+//! proportion to it: at 60 they are the defaults.
+
+mod application;
+mod old_cluster;
+
+use std::io::{BufRead, BufReader};
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use crate::setting::setting;
+use crate::wait::until_ok;
+use application::Application;
+pub use old_cluster::{OldCluster, SETTINGS};
+
+/// How long anything may take on a busy machine.
+const PATIENCE: Duration = Duration::from_secs(400);
+const ORDERED: &str = "--ordered ordered-4,ordered-5";
+
+/// Adds what names the new cluster to the words of a command, and returns the command.
+pub type Gantry<'a> = &'a dyn Fn(&[&str]) -> Command;
+
+/// A migration with an application of each client version.
+pub struct Migration<'a> {
+    old: &'a OldCluster,
+    gantry: Gantry<'a>,
+    applications: Vec<Application>,
+    route_seconds: u64,
+    start: Instant,
+}
+
+impl<'a> Migration<'a> {
+    /// Starts the applications on the old cluster.
+    pub fn start(old: &'a OldCluster, gantry: Gantry<'a>) -> Migration<'a> {
+        let (rate, route_seconds) = (setting("MIGRATE_RATE", 50), setting("MIGRATE_ROUTE_SECONDS", 2));
+        let applications =
+            [4, 5].map(|client| Application::start(old, client, rate / 2, route_seconds)).into();
+        let mut migration = Migration { old, gantry, applications, route_seconds, start: Instant::now() };
+        migration.grows("old");
+        migration
+    }
+
+    /// Goes as far as the old brokers being read-only, and all the way back. Every stage is killed once.
+    pub fn there_and_back(&mut self) {
+        self.refused("drain", "run gantry migrate join first");
+        self.killed("check", "");
+        self.killed("copy", "set topic");
+        self.killed("join", "ReadOnly");
+        self.killed("join", "ReadWrite");
+        self.join();
+        self.refused("drain", "drain --ordered ordered-4");
+        self.move_ordered("drain", true);
+        self.killed("drain", "brokerPermission");
+        self.refused("join --undo", "drain --undo first");
+        self.killed("drain --undo", "brokerPermission");
+        self.done("drain --undo");
+        self.grows("old");
+        self.move_ordered("drain --undo", true);
+        self.killed("join --undo", "ReadOnly");
+        self.done("join --undo");
+        assert_eq!(self.old.brokers().len(), 4, "only the old brokers are registered");
+        // What had been left on the new brokers could not be read any more.
+        self.all_is_consumed();
+    }
+
+    /// Replaces the old brokers, switches them off, and returns figures. One group is away meanwhile, and one is stuck.
+    pub fn replace(&mut self) -> String {
+        self.all_is_consumed();
+        until_ok("the groups that go away to have offsets", PATIENCE, || {
+            self.old.has_offsets(&["plain-4@nightly-4", "plain-5@nightly-5"])
+        });
+        self.tell("stop nightly");
+        self.tell("stall broadcast");
+        assert!(self.done("check").contains("topic ordered-5 counts as ordered"));
+        assert!(self.done("copy").contains("ordered-4, ordered-5"));
+        self.join();
+        self.move_ordered("drain", false);
+        self.killed("drain", "no members");
+        self.refused("finish", "keep the old brokers running");
+        self.tell("start nightly");
+        self.killed("drain", "has not read topic");
+        self.tell("resume broadcast");
+        self.done("drain");
+        self.killed("finish", "waiting");
+        assert!(self.done("status").contains("Stage: drained"));
+        self.done("finish");
+        self.old.kill_brokers();
+        self.grows("new");
+        self.all_is_consumed();
+        let [old, new, repeats] = ["old", "new", "repeats"].map(|key| self.counts(key).iter().sum::<u64>());
+        let seconds = self.start.elapsed().as_secs();
+        format!(
+            "{old} messages to the old brokers and {new} to the new in {seconds} s; none failed, lost or out of order; {repeats} repeats"
+        )
+    }
+
+    fn join(&mut self) {
+        self.done("join");
+        self.grows("new");
+    }
+
+    fn move_ordered(&mut self, stage: &str, kill: bool) {
+        let line = format!("{stage} {ORDERED}");
+        self.tell("pause ordered");
+        if kill {
+            self.killed(&line, "no message arrives");
+        }
+        self.done(&line);
+        self.tell("resume ordered");
+        self.grows("ordered");
+    }
+
+    /// Waits until every group has got all that has been acknowledged by now.
+    fn all_is_consumed(&mut self) {
+        self.tell("mark");
+        for application in &mut self.applications {
+            until_ok(
+                "every group to get every message",
+                PATIENCE,
+                || match &application.tell("report")["missing"] {
+                    missing if missing == "" => Ok(()),
+                    missing => Err(format!("missing: {missing}")),
+                },
+            );
+        }
+    }
+
+    fn grows(&mut self, key: &str) {
+        let before = self.counts(key);
+        until_ok(&format!("more messages of `{key}`"), PATIENCE, || {
+            let now = self.counts(key);
+            now.iter()
+                .zip(&before)
+                .all(|(now, before)| *now > before + 3)
+                .then_some(())
+                .ok_or(format!("{now:?}"))
+        });
+    }
+
+    fn counts(&mut self, key: &str) -> Vec<u64> {
+        self.applications.iter_mut().map(|one| one.tell("report")[key].as_u64().expect("a count")).collect()
+    }
+
+    fn tell(&mut self, command: &str) {
+        self.applications.iter_mut().for_each(|one| _ = one.tell(command));
+    }
+
+    fn command(&self, line: &str) -> Command {
+        println!("[{:5.1}] gantry migrate {line}", self.start.elapsed().as_secs_f64());
+        let (from, route, timeout) = (self.old.name_server(), self.route_seconds, PATIENCE.as_secs());
+        let line = format!("migrate {line} --from {from} --route-time {route}s --timeout {timeout}s");
+        (self.gantry)(&line.split(' ').collect::<Vec<_>>())
+    }
+
+    fn ends_with(&self, line: &str, status: i32) -> String {
+        let output = self.command(line).output().expect("gantry starts");
+        let said = String::from_utf8_lossy(&[output.stderr, output.stdout].concat()).into_owned();
+        print!("{said}");
+        assert_eq!(output.status.code(), Some(status), "{line}: {said}");
+        said
+    }
+
+    fn done(&self, line: &str) -> String {
+        self.ends_with(line, 0)
+    }
+
+    fn refused(&self, line: &str, why: &str) {
+        assert!(self.ends_with(line, 1).contains(why), "{line} says: {why}");
+    }
+
+    /// Kills a stage as soon as it reports these words; without words, a moment after its start.
+    fn killed(&self, line: &str, words: &str) {
+        let mut child =
+            self.command(line).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("gantry starts");
+        let lines = BufReader::new(child.stderr.take().expect("a pipe")).lines().map_while(Result::ok);
+        if words.is_empty() {
+            std::thread::sleep(Duration::from_millis(50));
+        }
+        let came =
+            words.is_empty() || lines.inspect(|line| println!("{line}")).any(|line| line.contains(words));
+        let _ = child.kill();
+        let _ = child.wait();
+        assert!(came, "{line} ended without reporting: {words}");
+    }
+}

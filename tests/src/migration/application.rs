@@ -1,0 +1,70 @@
+//! `Application.java` as a process: producers and consumers of one client version, and their ledger.
+
+use std::io::{BufRead, BufReader, Write};
+use std::process::{Child, Stdio};
+use std::sync::mpsc::{self, Receiver};
+
+use serde_json::Value;
+
+use super::{OldCluster, PATIENCE};
+use crate::java;
+
+pub struct Application {
+    process: Child,
+    ledgers: Receiver<Value>,
+}
+
+impl Application {
+    /// Creates its topics and starts it with client 4 or 5.
+    pub fn start(old: &OldCluster, client: u8, rate: u64, route_seconds: u64) -> Application {
+        old.create_topic(&format!("plain-{client}"));
+        old.create_topic(&format!("ordered-{client}"));
+        let pops = client == 5 && old.has_pop();
+        if pops {
+            old.let_pop("plain-5", "pop-5");
+        }
+        let home = old.folder().join(format!("client-{client}"));
+        let flags = [
+            format!("-Duser.home={}", home.display()),
+            "-Drocketmq.client.logLevel=WARN".to_owned(),
+            "-Drocketmq.log.level=WARN".to_owned(),
+        ];
+        let mut command =
+            java::program_with("Application", if client == 4 { "lib-4.9" } else { "lib" }, &flags);
+        command
+            .arg(old.name_server())
+            .args([u64::from(client), rate, route_seconds * 1_000].map(|number| number.to_string()));
+        let mut process = command
+            .arg(pops.to_string())
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .expect("java starts");
+        let lines = BufReader::new(process.stdout.take().expect("a pipe")).lines().map_while(Result::ok);
+        let (sender, ledgers) = mpsc::channel();
+        std::thread::spawn(move || {
+            lines
+                .filter_map(|line| serde_json::from_str(&line).ok())
+                .try_for_each(|ledger| sender.send(ledger))
+        });
+        Application { process, ledgers }
+    }
+
+    /// Gives it a command and returns its ledger.
+    ///
+    /// # Panics
+    /// When a send has failed, or a message has come out of order, or twice without a reason.
+    pub fn tell(&mut self, command: &str) -> Value {
+        writeln!(self.process.stdin.as_ref().expect("a pipe"), "{command}").expect("the application runs");
+        let ledger = self.ledgers.recv_timeout(PATIENCE).expect("the application answers");
+        assert_eq!(ledger["faults"], "", "{ledger}");
+        ledger
+    }
+}
+
+impl Drop for Application {
+    fn drop(&mut self) {
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}

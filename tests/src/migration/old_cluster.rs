@@ -1,0 +1,155 @@
+//! The Java cluster that is replaced: a name server and two masters with a slave each, run by `tests/java/cluster`.
+
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use protocol::bodies::cluster_info::ClusterInfo;
+use protocol::bodies::route::TopicRouteData;
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::json::JsonBody;
+use protocol::requests::Fields;
+use serde_json::json;
+use tempfile::TempDir;
+
+use super::PATIENCE;
+use crate::ports::Slot;
+use crate::talk::Talk;
+use crate::wait::{until, until_ok};
+
+/// Settings for the brokers of both clusters: retries and checks of transactions come within seconds.
+pub const SETTINGS: [(&str, &str); 5] = [
+    ("messageDelayLevel", "2s"),
+    ("transactionCheckInterval", "1000"),
+    ("transactionTimeOut", "1000"),
+    ("transactionCheckMax", "1000"),
+    ("maxMessageSize", "5242880"),
+];
+/// Java's brokers stay small, and shed no load on a busy machine.
+const JAVA_SETTINGS: &str = "mappedFileSizeCommitLog=67108864 enableConsumeQueueExt=false messageIndexEnable=false \
+    brokerFastFailureEnable=false osPageCacheBusyTimeOutMills=600000 transactionOpBatchInterval=200 reviveQueueNum=1";
+
+/// A running Java cluster; it ends with the value.
+pub struct OldCluster {
+    version: String,
+    host: String,
+    folder: TempDir,
+    slot: Slot,
+}
+
+impl OldCluster {
+    /// Starts version `5.3` or `4.9` at an address of this host.
+    pub fn start(version: &str, host: &str) -> OldCluster {
+        crate::java::jars();
+        let folder = tempfile::Builder::new().prefix("gantry-test-").tempdir().expect("a temporary folder");
+        let old =
+            OldCluster { version: version.to_owned(), host: host.to_owned(), folder, slot: Slot::take() };
+        let shared = SETTINGS.map(|(key, value)| format!("{key}={value}")).join(" ");
+        let mut up = old.script(&["up", "two-pairs"]);
+        up.env("EXTRA", format!("{JAVA_SETTINGS} {shared}"))
+            .env("SERVER", version)
+            .env("ADDRESS", host)
+            .env("SMALL", "1");
+        up.env("NS_PORT", (9876 + old.slot.offset).to_string())
+            .env("BROKER_PORT", (10911 + old.slot.offset).to_string());
+        assert!(up.status().is_ok_and(|status| status.success()), "the Java cluster starts");
+        until("four Java brokers to register", PATIENCE, || (old.brokers().len() == 4).then_some(()));
+        old
+    }
+
+    /// Returns the name server's address.
+    pub fn name_server(&self) -> String {
+        format!("{}:{}", self.host, 9876 + self.slot.offset)
+    }
+
+    /// Returns the addresses of all brokers that the name server knows.
+    pub fn brokers(&self) -> Vec<String> {
+        let body = call(&self.name_server(), RequestCode::GET_BROKER_CLUSTER_INFO, &[], "");
+        let groups = ClusterInfo::decode(&body).expect("a list of brokers").broker_addr_table;
+        groups.into_values().flat_map(|group| group.broker_addrs.into_values()).collect()
+    }
+
+    pub(super) fn folder(&self) -> &Path {
+        self.folder.path()
+    }
+
+    pub(super) fn has_pop(&self) -> bool {
+        self.version != "4.9"
+    }
+
+    pub(super) fn create_topic(&self, topic: &str) {
+        let fields = [
+            ("topic", topic),
+            ("defaultTopic", "TBW102"),
+            ("readQueueNums", "2"),
+            ("writeQueueNums", "2"),
+            ("perm", "6"),
+            ("topicFilterType", "SINGLE_TAG"),
+            ("order", "false"),
+        ];
+        self.call_masters(RequestCode::UPDATE_AND_CREATE_TOPIC, &fields, "");
+        until("a route to both masters", PATIENCE, || {
+            let route = call(&self.name_server(), RequestCode::GET_ROUTEINFO_BY_TOPIC, &fields[..1], "");
+            (TopicRouteData::decode(&route).ok()?.queue_datas.len() == 2).then_some(())
+        });
+    }
+
+    /// With offsets, for a group without them would pop from the end.
+    pub(super) fn let_pop(&self, topic: &str, group: &str) {
+        self.call_masters(
+            RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP,
+            &[],
+            &json!({ "groupName": group }).to_string(),
+        );
+        let mode = json!({ "topic": topic, "consumerGroup": group, "mode": "POP" });
+        self.call_masters(RequestCode::SET_MESSAGE_REQUEST_MODE, &[], &mode.to_string());
+        for queue in ["0", "1"] {
+            let fields =
+                [("consumerGroup", group), ("topic", topic), ("queueId", queue), ("commitOffset", "0")];
+            self.call_masters(RequestCode::UPDATE_CONSUMER_OFFSET, &fields, "");
+        }
+    }
+
+    /// Checks that the masters have offsets for each `topic@group`.
+    pub(super) fn has_offsets(&self, keys: &[&str]) -> Result<(), String> {
+        let all = self.call_masters(RequestCode::GET_ALL_CONSUMER_OFFSET, &[], "").concat();
+        let all = String::from_utf8_lossy(&all).into_owned();
+        if keys.iter().all(|key| all.contains(key)) { Ok(()) } else { Err(all) }
+    }
+
+    pub(super) fn kill_brokers(&self) {
+        for broker in ["broker0", "broker1", "broker2", "broker3"] {
+            assert!(
+                self.script(&["kill", broker]).status().is_ok_and(|status| status.success()),
+                "{broker} ran"
+            );
+        }
+    }
+
+    fn call_masters(&self, code: RequestCode, fields: &[(&str, &str)], body: &str) -> [Vec<u8>; 2] {
+        [10911, 10951]
+            .map(|port| call(&format!("{}:{}", self.host, port + self.slot.offset), code, fields, body))
+    }
+
+    fn script(&self, words: &[&str]) -> Command {
+        let mut command = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("java/cluster"));
+        command.args(words).env("WORK", self.folder()).stdout(Stdio::null());
+        command
+    }
+}
+
+impl Drop for OldCluster {
+    fn drop(&mut self) {
+        let _ = self.script(&["down"]).status();
+    }
+}
+
+fn call(address: &str, code: RequestCode, fields: &[(&str, &str)], body: &str) -> Vec<u8> {
+    until_ok(&format!("{address} to serve {}", code.name()), PATIENCE, || {
+        let answer =
+            Talk::connect(address).and_then(|mut talk| talk.call(code, &Fields(fields), body.as_bytes()));
+        match answer.map_err(|error| error.to_string())? {
+            answer if answer.code == ResponseCode::SUCCESS => Ok(answer.body),
+            answer => Err(format!("{answer:?}")),
+        }
+    })
+}
