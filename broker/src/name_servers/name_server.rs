@@ -124,7 +124,10 @@ impl NameServer {
         resolver: &mut Resolver,
         voice: &mut Voice,
     ) -> Result<std::convert::Infallible, String> {
-        let (client, peer) = connect(&self.registrations.broker, resolver).await?;
+        // Another cluster knows neither the members' certificate nor the inner user.
+        let options =
+            if self.external { ClientOptions::default() } else { self.registrations.broker.client_options() };
+        let (client, peer) = connect(&options, resolver).await?;
         let connected = slot.insert(Connected { client, told: None, knows: false });
         let elsewhere = || format!("its name does not lead to {peer} any more");
         loop {
@@ -140,7 +143,7 @@ impl NameServer {
             let broker = &self.registrations.broker;
             // The name server forgets a broker with its connection, so the old one stays until the new one has registered.
             let outdated = match connected.client.is_outdated() {
-                true => Some(std::mem::replace(&mut connected.client, connect_to(broker, peer).await?)),
+                true => Some(std::mem::replace(&mut connected.client, connect_to(&options, peer).await?)),
                 false => None,
             };
             let registered = tokio::select! {
@@ -213,10 +216,10 @@ fn retry_after(in_vain: u32) -> Duration {
 }
 
 /// Connects to the first of its addresses that can be reached.
-async fn connect(broker: &Broker, resolver: &mut Resolver) -> Result<(Client, SocketAddr), String> {
+async fn connect(options: &ClientOptions, resolver: &mut Resolver) -> Result<(Client, SocketAddr), String> {
     let mut why = String::new();
     for peer in resolver.resolve().await.map_err(|e| e.to_string())? {
-        match connect_to(broker, peer).await {
+        match connect_to(options, peer).await {
             Ok(client) => return Ok((client, peer)),
             Err(e) => why = e,
         }
@@ -224,8 +227,8 @@ async fn connect(broker: &Broker, resolver: &mut Resolver) -> Result<(Client, So
     Err(why)
 }
 
-async fn connect_to(broker: &Broker, peer: SocketAddr) -> Result<Client, String> {
-    let options = ClientOptions { connect_timeout: CONNECT, ..broker.client_options() };
+async fn connect_to(options: &ClientOptions, peer: SocketAddr) -> Result<Client, String> {
+    let options = ClientOptions { connect_timeout: CONNECT, ..options.clone() };
     Client::connect(&peer.to_string(), options).await.map_err(|e| e.to_string())
 }
 

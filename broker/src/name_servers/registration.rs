@@ -93,7 +93,9 @@ impl Registrations {
         let live = self.broker.live.load();
         last.opened |= live.permission != 0;
         let (address, listeners) = addresses(&live.listeners, &self.broker.address().to_string());
-        let made = self.make(address, listeners, live.permission, last.opened);
+        let plain = self.plain(address, live.permission, last.opened);
+        let administrators = self.broker.users.administrators().filter(|_| plain.id == 0);
+        let made = Arc::new(Registration { listeners, administrators, ..plain });
         (last.round, last.made) = (round, Arc::downgrade(&made));
         made
     }
@@ -107,16 +109,11 @@ impl Registrations {
         last.opened |= live.permission != 0;
         let address = live.listeners.get(&live.external_listener);
         let address = address.map_or_else(|| self.broker.address().to_string(), str::to_owned);
-        Some(self.make(address, None, live.permission & live.external_permission, last.opened))
+        Some(Arc::new(self.plain(address, live.permission & live.external_permission, last.opened)))
     }
 
-    fn make(
-        &self,
-        address: String,
-        listeners: Option<String>,
-        permission: i32,
-        opened: bool,
-    ) -> Arc<Registration> {
+    /// Returns a registration without Gantry's additions.
+    fn plain(&self, address: String, permission: i32, opened: bool) -> Registration {
         // First: what changes in between may be in the body already, and is told again.
         let generation = self.broker.topics.generation();
         let mut topics = decide_topics(self.broker.topics.all(), permission, opened);
@@ -124,18 +121,18 @@ impl Registrations {
             // Name servers leave id 0 to the later epoch. Before the id, so that a deposed master never claims it with that.
             topics.data_version.state_version = self.broker.store.epochs().promised as i64;
         }
-        Arc::new(Registration {
+        Registration {
             id: self.broker.terms.id(),
             address,
             ha_address: self.broker.ha_address(),
-            listeners,
-            administrators: self.broker.users.administrators().filter(|_| self.broker.terms.id() == 0),
+            listeners: None,
+            administrators: None,
             generation,
             body: RegisterBrokerBody {
                 filter_server_list: Vec::new(),
                 topic_config_serialize_wrapper: topics.into(),
             },
-        })
+        }
     }
 }
 
