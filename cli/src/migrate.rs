@@ -4,15 +4,16 @@
 //!
 //! | File | Does |
 //! |---|---|
-//! | `facts.rs`, `observe.rs` | what is known of both clusters, and how it is asked |
+//! | `facts.rs`, `observe.rs`, `consumers.rs` | what is known of both clusters, and how it is asked |
 //! | `step.rs`, `runner.rs` | what a stage may decide, and the loop that carries it out |
-//! | `check.rs`, `copy.rs`, `join.rs`, `drain.rs`, `ordered.rs`, `status.rs` | the decisions, pure; `cases.rs` has their tests |
+//! | `check.rs`, `copy.rs`, `join.rs`, `drain.rs`, `ordered.rs`, `rights.rs`, `status.rs` | the decisions, pure; `cases.rs` has their tests |
 //! | `reopen.rs` | `drain --undo`, which needs only the old cluster |
 //! | `declare.rs` | the edit of the manifest, in Kubernetes or in a file |
 
 #[cfg(test)]
 mod cases;
 mod check;
+mod consumers;
 mod copy;
 mod declare;
 mod drain;
@@ -21,6 +22,7 @@ mod join;
 mod observe;
 mod ordered;
 mod reopen;
+mod rights;
 mod runner;
 mod status;
 mod step;
@@ -31,6 +33,7 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use client::Connections;
 
+use crate::login::Login;
 use crate::name_server::runtime;
 use crate::whom;
 use declare::Manifest;
@@ -52,6 +55,9 @@ pub struct Arguments {
     /// The old cluster's name, if its name servers serve several
     #[arg(long, value_name = "NAME", global = true)]
     from_cluster: Option<String>,
+    /// A profile for the old cluster, with user=, secret= and, for TLS, ca=; the other access options are for the new one
+    #[arg(long, value_name = "FILE", global = true)]
+    from_profile: Option<PathBuf>,
     /// Topics whose order matters, besides those that are detected. drain moves these and nothing else
     #[arg(long, value_name = "TOPIC", global = true, value_delimiter = ',')]
     ordered: Vec<String>,
@@ -158,7 +164,8 @@ impl Arguments {
             (false, true) => anyhow::bail!("--from and --definitions are both given; leave one out"),
             _ => {}
         }
-        let connections = Connections::default();
+        let login = self.from_profile.as_deref().map(Login::from_file).transpose()?.unwrap_or_default();
+        let connections = Connections::new(login.options()?);
         Ok(OldCluster { connections, name_servers, name: self.from_cluster.clone() })
     }
 

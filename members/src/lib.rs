@@ -19,8 +19,8 @@
 
 mod accounts;
 mod admin_port;
-mod caller;
 pub mod backlog;
+mod caller;
 mod controllers;
 mod copying;
 pub mod documents;

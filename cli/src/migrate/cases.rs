@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use members::backlog::Backlog;
+use protocol::bodies::acl::{AclInfo, EntryInfo, PolicyInfo, UserInfo};
 use protocol::bodies::message_queue::MessageQueue;
 use protocol::bodies::route::{BrokerData, QueueData};
 use protocol::bodies::running_info::{ConsumerRunningInfo, ProcessQueueInfo};
@@ -327,6 +328,38 @@ fn an_ordered_topic_is_never_writable_on_both_sides() {
             (at(4, 6).set(Old, PERMISSION, "4"), "refuse…drain --undo first"),
             (at(4, 6), "quiet 5s, new:1 T=4"),
             (at(4, 4), "quiet 60s, old:1 T=6"),
+        ],
+    );
+}
+
+#[test]
+fn users_are_copied_and_both_clusters_must_admit_the_same_clients() {
+    let user = |password: Option<&str>| UserInfo {
+        username: "u".into(),
+        password: password.map(client::Secret::new),
+        ..UserInfo::default()
+    };
+    let policy = PolicyInfo { policy_type: None, entries: vec![EntryInfo::default()] };
+    let acl = AclInfo { subject: "User:u".into(), policies: vec![policy] };
+    let enforcing = || copied().set(New, "aclMode", "enforce");
+    let secured = || {
+        let world =
+            enforcing().set(Old, "authenticationEnabled", "true").set(Old, "authorizationEnabled", "true");
+        world.with(|w| w.group(Old).users.push(user(Some("a")))).with(|w| w.group(Old).acls.push(acl.clone()))
+    };
+    let known = |password| secured().with(|w| w.group(New).users.push(user(password)));
+    expect(
+        join::decide,
+        [
+            (secured(), "new:1 user u, new:1 rights of User:u"),
+            (known(Some("a")), "new:1 rights of User:u"),
+            (known(Some("a")).with(|w| w.group(New).acls.push(acl.clone())), "ReadOnly"),
+            (known(None), "ReadOnly"),
+            (known(Some("b")), "refuse…another password"),
+            (secured().set(New, "aclMode", "off"), "refuse…only the old"),
+            (secured().set(Old, "authorizationEnabled", "false"), "refuse…defaultPolicy"),
+            (enforcing(), "refuse…only the new"),
+            (enforcing().set(Old, "aclEnable", "true"), "refuse…gantry access import"),
         ],
     );
 }

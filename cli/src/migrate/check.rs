@@ -1,10 +1,10 @@
 //! `check`: where clients would notice a difference. `join` refuses the same problems. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::{Choices, EXTERNAL, Facts, Group, Membership, Side};
-use super::step::Step;
-use super::{drain, ordered, status};
+use super::step::{Step, some_of};
+use super::{drain, ordered, rights, status};
 
 /// How a setting of the new cluster must relate to the old one's.
 #[derive(Clone, Copy)]
@@ -146,6 +146,7 @@ fn differences(old: &Group, new: &Group) -> Vec<(&'static str, String)> {
             ));
         }
     }
+    found.extend(rights::problem(old, new).map(|text| ("acl", text)));
     let waits_for_slaves = |group: &Group| {
         group.setting("brokerRole") == "SYNC_MASTER" || group.setting("enableControllerMode") == "true"
     };
@@ -180,6 +181,20 @@ fn notes(facts: &Facts, choices: &Choices) -> Vec<String> {
         notes.push(format!(
             "topic {topic} counts as ordered: {}; it moves with drain --ordered",
             reason.words
+        ));
+    }
+    let readers = facts.old.iter().flat_map(|at| {
+        at.offsets
+            .keys()
+            .filter_map(|key| Some(key.split_once('@')?.1))
+            .filter(|group| at.groups.contains_key(*group))
+    });
+    let away: BTreeSet<_> =
+        readers.filter(|group| !facts.consumers.iter().any(|one| one.group == *group)).collect();
+    if !away.is_empty() {
+        notes.push(format!(
+            "these groups are not connected; if one consumes in order, name its topics with --ordered: {}",
+            some_of(away)
         ));
     }
     notes.extend(facts.old.iter().filter_map(|group| drain::held(facts, choices, group)));

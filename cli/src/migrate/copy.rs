@@ -8,7 +8,7 @@ use protocol::names::RETRY_PREFIX;
 
 use super::facts::{Choices, Facts, Group, Membership, Side};
 use super::step::{Action, Change, Step, some_of};
-use super::{check, join, ordered};
+use super::{check, join, ordered, rights};
 
 pub fn decide(facts: &Facts, choices: &Choices) -> Step {
     catch_up(facts, choices, Side::Old).unwrap_or_else(|| {
@@ -48,7 +48,7 @@ pub fn topics_of(groups: &[Group]) -> BTreeMap<&str, &TopicConfig> {
     all.into_iter().map(|topic| (topic.topic_name.as_str(), topic)).collect()
 }
 
-/// Returns the next step that creates all consumer groups and these topics on the other side.
+/// Returns the next step that creates all consumer groups, users and these topics on the other side.
 pub fn create(facts: &Facts, from: Side, topics: &BTreeMap<&str, &TopicConfig>) -> Option<Step> {
     let to = from.other();
     let on_all = |changes: &dyn Fn(&Group) -> Vec<Change>| {
@@ -86,7 +86,8 @@ fn definitions(
                 group.attributes.iter().map(|(key, value)| (format!("+{key}"), value.clone())).collect();
             Change::Group(group)
         });
-    topics.chain(groups).collect()
+    let users = if from == Side::Old { rights::lacking(facts, target) } else { Vec::new() };
+    topics.chain(groups).chain(users).collect()
 }
 
 /// Offset 0 makes a group that is away start with the first message, whenever it returns.

@@ -119,7 +119,9 @@ fn without(text: &str, key: &str) -> String {
         if text[line_of(start)..start].trim().is_empty() {
             return Some(line_of(start)..start + line.len());
         }
-        let value_end = if line[pattern.len()..].starts_with('[') { line.rfind(']')? } else { 0 };
+        // The bracket of an IPv6 address is followed by its port.
+        let list_end = line.match_indices(']').map(|(at, _)| at).find(|at| !line[at + 1..].starts_with(':'));
+        let value_end = if line[pattern.len()..].starts_with('[') { list_end? } else { 0 };
         let end = value_end + line[value_end..].find([',', '}'])?;
         Some(start..start + end + usize::from(line[end..].starts_with(',')))
     };
@@ -162,7 +164,7 @@ mod tests {
         let servers = ["a:1".to_owned(), "[::1]:2".to_owned()];
         let cases = [
             ("", "  nameServers: { E, A }\n"),
-            ("  nameServers: { replicas: 1 }\n", "  nameServers: { E, A, replicas: 1 }\n"),
+            ("  nameServers: { replicas: 1 } # [1]\n", "  nameServers: { E, A, replicas: 1 } # [1]\n"),
             (
                 "  nameServers: # few\n     replicas: 1\n",
                 "  nameServers: # few\n     E\n     A\n     replicas: 1\n",

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use members::backlog::Backlog;
+use protocol::bodies::acl::{AclInfo, UserInfo};
 use protocol::bodies::assignment::SetMessageRequestMode;
 use protocol::bodies::route::{BrokerData, MASTER_ID, TopicRouteData};
 use protocol::bodies::running_info::ConsumerRunningInfo;
@@ -68,6 +69,9 @@ pub struct Group {
     pub modes: Vec<SetMessageRequestMode>,
     /// By `topic@group` and queue.
     pub offsets: BTreeMap<String, BTreeMap<i32, i64>>,
+    /// Only read if the old cluster has access control.
+    pub users: Vec<UserInfo>,
+    pub acls: Vec<AclInfo>,
     /// Only counted for stages that ask for it.
     pub backlog: Option<Backlog>,
 }
@@ -89,7 +93,7 @@ pub struct Consumer {
     pub broadcasts: bool,
     /// The broker groups whose masters it is connected to.
     pub connected_to: BTreeSet<String>,
-    /// What it says of itself, if it was asked and answered.
+    /// What it says of itself, if anything. In a group that shares its queues, one member has spoken for all.
     pub report: Option<ConsumerRunningInfo>,
 }
 

@@ -5,19 +5,21 @@ use std::path::Path;
 
 use anyhow::Context;
 use client::admin::Admin;
-use client::groups::requests::running_info;
+use client::broker::TIMEOUT;
 use client::routes::Routes;
-use client::{Client, Connections, RequestError, namesrv, replica, survey};
+use client::{Client, Connections, RequestError, namesrv, replica, survey, users};
 use members::backlog::{Scope, backlog, is_for_consumers};
 use members::{each, is_system_group};
-use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::route::{BrokerData, MASTER_ID};
 use protocol::bodies::subscription_group::SubscriptionGroupWrapper;
 use protocol::bodies::topic_config::{TopicConfigSerializeWrapper, perm};
+use protocol::codes::ResponseCode;
 use protocol::json::JsonBody;
 use protocol::names::{RETRY_PREFIX, TRACE_TOPIC};
 
-use super::facts::{Choices, Consumer, EXTERNAL, Facts, Group, NameServer, Side};
+use super::consumers::Consumers;
+use super::facts::{Choices, EXTERNAL, Facts, Group, NameServer, Side};
+use super::rights;
 use super::step::some_of;
 
 /// Where the old cluster is.
@@ -37,6 +39,7 @@ pub struct Observer {
     pub only_topics: BTreeSet<String>,
     /// The groups of earlier looks. Name servers forget one that dies, and its messages must not be forgotten with it.
     seen: BTreeSet<String>,
+    consumers: Consumers,
 }
 
 impl OldCluster {
@@ -63,7 +66,14 @@ impl OldCluster {
 
 impl Observer {
     pub fn new(old: OldCluster, new: Routes) -> Observer {
-        Observer { old, new, exported: None, only_topics: BTreeSet::new(), seen: BTreeSet::new() }
+        Observer {
+            old,
+            new,
+            exported: None,
+            only_topics: BTreeSet::new(),
+            seen: BTreeSet::new(),
+            consumers: Consumers::default(),
+        }
     }
 
     pub fn connections(&self, side: Side) -> &Connections {
@@ -89,13 +99,15 @@ impl Observer {
         }
         self.seen = names;
         self.add_routes(&mut facts).await?;
+        self.add_users(&mut facts).await.context("list users and rights, which takes a super user")?;
         let mut masters = Vec::new();
         for side in [Side::Old, Side::New] {
             for group in facts.side(side) {
                 masters.push((side, self.connections(side).to(&group.master).await?));
             }
         }
-        facts.consumers = consumers(facts.all().zip(masters.iter().map(|(_, master)| master))).await?;
+        let at: Vec<_> = facts.all().zip(masters.iter().map(|(_, master)| master)).collect();
+        facts.consumers = self.consumers.look(&at).await?;
         let scope = Scope { topics: &self.only_topics, without: &choices.abandoned };
         for (index, group) in facts.old.iter_mut().chain(&mut facts.new).enumerate() {
             if counted.contains(&masters[index].0) {
@@ -149,9 +161,32 @@ impl Observer {
         let mut groups = Vec::new();
         for known in known {
             let group = read_group(self.connections(side), known).await;
-            groups.push(group.with_context(|| format!("ask {} broker {}", side.word(), known.broker_name))?);
+            let refusal =
+                group.as_ref().err().and_then(|error| error.downcast_ref::<RequestError>()?.refusal());
+            let flag = if side == Side::Old {
+                " (--from-profile names a super user)"
+            } else {
+                " (--user names a super user)"
+            };
+            let hint = if refusal == Some(ResponseCode::NO_PERMISSION) { flag } else { "" };
+            groups.push(
+                group.with_context(|| format!("ask {} broker {}{hint}", side.word(), known.broker_name))?,
+            );
         }
         Ok(groups)
+    }
+
+    async fn add_users(&self, facts: &mut Facts) -> Result<(), RequestError> {
+        let is_secured = facts.old.iter().any(|old| rights::has_users(old) || rights::has_file(old));
+        let old = facts.old.iter_mut().filter(|old| rights::has_users(old)).map(|old| (Side::Old, old));
+        for (side, group) in
+            old.chain(facts.new.iter_mut().filter(|_| is_secured).map(|new| (Side::New, new)))
+        {
+            let master = self.connections(side).to(&group.master).await?;
+            group.users = users::list_users(&master, TIMEOUT).await?;
+            group.acls = users::list_acls(&master, TIMEOUT).await?;
+        }
+        Ok(())
     }
 
     async fn add_routes(&self, facts: &mut Facts) -> anyhow::Result<()> {
@@ -205,42 +240,6 @@ fn remove_internals(group: &mut Group, own: &BTreeSet<String>) {
         let is_owned = name.strip_prefix(RETRY_PREFIX).is_none_or(|of| group.groups.contains_key(of));
         is_for_consumers(name) && !own.contains(name) && is_owned
     });
-}
-
-async fn consumers<'a>(
-    masters: impl Iterator<Item = (&'a Group, &'a Client)>,
-) -> anyhow::Result<Vec<Consumer>> {
-    let mut all: BTreeMap<(&String, String), (Consumer, &Client)> = BTreeMap::new();
-    for (at, master) in masters {
-        let answers = each(at.groups.keys().map(|group| survey::consumers(master, group))).await?;
-        for (group, answer) in at.groups.keys().zip(answers) {
-            let Some(answer) = answer else { continue };
-            for id in answer.connection_set.into_iter().map(|connection| connection.client_id) {
-                let new = Consumer { group: group.clone(), id: id.clone(), ..Consumer::default() };
-                let (consumer, _) = all.entry((group, id)).or_insert((new, master));
-                consumer.topics.extend(answer.subscription_table.keys().cloned());
-                consumer.broadcasts |= answer.message_model == MessageModel::Broadcasting;
-                consumer.connected_to.insert(at.name.clone());
-            }
-        }
-    }
-    let mut asked = BTreeSet::new();
-    let reports = all.into_values().map(|(mut consumer, master)| {
-        // One member speaks for a group that shares its queues.
-        let is_asked = asked.insert(consumer.group.clone()) || consumer.broadcasts;
-        async move {
-            if is_asked {
-                let ask = || running_info(master, &consumer.group, &consumer.id);
-                // Silence holds its topics back, so a busy client gets a second chance.
-                consumer.report = match ask().await {
-                    Ok(report) => Some(report),
-                    Err(_) => ask().await.ok(),
-                };
-            }
-            Ok::<_, RequestError>(consumer)
-        }
-    });
-    Ok(each(reports).await?)
 }
 
 /// Reads a file of `mqadmin exportMetadata`.

@@ -11,7 +11,7 @@ use super::facts::{Choices, Facts, Side};
 use super::step::{Step, some_of};
 use super::{copy, drain, join};
 
-/// After this long without a message, producers count as paused. One that sends later gets an error, never a wrong order.
+/// After this long without a message, producers count as paused. A straggler is still waited for afterwards.
 const PAUSED_AFTER: Duration = Duration::from_secs(5);
 
 /// Why a topic counts as ordered.

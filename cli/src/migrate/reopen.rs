@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::admin::Admin;
-use client::{broker, replica};
 use client::routes::Routes;
+use client::{broker, replica};
 
 use super::facts::{EXTERNAL, PERMISSION, setting};
 use super::observe::OldCluster;

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use client::RequestError;
 use client::broker::{self, Queue};
+use client::{RequestError, users};
 use manifest::units::format_duration;
 
 use super::declare::Manifest;
@@ -130,6 +130,8 @@ impl Runner {
             Change::Offset { group, topic, queue } => {
                 broker::commit_offset(client, group, Queue { topic, id: *queue }, 0).await
             }
+            Change::User(user) => users::create_user(client, user, broker::TIMEOUT).await,
+            Change::Acl(acl) => users::put_acl(client, acl, broker::TIMEOUT).await,
             Change::Close => broker::set_config(client, PERMISSION, "4").await,
         }
     }

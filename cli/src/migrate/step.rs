@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use protocol::bodies::acl::{AclInfo, UserInfo};
 use protocol::bodies::assignment::SetMessageRequestMode;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
@@ -45,6 +46,8 @@ pub enum Change {
     Topic(TopicConfig),
     Group(Box<SubscriptionGroupConfig>),
     Mode(SetMessageRequestMode),
+    User(UserInfo),
+    Acl(AclInfo),
     /// Has a group start at the beginning of a queue.
     Offset {
         group: String,
@@ -89,6 +92,8 @@ impl Change {
             Change::Group(group) => ("consumer group", &group.group_name),
             Change::Mode(mode) => ("request mode of", &mode.consumer_group),
             Change::Offset { group, .. } => ("first offsets of", group),
+            Change::User(user) => ("user", &user.username),
+            Change::Acl(acl) => ("rights of", &acl.subject),
             Change::Close => ("brokerPermission", "4"),
         }
     }

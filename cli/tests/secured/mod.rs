@@ -91,6 +91,7 @@ fn manifest(more: &str, brokers: &str) -> String {
     format!(
         "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
          spec: {{ version: {}, {more} nameServers: {{ replicas: 1 }}, brokers: {{ {brokers}, autoCreateTopics: true, \
+         scaleOut: {{ readOnlyTime: 0s }}, \
          storage: {{ size: 1Gi }}, config: {{ mappedFileSizeCommitLog: 64MiB }} }} }}\n",
         env!("CARGO_PKG_VERSION")
     )

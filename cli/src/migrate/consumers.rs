@@ -1,0 +1,76 @@
+//! Who consumes, as the masters know it, and what consumers say of themselves (307).
+//!
+//! Java's client 5.x answers on its few callback threads, and may need another of them meanwhile to fetch an offset. Several
+//! questions at once stall it until it drops its connection. So a client gets one at a time, and a group that shares its queues
+//! is asked only once.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use client::groups::requests::running_info;
+use client::{Client, RequestError, survey};
+use members::{LookError, each};
+use protocol::bodies::heartbeat::MessageModel;
+use protocol::bodies::running_info::ConsumerRunningInfo;
+
+use super::facts::{Consumer, Group};
+
+/// When such a group is asked again if it has not answered.
+const ASK_AGAIN: Duration = Duration::from_secs(60);
+
+/// By group that shares its queues: when one of its members was asked, and the answer.
+#[derive(Default)]
+pub struct Consumers(BTreeMap<String, (Instant, Option<ConsumerRunningInfo>)>);
+
+impl Consumers {
+    /// Returns all that are connected to these masters.
+    pub async fn look(&mut self, masters: &[(&Group, &Client)]) -> Result<Vec<Consumer>, LookError> {
+        let mut all = connected(masters).await?;
+        self.0.retain(|_, (asked, report)| report.is_some() || asked.elapsed() < ASK_AGAIN);
+        let mut by_client: BTreeMap<String, Vec<_>> = BTreeMap::new();
+        for (consumer, master) in &mut all {
+            match self.0.get(&consumer.group) {
+                _ if consumer.broadcasts => {}
+                None => _ = self.0.insert(consumer.group.clone(), (Instant::now(), None)),
+                Some((_, report)) => {
+                    consumer.report = report.clone();
+                    continue;
+                }
+            }
+            by_client.entry(consumer.id.clone()).or_default().push((consumer, &*master));
+        }
+        each(by_client.into_values().map(ask_in_turn)).await?;
+        for (consumer, _) in &all {
+            if let Some((_, report @ None)) = self.0.get_mut(&consumer.group) {
+                *report = consumer.report.clone();
+            }
+        }
+        Ok(all.into_iter().map(|(consumer, _)| consumer).collect())
+    }
+}
+
+async fn ask_in_turn(consumers: Vec<(&mut Consumer, &Client)>) -> Result<(), RequestError> {
+    for (consumer, master) in consumers {
+        consumer.report = running_info(master, &consumer.group, &consumer.id).await.ok();
+    }
+    Ok(())
+}
+
+/// Returns each consumer with a master that it can be asked through.
+async fn connected(masters: &[(&Group, &Client)]) -> Result<Vec<(Consumer, Client)>, LookError> {
+    let mut all = BTreeMap::new();
+    for &(at, master) in masters {
+        let answers = each(at.groups.keys().map(|group| survey::consumers(master, group))).await?;
+        for (group, answer) in at.groups.keys().zip(answers) {
+            let Some(answer) = answer else { continue };
+            for id in answer.connection_set.into_iter().map(|connection| connection.client_id) {
+                let new = Consumer { group: group.clone(), id: id.clone(), ..Consumer::default() };
+                let (consumer, _) = all.entry((group, id)).or_insert((new, master.clone()));
+                consumer.topics.extend(answer.subscription_table.keys().cloned());
+                consumer.broadcasts |= answer.message_model == MessageModel::Broadcasting;
+                consumer.connected_to.insert(at.name.clone());
+            }
+        }
+    }
+    Ok(all.into_values().collect())
+}

@@ -1,0 +1,66 @@
+//! Users and their rights: what is copied, and where the clusters would admit different clients. Pure.
+
+use std::collections::BTreeMap;
+
+use protocol::bodies::acl::subject;
+
+use super::facts::{Facts, Group};
+use super::step::Change;
+
+/// Whether an old group has ACL 2.0, whose users can be listed with their passwords.
+pub fn has_users(old: &Group) -> bool {
+    old.setting("authenticationEnabled") == "true"
+}
+
+/// Whether it has ACL 1.0, whose users are in a file.
+pub fn has_file(old: &Group) -> bool {
+    old.setting("aclEnable") == "true"
+}
+
+/// Returns the users and rights that a new group lacks. Users without a password are the new cluster's own, and stay as they are.
+pub fn lacking(facts: &Facts, target: &Group) -> Vec<Change> {
+    let old = || facts.old.iter().rev();
+    let users: BTreeMap<_, _> =
+        old().flat_map(|group| &group.users).map(|user| (&user.username, user)).collect();
+    let acls: BTreeMap<_, _> = old().flat_map(|group| &group.acls).map(|acl| (&acl.subject, acl)).collect();
+    let mut changes = Vec::new();
+    for (name, user) in users {
+        match target.users.iter().find(|known| known.username == *name) {
+            None => changes.push(Change::User(user.clone())),
+            Some(known) if known.password.is_none() => continue,
+            Some(_) => {}
+        }
+        let acl = acls
+            .get(&subject(name))
+            .filter(|acl| acl.policies.iter().any(|policy| !policy.entries.is_empty()));
+        let lacks = acl.filter(|acl| !target.acls.iter().any(|known| known.subject == acl.subject));
+        changes.extend(lacks.map(|acl| Change::Acl((*acl).clone())));
+    }
+    changes
+}
+
+/// Says why the new group would refuse a client of the old one, or admit a stranger.
+pub fn problem(old: &Group, new: &Group) -> Option<String> {
+    let differs = old.users.iter().find(|user| {
+        new.users.iter().any(|known| {
+            known.username == user.username && known.password.is_some() && known.password != user.password
+        })
+    });
+    let allows_all = has_users(old) && old.setting("authorizationEnabled") != "true";
+    let text = match (has_users(old) || has_file(old), new.setting("aclMode") == "enforce") {
+        (true, false) => "only the old cluster enforces access control; set spec.acl.enabled",
+        (false, true) => "only the new cluster enforces access control; turn that on after the migration",
+        _ if has_file(old) && new.users.iter().all(|user| user.password.is_none()) => {
+            "the users of plain_acl.yml are missing; convert the file with gantry access import and apply the result"
+        }
+        _ if allows_all && new.setting("aclDefaultPolicy") != "allow" => {
+            "the old cluster lets every user do everything; set spec.acl.defaultPolicy to Allow"
+        }
+        _ => {
+            return differs.map(|user| {
+                format!("user {} has another password on the new cluster; make them equal", user.username)
+            });
+        }
+    };
+    Some(text.to_owned())
+}
