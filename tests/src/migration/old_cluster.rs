@@ -26,7 +26,8 @@ pub const SETTINGS: [(&str, &str); 5] = [
 ];
 /// Java's brokers stay small, and shed no load on a busy machine.
 const JAVA_SETTINGS: &str = "mappedFileSizeCommitLog=67108864 enableConsumeQueueExt=false messageIndexEnable=false \
-    brokerFastFailureEnable=false osPageCacheBusyTimeOutMills=600000 transactionOpBatchInterval=200 reviveQueueNum=1";
+    brokerFastFailureEnable=false osPageCacheBusyTimeOutMills=600000 transactionOpBatchInterval=200 reviveQueueNum=1 \
+    timerFlushIntervalMs=5000";
 
 /// A running Java cluster; it ends with the value.
 pub struct OldCluster {
@@ -39,20 +40,29 @@ pub struct OldCluster {
 impl OldCluster {
     /// Starts version `5.3` or `4.9` at an address of this host.
     pub fn start(version: &str, host: &str) -> OldCluster {
+        OldCluster::launch(("two-pairs", 4), version, host, "")
+    }
+
+    /// Starts a single master of version 5.3 instead, with more settings: `key=value key=value`.
+    pub fn single(more: &str) -> OldCluster {
+        OldCluster::launch(("single-async", 1), "5.3", "127.0.0.1", more)
+    }
+
+    fn launch((profile, brokers): (&str, usize), version: &str, host: &str, more: &str) -> OldCluster {
         crate::java::jars();
         let folder = tempfile::Builder::new().prefix("gantry-test-").tempdir().expect("a temporary folder");
         let old =
             OldCluster { version: version.to_owned(), host: host.to_owned(), folder, slot: Slot::take() };
         let shared = SETTINGS.map(|(key, value)| format!("{key}={value}")).join(" ");
-        let mut up = old.script(&["up", "two-pairs"]);
-        up.env("EXTRA", format!("{JAVA_SETTINGS} {shared}"))
+        let mut up = old.script(&["up", profile]);
+        up.env("EXTRA", format!("{JAVA_SETTINGS} {shared} {more}"))
             .env("SERVER", version)
             .env("ADDRESS", host)
             .env("SMALL", "1");
         up.env("NS_PORT", (9876 + old.slot.offset).to_string())
             .env("BROKER_PORT", (10911 + old.slot.offset).to_string());
         assert!(up.status().is_ok_and(|status| status.success()), "the Java cluster starts");
-        until("four Java brokers to register", PATIENCE, || (old.brokers().len() == 4).then_some(()));
+        until("the Java brokers to register", PATIENCE, || (old.brokers().len() == brokers).then_some(()));
         old
     }
 
