@@ -2,7 +2,7 @@
 //!
 //! If a document were proof of ownership, anyone could declare an existing topic and read it. So another namespace gets a
 //! name only while nothing has it. That *claim* is stored in the cluster's namespace before the thing is created, and lasts
-//! as long as the thing does, or until a document in the cluster's namespace manages it.
+//! as long as the thing does, or until a document in the cluster's namespace manages the topic or group.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -140,6 +140,15 @@ fn admit_one(
             "{entity} is managed by {} {}; delete one of the two",
             entity.kind.as_str(),
             manager.path()
+        );
+        return Err((Reason::Conflict, why));
+    }
+    // Adopted, the user would get this document's rights and keep the password that the other namespace knows.
+    if let Some(holder) =
+        claims.0.get(&entity).filter(|_| !is_foreign && entity.kind == Kind::User && document.is_managed())
+    {
+        let why = format!(
+            "{entity} belongs to namespace {holder}; choose another name, or delete the user and its document there"
         );
         return Err((Reason::Conflict, why));
     }

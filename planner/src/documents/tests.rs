@@ -345,6 +345,15 @@ fn of_two_documents_the_clusters_namespace_wins_and_then_the_older() {
 }
 
 #[test]
+fn taking_a_users_name_first_does_not_earn_another_namespace_the_rights_declared_for_it_later() {
+    let mut stage = Stage::new();
+    stage.apply(Kind::User, "shop/app", json!({}));
+    stage.look();
+    stage.apply(Kind::User, "mq/app", json!({ "type": "Super" }));
+    assert_eq!((stage.look(), stage.calls.len()), (vec![InSync, Conflict], 0));
+}
+
+#[test]
 fn another_namespace_neither_adopts_nor_deletes_what_exists() {
     for deleting in [false, true] {
         let mut stage = Stage::new();
