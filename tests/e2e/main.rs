@@ -10,6 +10,7 @@ mod access;
 mod addresses;
 mod children;
 mod cluster;
+mod documents;
 mod drains;
 mod examples;
 mod failover;
@@ -65,6 +66,7 @@ const SCENARIOS: &[Scenario] = &[
     Scenario { name: "tools", round: 3, run: tools::tools },
     Scenario { name: "failover", round: 6, run: failover::failover },
     Scenario { name: "migrate", round: 9, run: migrate::migrate },
+    Scenario { name: "documents", round: 10, run: documents::documents },
     Scenario { name: "kills", round: 4, run: kills::kills },
     Scenario { name: "operators", round: 5, run: operators::two },
     Scenario { name: "drains", round: 5, run: drains::drains },

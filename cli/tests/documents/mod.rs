@@ -46,11 +46,12 @@ impl Place {
     }
 }
 
-/// Edits the file and returns what is changed on the brokers.
-fn applied(place: &Place, up: &mut Up, text: &str) -> Value {
+/// Edits the file and returns all that the look changes which changes `awaited`.
+fn applied(place: &Place, up: &mut Up, text: &str, awaited: &str) -> String {
     place.edit(text);
     up.event("edit_accepted");
-    up.event("documents_applied")["changed"].take()
+    let mut looks = std::iter::repeat_with(|| up.event("documents_applied")["changed"].to_string());
+    looks.find(|changed| changed.contains(awaited)).unwrap()
 }
 
 #[test]
@@ -72,15 +73,18 @@ fn documents_are_applied_before_ready_then_adopt_correct_rotate_and_delete() {
         place.run_as(ADMIN, line).unwrap();
     }
     let old = topic("old", "reclaimPolicy: Delete");
-    assert_eq!(applied(&place, &mut up, &(example() + &old)), json!(["topic orders", "user checkout"]));
+    // A look may have corrected the drift before this edit, so the edit has something of its own to apply.
+    let changed = applied(&place, &mut up, &(example() + &old + &topic("new", "")), "topic new");
+    assert!(!changed.contains("topic old"), "{changed}");
+    assert!(place.kept("documents.json").contains("writeQueues is 2 instead of 4"));
     place.refuses(("checkout", &first), "produce t100", "no permission");
     let owners: Value = serde_json::from_str(&place.kept("owners.json")).unwrap();
-    assert_eq!(owners["topics"], json!({ "old": "old", "orders": "orders" }));
+    assert_eq!(owners["topics"], json!({ "new": "new", "old": "old", "orders": "orders" }));
 
     let rotated =
         example().replace("  name: checkout\n", "  name: checkout\n  annotations: { gantry.rs/rotate: a }\n");
-    assert_eq!(applied(&place, &mut up, &rotated), json!(["user checkout"]));
-    let blocked = up.event("note")["text"].to_string();
+    applied(&place, &mut up, &rotated, "user checkout");
+    let blocked = place.kept("documents.json");
     assert!(blocked.contains("topic old is not deleted: it holds messages"), "{blocked}");
     let second = place.kept("checkout-credentials/password");
     assert_ne!(first, second);
@@ -88,7 +92,7 @@ fn documents_are_applied_before_ready_then_adopt_correct_rotate_and_delete() {
         place.run_as(("checkout", password), "produce orders --count 8").unwrap();
     }
     let forced = topic("old", "reclaimPolicy: Delete, force: true");
-    applied(&place, &mut up, &format!("{rotated}  password: {{ overlap: 0s }}\n{forced}"));
+    applied(&place, &mut up, &format!("{rotated}  password: {{ overlap: 0s }}\n{forced}"), "user checkout");
     place.refuses(("checkout", &first), "produce orders", "check signature failed");
     events.extend(up.stop(Signal::TERM).1);
     let said = json!(events).to_string() + &place.kept("documents.json");

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 mod cases;
 mod client_side;
+mod documents;
 
 use cases::{cases, cluster};
 
