@@ -41,11 +41,12 @@ impl Kubernetes {
 }
 
 pub mod forward {
+    use client::ClientOptions;
     use client::routes::Routes;
 
     use super::Kubernetes;
 
-    pub async fn routes(kubernetes: Kubernetes, _: &str) -> anyhow::Result<Routes> {
+    pub async fn routes(kubernetes: Kubernetes, _: &str, _: ClientOptions) -> anyhow::Result<Routes> {
         match kubernetes.never {}
     }
 }
