@@ -229,7 +229,10 @@ fn every_metric_of_the_dashboard_and_of_alerts_is_one_that_a_server_has() {
 fn every_metric_of_the_page_on_monitoring_is_one_that_a_server_has() {
     let read = |file: &str| fs::read_to_string(root().join(file)).unwrap();
     let broker = ("gantry_broker_", read("broker/src/metrics.rs") + &read("broker/src/lite/metrics.rs"));
-    let operator = ("gantry_operator_", read("operator/src/metrics.rs") + &read("operator/src/run.rs"));
+    let operator = (
+        "gantry_operator_",
+        ["metrics", "run", "documents/shelves"].map(|file| read(&format!("operator/src/{file}.rs"))).concat(),
+    );
     let controller = ("gantry_controller_", read("controller/src/metrics.rs"));
     let name_server = ("gantry_namesrv_", read("namesrv/src/metrics.rs"));
     let page = read("docs/monitoring.md");
