@@ -216,6 +216,7 @@ mod tests {
             ((*name).to_owned(), config)
         };
         Lists {
+            accounts: Vec::new(),
             topics: topics.iter().map(topic).collect(),
             groups: groups.iter().map(group).collect(),
             modes: MessageRequestModes::default(),

@@ -3,6 +3,23 @@
 rule_files: [alerts.json]
 evaluation_interval: 1m
 tests:
+- name: an overdue certificate and lasting wrong signatures are told of, a renewal that is only due is not
+  interval: 1m
+  input_series:
+  - series: gantry_certificate_not_after_seconds{namespace="default",pod="orders-namesrv-0",certificate="server"}
+    values: 86400+0x30
+  - series: gantry_certificate_not_after_seconds{namespace="default",pod="orders-broker-0-0",certificate="server"}
+    values: 2500000+0x30
+  - series: gantry_refused_requests_total{namespace="default",pod="orders-broker-0-0",reason="signature"}
+    values: 0+1x30
+  promql_expr_test:
+  - expr: count by (alertname, pod) (ALERTS{alertstate="firing",alertname!="GantryNoNameServer"})
+    eval_time: 20m
+    exp_samples:
+    - labels: '{alertname="GantryCertificateExpiring",pod="orders-namesrv-0"}'
+      value: 1
+    - labels: '{alertname="GantryWrongSignatures"}'
+      value: 1
 - name: a dead letter is told of for a quarter of an hour, and not those that a new slave copies
   interval: 1m
   input_series:

@@ -96,7 +96,10 @@ fn alerts_fire_when_somebody_is_needed_and_not_otherwise() {
     if Command::new("promtool").arg("--version").output().is_err() {
         return println!("the alerts were not tried: there is no promtool");
     }
-    let objects = objects(&fs::read_to_string(folder.join("../deploy/production.yaml")).unwrap());
+    let secured = "\nspec:\n  tls: {}\n  acl: { enabled: true, superUserSecretRef: { name: admin } }\n";
+    let objects = objects(
+        &fs::read_to_string(folder.join("../deploy/production.yaml")).unwrap().replace("\nspec:\n", secured),
+    );
     fs::create_dir_all(&scratch).unwrap();
     let rules = &find(&objects, Kind::PrometheusRule, "orders").json["spec"];
     fs::write(scratch.join("alerts.json"), rules.to_string()).unwrap();

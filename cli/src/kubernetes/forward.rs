@@ -9,11 +9,15 @@ use std::time::Duration;
 use anyhow::Context;
 use client::connections::{Opened, Way};
 use client::routes::Routes;
+use client::tls::Connector;
 use client::{Client, ClientOptions, Connections, namesrv};
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use manifest::cluster::status::GroupStatus;
+use planner::access::SERVER;
 use planner::facts::ClusterFacts;
+use planner::names::{INTERNAL, Names};
+use planner::object::Kind;
 use protocol::bodies::cluster_info::ClusterInfo;
 use protocol::bodies::route::MASTER_ID;
 use tokio::io::copy_bidirectional;
@@ -32,8 +36,19 @@ const REMOTING: &str = "remoting";
 ///
 /// # Errors
 /// There is no such cluster, or none of its name servers has an address yet.
-pub async fn routes(kubernetes: Kubernetes, name: &str, options: ClientOptions) -> anyhow::Result<Routes> {
-    let cluster = ClusterFacts::read(&kubernetes.the_cluster(name).await?)?;
+pub async fn routes(
+    kubernetes: Kubernetes,
+    name: &str,
+    mut options: ClientOptions,
+) -> anyhow::Result<Routes> {
+    let json = kubernetes.the_cluster(name).await?;
+    let cluster = ClusterFacts::read(&json)?;
+    let mut listeners = json["spec"]["listeners"].as_array().into_iter().flatten();
+    let requires_tls =
+        listeners.any(|listener| listener["name"] == INTERNAL && listener["tls"]["mode"] == "Required");
+    if requires_tls && options.tls == Connector::default() {
+        options.tls = published_authority(&kubernetes, name).await?;
+    }
     let name_servers = cluster.status.endpoints.name_servers.filter(|addresses| !addresses.is_empty());
     let name_servers = name_servers.with_context(|| {
         format!("cluster {name} has no name server yet: gantry explain {name} says what it waits for")
@@ -47,6 +62,19 @@ pub async fn routes(kubernetes: Kubernetes, name: &str, options: ClientOptions) 
         brokers: Mutex::default(),
     };
     Ok(Routes::new(Connections::by(Arc::new(forward), options), &name_servers))
+}
+
+/// Trusts what the operator has published for the cluster's clients.
+async fn published_authority(kubernetes: &Kubernetes, cluster: &str) -> anyhow::Result<Connector> {
+    let name = Names { cluster: cluster.to_owned(), namespace: String::new(), domain: String::new() }
+        .client_config();
+    let configs = kubernetes.children(Kind::ConfigMap, cluster).await?.unwrap_or_default();
+    let config = configs.iter().find(|config| config["metadata"]["name"] == name);
+    let pem = config.and_then(|config| config["data"][SERVER.authorities].as_str());
+    let pem = pem.with_context(|| {
+        format!("cluster {cluster} requires TLS, and ConfigMap {name} has no ca.crt; add --ca")
+    })?;
+    Connector::client(pem.as_bytes(), None, None).with_context(|| format!("read ca.crt of ConfigMap {name}"))
 }
 
 struct Forward {

@@ -1,6 +1,7 @@
 //! Topics and messages of a cluster in Kubernetes from outside: through an API server that leads to ports of its pods.
 
 use planner::facts::OperatorSettings;
+use planner::object::{Kind, ObjectRef};
 use planner::rehearse::settled;
 use rustix::process::Signal;
 use serde_json::{Value, json};
@@ -9,10 +10,10 @@ use crate::api_server::{ApiServer, CLUSTERS};
 use crate::place::{Place, Up};
 
 /// A cluster on this machine, and a Kubernetes that takes it for its own.
-fn start() -> (Up, ApiServer, Place) {
+fn start(more: &str) -> (Up, ApiServer, Place) {
     let text = format!(
         "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: mq, namespace: messaging }}\n\
-         spec: {{ version: {}, nameServers: {{ replicas: 1 }}, \
+         spec: {{ version: {}, {more} nameServers: {{ replicas: 1 }}, \
          brokers: {{ groups: 2, replicasPerGroup: 1, storage: {{ size: 1Gi }} }} }}\n",
         env!("CARGO_PKG_VERSION")
     );
@@ -20,7 +21,11 @@ fn start() -> (Up, ApiServer, Place) {
     let mut up = Up::start(place.command());
     let events = up.events_until("cluster_ready");
     let manifest = manifest::load(&text).unwrap();
-    let facts = settled(&manifest, &OperatorSettings::default(), "2030-01-01T00:00:00Z".parse().unwrap());
+    let mut facts = settled(&manifest, &OperatorSettings::default(), "2030-01-01T00:00:00Z".parse().unwrap());
+    if let Some(file) = events.last().unwrap()["ca"].as_str() {
+        let config = facts.objects.get_mut(&ObjectRef::new(Kind::ConfigMap, "mq-client")).unwrap();
+        config.json["data"]["ca.crt"] = json!(std::fs::read_to_string(file).unwrap());
+    }
     let server = ApiServer::start(&json!(manifest.cluster()), &facts);
     let mut objects = server.objects.lock().unwrap();
     for event in events.iter().filter(|event| event["event"] == "ready") {
@@ -46,7 +51,7 @@ fn start() -> (Up, ApiServer, Place) {
 
 #[test]
 fn topics_and_messages_of_a_cluster_in_kubernetes_are_reached_by_its_name() {
-    let (up, server, _place) = start();
+    let (up, server, _place) = start("");
     let gantry = |line: &str| {
         let output = server.gantry(&line.split(' ').collect::<Vec<_>>());
         let text = |bytes| String::from_utf8(bytes).unwrap();
@@ -63,5 +68,15 @@ fn topics_and_messages_of_a_cluster_in_kubernetes_are_reached_by_its_name() {
     assert_eq!(status, Some(1));
     assert!(notes.contains("there is no cluster other in namespace messaging; there: mq"), "{notes}");
     assert_eq!(gantry("topic delete orders -n messaging").0, Some(0));
+    assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
+}
+
+#[test]
+fn a_cluster_that_requires_tls_is_reached_with_the_authority_that_it_publishes() {
+    let (up, server, _place) = start(
+        "tls: {}, listeners: [{ name: internal, type: PodService, port: 10911, tls: { mode: Required } }],",
+    );
+    let created = server.gantry(&["topic", "create", "orders", "-n", "messaging"]);
+    assert!(created.status.success(), "{created:?}");
     assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
 }

@@ -163,6 +163,38 @@ async fn a_new_cluster_gets_its_children_and_then_nothing_is_written() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn members_get_the_certificate_of_each_issuer_as_soon_as_it_is_there() {
+    let mut trial = trial();
+    trial.reconciler.observer.settings.certificate_kind = true;
+    let object =
+        |kind, name: &str| trial.server.lock().objects[&path_of(&ObjectRef::new(kind, name))].clone();
+    let make = async |name: &str, issuer: Value| {
+        let mut spec = small();
+        spec["tls"] = json!({ "issuer": issuer });
+        let key = trial.make(name, spec);
+        trial.settle(&key).await;
+        key
+    };
+    make("own", json!({ "type": "SelfSigned" })).await;
+    let issued = object(Kind::Secret, "own-access")["data"].clone();
+    let authority = planner::access::text(&object(Kind::Secret, "own-ca"), "tls.crt").unwrap();
+    assert_eq!(object(Kind::ConfigMap, "own-client")["data"]["ca.crt"], authority);
+    for (name, issuer, secret) in [
+        ("given", json!({ "type": "Secret", "secretName": "mine" }), "mine"),
+        ("managed", json!({ "type": "CertManager", "issuerRef": { "name": "ca" } }), "managed-tls"),
+    ] {
+        let key = make(name, issuer).await;
+        assert_eq!(trial.said(name, "CertificatesValid").0, "SecretMissing");
+        let filled = json!({ "metadata": { "name": secret, "namespace": "ns" }, "data": issued });
+        trial.server.lock().put(&path_of(&ObjectRef::new(Kind::Secret, secret)), filled);
+        trial.settle(&key).await;
+        assert_eq!(object(Kind::Secret, &format!("{name}-access"))["data"]["tls.key"], issued["tls.key"]);
+        assert_eq!(trial.said(name, "CertificatesValid").0, "Valid");
+    }
+    assert_eq!(object(Kind::Certificate, "managed-tls")["spec"]["secretName"], "managed-tls");
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_object_of_someone_else_with_our_name_is_reported_and_left_alone() {
     let trial = trial();
     let path = path_of(&ObjectRef::new(Kind::Service, "c-namesrv"));

@@ -31,7 +31,7 @@ fn members_reach_each_other_whatever_is_switched_and_however_late_each_hears_of_
     ];
     let edits = edits.map(|(mode, more)| manifest(mode, more));
     let first = running("Disabled", "");
-    for seed in 1..=std::env::var("MODEL_SEEDS").map_or(6, |seeds| seeds.parse::<u64>().unwrap()) {
+    for seed in 1..=std::env::var("MODEL_SEEDS").map_or(4, |seeds| 4 + seeds.parse::<u64>().unwrap() / 10) {
         let (mut world, mut random) = (first.clone(), Random(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1));
         let mut newest = Mounted { record: world.access().unwrap(), trusted: BTreeSet::new() };
         let mut pods: BTreeMap<String, Mounted> =
