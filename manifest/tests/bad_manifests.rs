@@ -327,7 +327,7 @@ fn bad_cluster_settings_are_refused() {
         (
             spec("replicas: 3"),
             &[
-                "spec.replicas: 3: unknown field; allowed are brokers, clusterName, controllers, deletion, dns, image, listeners, logging, masterService, monitoring, nameServers, networkPolicy, paused, podDisruptionBudget, serviceAccountName, stopped, userIds, version",
+                "spec.replicas: 3: unknown field; allowed are acl, allowedNamespaces, brokers, clusterName, controllers, deletion, dns, image, listeners, logging, masterService, monitoring, nameServers, networkPolicy, paused, podDisruptionBudget, serviceAccountName, stopped, tls, userIds, version",
             ],
         ),
     ]);

@@ -179,9 +179,9 @@ impl Issue {
         }
     }
 
-    /// Returns the write with a placeholder for whatever is secret.
+    /// Returns the write with a placeholder for whatever is secret; it also passes for a line of a file of users.
     pub(crate) fn rehearsed(&self) -> Action {
-        let drawn = |key: &str| (key.to_owned(), "rehearsal:drawn".to_owned());
+        let drawn = |key: &str| (key.to_owned(), "placeholder: not issued yet".to_owned());
         let texts = self.entries.iter().flat_map(|entry| match entry {
             Entry::Text { key, text } => vec![(key.clone(), text.clone())],
             Entry::Copy { key, .. } => vec![drawn(key)],
