@@ -200,6 +200,19 @@ impl Gate {
         directory.configured.get(name).or_else(|| directory.stored.get(name)).cloned()
     }
 
+    /// Returns a user who may be let in.
+    ///
+    /// # Errors
+    /// The user is unknown or disabled.
+    pub fn enabled(&self, name: &str) -> Result<Arc<Account>, Refused> {
+        match self.account(name) {
+            _ if name.is_empty() => Err(Refused::unsigned()),
+            None => Err(Refused::unknown(name)),
+            Some(account) if account.disabled => Err(Refused::disabled(name)),
+            Some(account) => Ok(account),
+        }
+    }
+
     /// Returns the names of the policy's users.
     pub fn configured(&self) -> Vec<String> {
         self.directory.load().configured.keys().cloned().collect()
@@ -295,14 +308,5 @@ impl Gate {
             _ => self.enabled(name)?,
         };
         Ok(&last.insert((generation, account)).1)
-    }
-
-    fn enabled(&self, name: &str) -> Result<Arc<Account>, Refused> {
-        match self.account(name) {
-            _ if name.is_empty() => Err(Refused::unsigned()),
-            None => Err(Refused::unknown(name)),
-            Some(account) if account.disabled => Err(Refused::disabled(name)),
-            Some(account) => Ok(account),
-        }
     }
 }

@@ -1,5 +1,5 @@
-//! The part of access control that needs a broker: requests that name a place in the log, and who may follow the log.
-//! Everything else is judged by the gate, in the first lines of [`crate::session`].
+//! The part of access control that needs a broker: requests that name a place in the log, who may follow the log, and
+//! who may see half messages. Everything else is judged by the gate, first thing in [`crate::session`].
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -46,7 +46,12 @@ pub fn serve(
     let is_of_slaves =
         matches!(code, RequestCode::EXCHANGE_BROKER_HA_INFO | RequestCode::GET_ALL_CONSUMER_OFFSET);
     if is_of_slaves && is_inner(broker, peer, frame) {
-        broker.followers.vouch_for(peer.socket_ip);
+        broker.callers.vouch_for(peer.socket_ip);
+    }
+    if code == RequestCode::HEART_BEAT
+        && let Ok(who) = broker.access.identify(from, frame)
+    {
+        broker.callers.heartbeats.lock().insert(peer.id, (who.account.name.clone(), who.from));
     }
     let audit = broker.access.audit(from, frame);
     let answer = check_record(broker, from, frame).and_then(|()| handle());
@@ -67,19 +72,41 @@ pub fn is_inner(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> bool {
 
 /// Says whether an address may follow the log without a member's certificate. That protocol has no credentials.
 pub fn may_follow(broker: &Broker, from: IpAddr) -> bool {
-    let is_vouched_for = || broker.followers.0.lock().get(&from).is_some_and(|at| at.elapsed() < VOUCHED_FOR);
+    let is_vouched_for =
+        || broker.callers.slaves.lock().get(&from).is_some_and(|at| at.elapsed() < VOUCHED_FOR);
     !broker.access.gate.is_on()
         || is_vouched_for()
         || !broker.access.refuses(&Refused::unsigned(), from, "FOLLOW_LOG")
 }
 
-/// The addresses from which the inner user has lately asked what slaves ask.
-#[derive(Default)]
-pub struct Followers(Mutex<HashMap<IpAddr, Instant>>);
+/// Says whether a connection may be shown a half message of a topic. Any user can join any producer group.
+pub fn may_decide(broker: &Broker, connection: u64, topic: &str) -> bool {
+    let gate = &broker.access.gate;
+    let may = |(user, from): &(String, IpAddr)| {
+        gate.enabled(user)
+            .and_then(|user| gate.authorize(&user, &Need::topic(topic, Actions::PUB), *from))
+            .is_ok()
+    };
+    gate.mode() != Mode::Enforce || broker.callers.heartbeats.lock().get(&connection).is_some_and(may)
+}
 
-impl Followers {
+/// What signed requests have proved, for decisions that no request comes with.
+#[derive(Default)]
+pub struct Callers {
+    /// The addresses from which the inner user has lately asked what slaves ask.
+    slaves: Mutex<HashMap<IpAddr, Instant>>,
+    /// The user and the address of each connection's last heartbeat.
+    heartbeats: Mutex<HashMap<u64, (String, IpAddr)>>,
+}
+
+impl Callers {
+    /// Forgets a connection that is gone.
+    pub fn closed(&self, connection: u64) {
+        self.heartbeats.lock().remove(&connection);
+    }
+
     fn vouch_for(&self, address: IpAddr) {
-        let mut known = self.0.lock();
+        let mut known = self.slaves.lock();
         known.retain(|_, at| at.elapsed() < VOUCHED_FOR);
         known.insert(address, Instant::now());
     }

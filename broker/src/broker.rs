@@ -21,7 +21,7 @@ use store::{Queue, Store};
 use tokio::sync::Notify;
 use tracing::info;
 
-use crate::admission::Followers;
+use crate::admission::Callers;
 use crate::attention::Attention;
 use crate::clock::{blocking, now_ms};
 use crate::later::delays::Delays;
@@ -82,8 +82,8 @@ pub struct Broker {
     pub joins: Joins,
     /// Who is let in,
     pub access: Arc<Access>,
-    /// who may follow its log,
-    pub followers: Followers,
+    /// who has been,
+    pub callers: Callers,
     /// and the users that requests have made.
     pub users: Users,
     /// Its topics.
@@ -185,7 +185,7 @@ impl Broker {
         Ok(Broker {
             users: Users::load(&folder, &config.cluster, access.clone())?,
             access,
-            followers: Followers::default(),
+            callers: Callers::default(),
             topics: Topics::load(
                 &folder,
                 system,

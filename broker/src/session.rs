@@ -265,6 +265,7 @@ impl Session for BrokerSession {
 
     fn on_close(&mut self) {
         self.broker.requesters.closed(self.peer.id);
+        self.broker.callers.closed(self.peer.id);
         self.broker.relay.closed(self.peer.id);
         self.owing.forget();
         self.broker.clients.closed(self.peer.id, |group| self.broker.notifies(group));

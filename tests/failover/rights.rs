@@ -14,7 +14,7 @@ use tests::server::Server;
 use tests::setting::setting;
 use tests::talk::{Answer, Talk, tester};
 use tests::wait::{until, until_ok};
-use tests::{http, ledger, requests};
+use tests::{http, ledger, requests, waiting};
 
 use crate::LIMIT;
 use crate::group::{Group, Setup};
@@ -65,7 +65,14 @@ fn every_request_at_every_port_is_refused_without_permission_and_changes_nothing
     for server in rig.servers() {
         assert!(server.metric("gantry_refused_requests_total", "signature") > Some(200.0), "{}", server.name);
         let lines = until("an audit line", LIMIT, || {
-            Some(server.log().matches("refused: check signature failed. user").count()).filter(|n| *n > 0)
+            Some(
+                server
+                    .log()
+                    .lines()
+                    .filter(|line| line.contains("audit") && line.contains("check signature"))
+                    .count(),
+            )
+            .filter(|n| *n > 0)
         });
         assert!(lines < 20, "{} logs {lines} refusals of one caller", server.name);
     }
@@ -143,7 +150,7 @@ fn rights_go_by_the_record_and_the_real_address_also_through_a_slave_and_no_pass
     rig.change(Code::DELETE_USER, "bob", &Value::Null);
     expect(REFUSED, || ask(&names, &bob, Code::PUT_KV_CONFIG, &key, ""));
 
-    let line = r#"user="tester" from=127.0.0.1 request="DELETE_USER" resource="User:bob" result="SUCCESS""#;
+    let line = r#"user="tester" from=127.0.0.1 request="DELETE_USER" resource="User:bob" result="success""#;
     until("the audit line", LIMIT, || rig.group.brokers().find(|broker| broker.log().contains(line)));
     for server in rig.servers() {
         shown.extend([server.log(), until("metrics", LIMIT, || http::get(server.health(), "/metrics"))]);
@@ -151,6 +158,44 @@ fn rights_go_by_the_record_and_the_real_address_also_through_a_slave_and_no_pass
     }
     assert!(shown.iter().any(|text| text.contains("putUser")), "the log itself was not searched");
     assert_eq!(shown.iter().position(|text| text.contains(MARK)), None);
+}
+
+#[test]
+fn a_stranger_in_a_producer_group_neither_sees_nor_ends_its_transactions() {
+    let rig = Rig::start("enforce", Setup { members: 2, ..Setup::default() });
+    let users = [rig.add_user("ann", &[("Topic:Ann", "Pub")]), rig.add_user("bob", &[("Topic:Bob", "Pub")])];
+    let (master, beat) = (rig.master(), br#"{"clientID":"c","producerDataSet":[{"groupName":"Paying"}]}"#);
+    let half = |user, topic| {
+        let put = || {
+            waiting::put(
+                &mut connect(&master, Some(user)),
+                topic,
+                0,
+                "TRAN_MSG\u{1}true\u{2}PGROUP\u{1}Paying\u{2}",
+            )
+        };
+        expect(ResponseCode::SUCCESS, || put().expect("an answer"))
+    };
+    let (anns, _) = (half(&users[0], "Ann"), half(&users[1], "Bob"));
+    // Ann's half comes first in every round. An election in between takes another connection.
+    until("questions to bob", LIMIT, || {
+        let mut bob = Talk::connect(&rig.master()).ok()?.signing(Some(users[1].clone()));
+        bob.tell(Code::HEART_BEAT, &Fields(&[]), beat).ok()?;
+        for _ in 0..3 {
+            let (_, fields) = bob.asked().ok()?;
+            assert!(!fields.contains(&("commitLogOffset".to_owned(), place(&anns))), "{fields:?}");
+        }
+        Some(())
+    });
+    let verdict = [
+        ("topic", "Bob"),
+        ("producerGroup", "Paying"),
+        ("tranStateTableOffset", anns.field("queueOffset")),
+        ("commitLogOffset", &place(&anns)),
+        ("commitOrRollback", "8"),
+    ];
+    let refused = expect(REFUSED, || ask(&master, &users[1], Code::END_TRANSACTION, &verdict, ""));
+    assert!(refused.remark.contains("Topic:Ann"), "{refused:?}");
 }
 
 #[test]
@@ -256,6 +301,11 @@ impl Rig {
                 ),
                 ("logLevel", "debug".to_owned()),
             ];
+            if role == "brokers" {
+                settings.extend(
+                    ["transactionCheckInterval", "transactionTimeOut"].map(|key| (key, "100".to_owned())),
+                );
+            }
             for (key, name, text) in &texts {
                 let path = files.path().join(format!("{role}.{name}"));
                 fs::write(&path, text).expect("a file in our own folder");

@@ -54,6 +54,8 @@ pub enum Asked {
     Busy,
     /// There are none.
     Nobody,
+    /// None has the right to hear this one.
+    Forbidden,
 }
 
 struct Member {
@@ -244,12 +246,23 @@ impl Clients {
     }
 
     /// Sends a request to a member of a producer group, to each in its turn, or to the next one that has room for it.
-    pub fn ask_producer(&self, group: &str, turn: usize, encode: impl Fn(&mut Vec<u8>)) -> Asked {
+    /// Only members whose connection `may` hear it count.
+    pub fn ask_producer(
+        &self,
+        group: &str,
+        turn: usize,
+        may: impl Fn(u64) -> bool,
+        encode: impl Fn(&mut Vec<u8>),
+    ) -> Asked {
         let inner = self.inner.lock();
         let Some(members) = inner.producers.get(group).filter(|members| !members.is_empty()) else {
             return Asked::Nobody;
         };
-        let mut from_turn = members.values().cycle().skip(turn % members.len()).take(members.len());
+        let members: Vec<_> = members.values().filter(|member| may(member.peer)).collect();
+        if members.is_empty() {
+            return Asked::Forbidden;
+        }
+        let mut from_turn = members.iter().cycle().skip(turn % members.len()).take(members.len());
         if from_turn.any(|member| member.mailbox.send(&encode)) { Asked::Heard } else { Asked::Busy }
     }
 

@@ -132,6 +132,12 @@ impl Round {
                     self.heard.insert(group);
                     continue;
                 }
+                // Its producers may have the right to other topics. The half was read, so it counts for the rate.
+                Asked::Forbidden => {
+                    sent += 1;
+                    self.missed.insert(group);
+                    continue;
+                }
                 Asked::Busy => postponed.push(physical),
                 Asked::Nobody => _ = self.missed.insert(group.clone()),
             }
@@ -174,7 +180,9 @@ pub(super) fn ask(broker: &Broker, group: &str, physical: u64, turn: usize) -> O
         broker_name: broker.config.name.as_str().into(),
     };
     let head = CommandHead::request(Serialization::Json, RequestCode::CHECK_TRANSACTION_STATE.0, 0).oneway();
-    Some(broker.clients.ask_producer(group, turn, |out| frame::encode(out, &head, &question, &half)))
+    let (topic, _) = park::target(&record)?;
+    let may = |connection| crate::admission::may_decide(broker, connection, topic);
+    Some(broker.clients.ask_producer(group, turn, may, |out| frame::encode(out, &head, &question, &half)))
 }
 
 /// Returns the record as if it were in the topic that it is for.

@@ -24,6 +24,8 @@ impl Audit {
     /// Writes the line.
     pub fn finish(self, result: &str) {
         let Audit { user, from, request, resource } = self;
+        // In capitals, SYSTEM_ERROR would turn up in every search for the level ERROR.
+        let result = result.to_ascii_lowercase();
         info!(target: "audit", user, %from, request, resource, result, "change");
     }
 }
