@@ -49,7 +49,8 @@ fn main() -> ExitCode {
 
 /// Runs the checks against a cluster and says whether all went well.
 fn pass(name: &str) -> bool {
-    acceptance::passes(name, SETTINGS, |name_server| {
+    acceptance::passes_on(name, SETTINGS, |cluster| {
+        let (name_server, inner) = (&cluster.name_server(0), cluster.inner_user());
         let mut passed = true;
         for (_, group, clients) in chosen_runs(name) {
             println!("{name}, {group}:");
@@ -57,6 +58,7 @@ fn pass(name: &str) -> bool {
             let checks = Command::new(here().join("run"))
                 .args(["--namesrv", name_server, "--client", &clients, "--group", &group])
                 .args(["--patience", PATIENCE_MS])
+                .env("CLIENTS_USER", format!("{}:{}", inner.user, inner.secret.expose()))
                 .args(only)
                 .status();
             passed &= checks.is_ok_and(|status| status.success());

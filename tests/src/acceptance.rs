@@ -20,8 +20,13 @@ use crate::wait::until;
 /// # Panics
 /// When there is no such example, or it does not start.
 pub fn passes(name: &str, settings: &[(&str, &str)], check: impl FnOnce(&str) -> bool) -> bool {
+    passes_on(name, settings, |cluster| check(&cluster.name_server(0)))
+}
+
+/// As [`passes`], for checks that need more of the cluster than an address.
+pub fn passes_on(name: &str, settings: &[(&str, &str)], check: impl FnOnce(&Cluster) -> bool) -> bool {
     let mut cluster = Cluster::of(&manifest(name, settings));
-    let check = || check(&cluster.name_server(0));
+    let check = || check(&cluster);
     let every = Duration::from_secs(setting("KILL_MASTER_EVERY", 0));
     let passed = if every.is_zero() { check() } else { while_masters_die(&cluster, every, check) };
     if cluster.shape().1 > 1 {

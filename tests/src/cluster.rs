@@ -13,6 +13,7 @@ use protocol::bodies::route::MASTER_ID;
 use protocol::codes::RequestCode;
 use protocol::json::JsonBody;
 use protocol::requests::Fields;
+use protocol::signature::Credentials;
 use rustix::process::Signal;
 use tempfile::TempDir;
 
@@ -167,6 +168,13 @@ impl Cluster {
         }
         let root = PathBuf::from(format!("/proc/{}/root", self.gantry.id()));
         root.join(inside.strip_prefix("/").unwrap_or(&inside))
+    }
+
+    /// Returns the user as whom its members call each other.
+    pub fn inner_user(&self) -> Credentials {
+        let file = self.data().join(format!("{}-access/inner-users", self.name));
+        let lines = fs::read_to_string(file).expect("every cluster has an inner user");
+        Credentials::parse_lines(&lines).expect("lines of name:secret").remove(0)
     }
 
     /// Returns the `gantry up` process itself.

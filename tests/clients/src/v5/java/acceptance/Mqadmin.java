@@ -267,17 +267,20 @@ final class Mqadmin {
 
     /** One story: each command reads back what those before it did. */
     private void accessControl() {
-        String why = "no access control";
-        mayBeRefused(why, "createUser -b $B -u $G -p first -t Normal", "create user to $B success");
-        mayBeRefused(why, "listUser -b $B", "^$G .*Normal enable");
-        mayBeRefused(why, "updateUser -b $B -u $G -p second", "update user to $B success");
-        mayBeRefused(why, "getUser -b $B -u $G", "^$G second Normal");
-        mayBeRefused(why, "createAcl -b $B -s User:$G -r Topic:$T -a Pub,Sub -d Allow", "create acl to $B success");
-        mayBeRefused(why, "listAcl -b $B", "^User:$G .*Topic:$T .*Allow");
-        mayBeRefused(why, "updateAcl -b $B -s User:$G -r Topic:$T -a Pub,Sub -d Deny", "update acl to $B success");
-        mayBeRefused(why, "getAcl -b $B -s User:$G", "^User:$G .*Topic:$T .*Deny");
-        mayBeRefused(why, "deleteAcl -b $B -s User:$G", "delete acl to $B success");
-        mayBeRefused(why, "deleteUser -b $B -u $G", "delete user to $B success");
+        prints("createUser -b $B -u $G -p first -t Normal", "create user to $B success");
+        prints("listUser -b $B", "^$G .*Normal enable");
+        prints("updateUser -b $B -u $G -p second", "update user to $B success");
+        prints("getUser -b $B -u $G", "^$G second Normal");
+        prints("createAcl -b $B -s User:$G -r Topic:$T -a Pub,Sub -d Allow", "create acl to $B success");
+        prints("listAcl -b $B", "^User:$G .*Topic:$T .*Allow");
+        prints("updateAcl -b $B -s User:$G -r Topic:$T -a Pub,Sub -d Deny", "update acl to $B success");
+        prints("getAcl -b $B -s User:$G", "^User:$G .*Topic:$T .*Deny");
+        prints("deleteAcl -b $B -s User:$G", "delete acl to $B success");
+        prints("deleteUser -b $B -u $G", "delete user to $B success");
+    }
+
+    private void prints(String line, String pattern) {
+        check(line.split(" ")[0], t -> t.prints(line, pattern));
     }
 
     private void mayBeRefused(String reason, String line, String pattern) {

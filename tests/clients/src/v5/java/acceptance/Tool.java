@@ -11,6 +11,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import org.apache.rocketmq.acl.common.AclClientRPCHook;
+import org.apache.rocketmq.acl.common.SessionCredentials;
 import org.apache.rocketmq.client.consumer.DefaultMQPushConsumer;
 import org.apache.rocketmq.client.producer.DefaultMQProducer;
 import org.apache.rocketmq.client.producer.SendResult;
@@ -40,7 +42,10 @@ final class Tool {
     private static final class Startup extends MQAdminStartup {
         static void run(String[] arguments) {
             SUB_COMMANDS.clear();
-            main0(arguments, null);
+            // Users are administered by a super user even while access control is off.
+            String[] user = System.getenv().getOrDefault("CLIENTS_USER", "").split(":", 2);
+            boolean signs = user.length == 2 && arguments[0].matches(".*(User|Acl)");
+            main0(arguments, signs ? new AclClientRPCHook(new SessionCredentials(user[0], user[1])) : null);
         }
     }
 
