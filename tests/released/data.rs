@@ -1,5 +1,5 @@
-//! What is in a cluster, a line each: queues with the sum of their messages' bytes, committed offsets; and what its members
-//! can be asked: requests, metrics.
+//! What is in a cluster, a line each: queues with the sum of their messages' bytes, committed offsets, users; and what
+//! its members can be asked: requests, metrics.
 
 use std::collections::BTreeSet;
 use std::io::{Error, Result};
@@ -20,6 +20,7 @@ pub fn of(cluster: &Cluster) -> BTreeSet<String> {
         let mut master = Talk::connect(&cluster.broker(group)).unwrap();
         queues(&mut master, group, &mut lines).unwrap();
         offsets(&mut master, group, &mut lines).unwrap();
+        users(&mut master.signing(Some(cluster.inner_user())), group, &mut lines).unwrap();
     }
     let members = [
         ("broker", cluster.broker(0), cluster.broker_member(0)),
@@ -71,6 +72,16 @@ fn offsets(master: &mut Talk, group: u32, lines: &mut BTreeSet<String>) -> Resul
     for (consumers, queues) in table["offsetTable"].as_object().unwrap() {
         let queues = queues.as_object().unwrap().iter();
         lines.extend(queues.map(|(queue, offset)| format!("offset {group} {consumers} {queue}: {offset}")));
+    }
+    Ok(())
+}
+
+/// Passwords are among the lines: they show only if their seals still open.
+fn users(master: &mut Talk, group: u32, lines: &mut BTreeSet<String>) -> Result<()> {
+    for (word, code) in [("user", RequestCode::LIST_USER), ("rights", RequestCode::LIST_ACL)] {
+        // An empty list has no body.
+        let all = json::parse(&master.call(code, &Fields(&[]), b"")?.body).unwrap_or_default();
+        lines.extend(all.as_array().into_iter().flatten().map(|one| format!("{word} {group} {one}")));
     }
     Ok(())
 }
