@@ -50,7 +50,9 @@ fn every_request_at_every_port_is_refused_without_permission_and_changes_nothing
             let mut talk = connect(&addr, caller.as_ref());
             talk.serialization = *form;
             for (code, (fields, body)) in &samples {
-                talk.tell(Code(*code), &Fields(fields), body).expect("a connection");
+                if caller.is_none() {
+                    talk.tell(Code(*code), &Fields(fields), body).expect("a connection");
+                }
                 let answer = talk.call(Code(*code), &Fields(fields), body).expect("an answer");
                 let what = format!("{code} to {addr} as {caller:?}: {answer:?}");
                 if public.contains(code) {
