@@ -68,7 +68,7 @@ pub struct Config {
     /// `keepAliveMillis`: silence before a client is pinged, and its time for the answer or for a handshake. Default
     /// 30000, 100 to 3600000.
     pub keep_alive: Duration,
-    /// `maxConnectionAgeMillis`: clients are asked to reconnect after this time, plus up to a fifth; 0 for never.
+    /// `maxConnectionAgeMillis`: Java clients are asked to reconnect after this time, plus up to a fifth; 0 for never.
     /// Default 1800000, 0 to 2592000000.
     pub max_connection_age: Duration,
     /// `shutdownDelayMillis`: how long it serves on after SIGTERM while it reports not ready. Default 0, 0 to 600000.

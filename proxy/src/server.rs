@@ -37,6 +37,8 @@ pub struct Connection {
     pub bytes: Arc<Budget>,
     /// Set off when it has ended, or is about to.
     pub closing: Shutdown,
+    /// Its client may not reopen a telemetry stream that has ended, so it is not closed for its age.
+    pub is_pinned: AtomicBool,
     was_used: AtomicBool,
 }
 
@@ -94,6 +96,7 @@ async fn drive(Accepted { stream, kind, addr, source }: Accepted, proxy: &Arc<Pr
             .bytes
             .share("a quarter of maxBufferedBytes per connection", config.max_buffered_bytes / 4),
         closing: Shutdown::new(),
+        is_pinned: AtomicBool::new(false),
         was_used: AtomicBool::new(false),
     });
     let service = service_fn(|request| {
@@ -146,7 +149,7 @@ impl Connection {
             return std::future::pending().await;
         }
         sleep(age + age / 5000 * (RandomState::new().hash_one(self.addr) % 1000) as u32).await;
-        while self.proxy.renewals.depend_on(self) {
+        while self.is_pinned.load(Relaxed) || self.proxy.renewals.depend_on(self) {
             sleep(self.proxy.config.push_invisible).await;
         }
     }

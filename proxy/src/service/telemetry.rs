@@ -74,6 +74,7 @@ async fn listen(call: &Call, mut reader: Reader, stream: &Arc<Stream>, rpc: Rpc)
         match command.command {
             Some(Command::Settings(mut given)) => {
                 let profile = Box::pin(settings::agree(call, &mut given)).await?;
+                call.connection.is_pinned.fetch_or(profile.listing.connection.language != "JAVA", Relaxed);
                 call.proxy().sessions.on_settings(call, stream, profile)?;
                 stream.send(Command::Settings(given))?;
                 call.proxy().counters.record(rpc, &ok(), None);
