@@ -23,7 +23,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("namesrv", &["protocol", "access", "remoting", "daemon"]),
     ("controller", &["protocol", "access", "remoting", "daemon"]),
     ("broker", &["protocol", "access", "remoting", "store", "replication", "client", "daemon"]),
-    ("proxy", &["protocol", "access", "remoting", "client", "daemon"]),
+    ("proxy", &["protocol", "access", "tls", "remoting", "client", "daemon"]),
     ("members", &["protocol", "planner", "client"]),
     ("console", &["protocol", "access", "manifest", "planner", "client", "members", "daemon"]),
     ("operator", &["manifest", "planner", "client", "members", "daemon"]),

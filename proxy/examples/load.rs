@@ -1,0 +1,286 @@
+//! Load for any RocketMQ gRPC endpoint; each scenario prints one line of JSON. `tests/grpc/bars` runs them.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use bytes::Bytes;
+use clap::{Parser, Subcommand};
+use futures::future::try_join_all;
+use parking_lot::Mutex;
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::requests::Fields;
+use proxy::grpc::client::Channel;
+use proxy::time::duration;
+use proxy::v2::receive_message_response::Content;
+use proxy::v2::*;
+use serde_json::{Value, json};
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+static BODY: [u8; 1024] = [b'x'; 1024];
+/// Half of the broker's `popPollingSize`.
+const PER_GROUP: usize = 500;
+/// The SDKs' request timeout.
+const TIMEOUT: Duration = Duration::from_secs(3);
+
+#[derive(Parser)]
+struct Arguments {
+    /// host:port
+    endpoint: String,
+    /// The process whose CPU time and memory are reported.
+    pid: u32,
+    #[command(subcommand)]
+    scenario: Scenario,
+}
+
+#[derive(Subcommand)]
+enum Scenario {
+    /// Sends 1 KiB messages to the topic Load.
+    Send { in_flight: usize, seconds: u64 },
+    /// The same with one in flight, to an endpoint that is a broker.
+    Direct { seconds: u64 },
+    /// Keeps receives waiting on the empty topic Idle, 500 per connection and group, and sends over the same connections.
+    Wait { receives: usize, seconds: u64 },
+    /// Sends to and receives from the topic Ledger until standard input ends; fails if a message is lost or a receive fails.
+    Ledger,
+}
+
+#[tokio::main(flavor = "current_thread")]
+async fn main() -> Result<()> {
+    let Arguments { endpoint, pid, scenario } = Arguments::parse();
+    let report = match scenario {
+        Scenario::Send { in_flight, seconds } => {
+            let channel = Channel::connect(&endpoint, "load").await?;
+            measure(pid, in_flight, seconds, async |number| send(&channel, "Load", number).await).await?
+        }
+        Scenario::Direct { seconds } => direct(&endpoint, pid, seconds).await?,
+        Scenario::Wait { receives, seconds } => wait(&endpoint, pid, receives, seconds).await?,
+        Scenario::Ledger => ledger(&endpoint).await?,
+    };
+    println!("{report}");
+    Ok(())
+}
+
+async fn measure(
+    pid: u32,
+    in_flight: usize,
+    seconds: u64,
+    send: impl AsyncFn(u64) -> Result<()>,
+) -> Result<Value> {
+    let (cpu, end, numbers) =
+        (cpu_us(pid)?, Instant::now() + Duration::from_secs(seconds), AtomicU64::new(0));
+    let sender = async |_| {
+        let mut times = Vec::new();
+        while times.is_empty() || Instant::now() < end {
+            let begun = Instant::now();
+            send(numbers.fetch_add(1, Relaxed)).await?;
+            times.push(begun.elapsed().as_micros() as u64);
+        }
+        anyhow::Ok(times)
+    };
+    let mut times = try_join_all((0..in_flight).map(&sender)).await?.concat();
+    times.sort_unstable();
+    let status = std::fs::read_to_string(format!("/proc/{pid}/status"))?;
+    let resident_kib: u64 =
+        status.split_whitespace().skip_while(|word| *word != "VmRSS:").nth(1).context("no VmRSS")?.parse()?;
+    Ok(json!({
+        "sends": times.len(),
+        "p50_us": times[times.len() / 2],
+        "p99_us": times[times.len() * 99 / 100],
+        "cpu_us_per_send": (cpu_us(pid)? - cpu) / times.len() as u64,
+        "resident_mib": resident_kib / 1024,
+    }))
+}
+
+/// Linux counts user and system time in hundredths of a second.
+fn cpu_us(pid: u32) -> Result<u64> {
+    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat"))?;
+    let times = stat.rsplit_once(')').context("no process name")?.1.split_whitespace().skip(11).take(2);
+    times.map(|ticks| Ok(ticks.parse::<u64>()? * 10_000)).sum()
+}
+
+async fn direct(broker: &str, pid: u32, seconds: u64) -> Result<Value> {
+    let client = client::Client::connect(broker, Default::default()).await?;
+    let send = async |number| {
+        let id = format!("UNIQ_KEY\u{1}{number:034}");
+        let fields = [
+            ("a", "Load"),
+            ("b", "Load"),
+            ("c", "Load"),
+            ("d", "1"),
+            ("e", "0"),
+            ("f", "0"),
+            ("g", "0"),
+            ("h", "0"),
+            ("i", &id),
+        ];
+        let response = client.call(RequestCode::SEND_MESSAGE_V2, &Fields(&fields), &BODY, TIMEOUT).await?;
+        ensure!(response.code == ResponseCode::SUCCESS, "{response:?}");
+        Ok(())
+    };
+    measure(pid, 1, seconds, send).await
+}
+
+async fn wait(endpoint: &str, pid: u32, receives: usize, seconds: u64) -> Result<Value> {
+    let (mut channels, mut waiting) = (Vec::new(), JoinSet::<Result<()>>::new());
+    let begun = tokio::time::Instant::now();
+    for number in 0..receives {
+        let group = format!("Idle-{}", number / PER_GROUP);
+        if number % PER_GROUP == 0 {
+            channels.push(Channel::connect(endpoint, &group).await?);
+        }
+        let channel = channels[number / PER_GROUP].clone();
+        if number % 20 == 0 {
+            // Spread out as real consumers are, and never ahead of the proxy.
+            send(&channel, "Load", 0).await?;
+            tokio::time::sleep_until(begun + Duration::from_secs(15) * number as u32 / receives as u32).await;
+        }
+        waiting.spawn(async move {
+            loop {
+                receive(&channel, "Idle", &group).await?;
+            }
+        });
+    }
+    let send = async |number| send(&channels[number as usize % channels.len()], "Load", number).await;
+    let report = measure(pid, 1, seconds, send).await;
+    waiting.try_join_next().transpose()?.transpose()?;
+    report
+}
+
+#[derive(Default)]
+struct Ledger {
+    acknowledged: Vec<u64>,
+    received: HashSet<u64>,
+    repeats: u64,
+    failed_attempts: u64,
+    failed_sends: u64,
+    failed_acks: u64,
+    receive_errors: Vec<String>,
+}
+
+async fn ledger(endpoint: &str) -> Result<Value> {
+    let (channel, ledger) = (Channel::connect(endpoint, "ledger").await?, Arc::<Mutex<Ledger>>::default());
+    let (is_over, mut tasks) = (Arc::new(AtomicBool::new(false)), JoinSet::new());
+    for first in 0..4 {
+        tokio::spawn(consume(channel.clone(), ledger.clone()));
+        tasks.spawn(produce(channel.clone(), first << 32, ledger.clone(), is_over.clone()));
+    }
+    tokio::task::spawn_blocking(|| std::io::read_to_string(std::io::stdin())).await??;
+    is_over.store(true, Relaxed);
+    tasks.join_all().await;
+    let lost = |ledger: &Ledger| {
+        ledger.acknowledged.iter().filter(|number| !ledger.received.contains(number)).count()
+    };
+    let end = Instant::now() + Duration::from_secs(90);
+    while lost(&ledger.lock()) > 0 && Instant::now() < end {
+        sleep(Duration::from_millis(200)).await;
+    }
+    let ledger = ledger.lock();
+    let report = json!({
+        "acknowledged": ledger.acknowledged.len(),
+        "lost": lost(&ledger),
+        "repeats": ledger.repeats,
+        "failed_attempts": ledger.failed_attempts,
+        "failed_sends": ledger.failed_sends,
+        "failed_acks": ledger.failed_acks,
+        "receive_errors": ledger.receive_errors,
+    });
+    ensure!(
+        !ledger.acknowledged.is_empty() && lost(&ledger) == 0 && ledger.receive_errors.is_empty(),
+        "{report}"
+    );
+    Ok(report)
+}
+
+/// Tries each message three times, as the SDKs do.
+async fn produce(mut channel: Channel, first: u64, ledger: Arc<Mutex<Ledger>>, is_over: Arc<AtomicBool>) {
+    channel.timeout = TIMEOUT;
+    'messages: for number in (first..).take_while(|_| !is_over.load(Relaxed)) {
+        sleep(Duration::from_millis(if cfg!(debug_assertions) { 50 } else { 2 })).await;
+        for _ in 0..3 {
+            if send(&channel, "Ledger", number).await.is_ok() {
+                ledger.lock().acknowledged.push(number);
+                continue 'messages;
+            }
+            ledger.lock().failed_attempts += 1;
+        }
+        ledger.lock().failed_sends += 1;
+    }
+}
+
+async fn consume(channel: Channel, ledger: Arc<Mutex<Ledger>>) {
+    loop {
+        if let Err(error) = consume_once(&channel, &ledger).await {
+            ledger.lock().receive_errors.push(error.to_string());
+            sleep(Duration::from_secs(1)).await;
+        }
+    }
+}
+
+async fn consume_once(channel: &Channel, ledger: &Mutex<Ledger>) -> Result<()> {
+    let mut entries = Vec::new();
+    for system in receive(channel, "Ledger", "Ledger").await? {
+        let mut ledger = ledger.lock();
+        ledger.repeats += u64::from(!ledger.received.insert(system.message_id.parse()?));
+        entries.push(AckMessageEntry {
+            receipt_handle: system.receipt_handle().into(),
+            message_id: system.message_id,
+            lite_topic: None,
+        });
+    }
+    if !entries.is_empty() {
+        let acked: AckMessageResponse = channel
+            .call("AckMessage", AckMessageRequest { topic: name("Ledger"), group: name("Ledger"), entries })
+            .await?;
+        ledger.lock().failed_acks += u64::from(acked.status.is_none_or(|status| status.code() != Code::Ok));
+    }
+    Ok(())
+}
+
+async fn send(channel: &Channel, topic: &str, number: u64) -> Result<()> {
+    let system = SystemProperties {
+        message_id: format!("{number:034}"),
+        born_host: "load".into(),
+        ..Default::default()
+    };
+    let message = Message {
+        topic: name(topic),
+        system_properties: Some(system),
+        body: Bytes::from_static(&BODY),
+        ..Default::default()
+    };
+    let response: SendMessageResponse =
+        channel.call("SendMessage", SendMessageRequest { messages: vec![message] }).await?;
+    let status = response.status.unwrap_or_default();
+    ensure!(status.code() == Code::Ok, "{status:?}");
+    Ok(())
+}
+
+async fn receive(channel: &Channel, topic: &str, group: &str) -> Result<Vec<SystemProperties>> {
+    let request = ReceiveMessageRequest {
+        group: name(group),
+        message_queue: Some(MessageQueue { topic: name(topic), ..Default::default() }),
+        batch_size: 32,
+        invisible_duration: Some(duration(10_000)),
+        ..Default::default()
+    };
+    let mut messages = Vec::new();
+    for part in channel.start("ReceiveMessage", request).await?.all::<ReceiveMessageResponse>().await? {
+        match part.content {
+            Some(Content::Status(status)) => {
+                ensure!(matches!(status.code(), Code::Ok | Code::MessageNotFound), "{status:?}")
+            }
+            Some(Content::Message(message)) => messages.extend(message.system_properties),
+            _ => {}
+        }
+    }
+    Ok(messages)
+}
+
+fn name(name: &str) -> Option<Resource> {
+    Some(Resource { name: name.into(), ..Default::default() })
+}

@@ -1,0 +1,10 @@
+//! A proxy in this process between a bare gRPC client and scripted servers. Real SDKs and brokers: `tests/grpc`.
+#![allow(clippy::unwrap_used)]
+
+mod clients;
+mod connections;
+mod receiving;
+mod rights;
+mod scripted;
+mod sending;
+mod world;
