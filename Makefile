@@ -46,6 +46,9 @@ chaos: ## the rings `wire`, `crash`, `replication`, `waiting`, `failover`, `migr
 	  FAILOVER_MESSAGES=3500 FAILOVER_USERS=200 cargo test --workspace --test failover -- --nocapture --test-threads 1
 	FEATURES_SEEDS=10000 LOST_MASTERS=20 cargo test --package broker --test features --test lost_master -- --nocapture
 	MIGRATE_FROM=5.3,4.9 MIGRATE_RATE=2000 MIGRATE_ROUTE_SECONDS=6 cargo test --workspace --test migrate -- --nocapture --include-ignored --test-threads 1
+	cargo test --workspace --no-run
+	tests/grpc/check gantry
+	tests/grpc/check failovers 50
 	POP_SEEDS=3000 cargo test --package broker --test pop
 	MODEL_SEEDS=2000 FIELDS=all cargo test --package planner --test model --test fields -- --nocapture
 	@tests/setup e2e

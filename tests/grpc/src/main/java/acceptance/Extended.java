@@ -1,0 +1,123 @@
+package acceptance;
+
+import static acceptance.Env.eq;
+import static acceptance.Env.message;
+import static acceptance.Env.ok;
+import static acceptance.Env.take;
+import static acceptance.Env.texts;
+import static acceptance.Env.until;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import org.apache.rocketmq.client.apis.StaticSessionCredentialsProvider;
+import org.apache.rocketmq.client.apis.consumer.FilterExpression;
+import org.apache.rocketmq.client.apis.producer.Producer;
+import org.apache.rocketmq.client.consumer.DefaultLitePullConsumer;
+import org.apache.rocketmq.common.message.MessageClientExt;
+import org.apache.rocketmq.remoting.protocol.body.CMResult;
+import org.apache.rocketmq.remoting.protocol.body.Connection;
+
+/** What a cluster of Apache RocketMQ 5.3.3 does not offer. */
+final class Extended {
+    private Extended() {
+    }
+
+    static void register(Registry r) {
+        r.add("clients-listed", Extended::listed);
+        r.add("clients-asked", Extended::asked);
+        r.add("priority-order", Extended::priority);
+        r.add("lite", Extended::lite);
+    }
+
+    private static Set<Connection> members(Env e, String group, int count) throws Exception {
+        until(60000, count + " members", () -> e.target.admin().examineConsumerConnectionInfo(group).getConnectionSet().size() == count);
+        return e.target.admin().examineConsumerConnectionInfo(group).getConnectionSet();
+    }
+
+    /** Administration sees gRPC clients; a consumer that pulls in the same group leaves no queue to them. */
+    private static void listed(Env e) throws Exception {
+        String topic = e.topic("NORMAL");
+        String group = e.group();
+        e.producer(topic);
+        var first = e.simple(group, Map.of(topic, new FilterExpression("A")), Env.POLL);
+        e.simple(group, Map.of(topic, new FilterExpression("A")), Env.POLL);
+        eq("JAVA", members(e, group, 2).iterator().next().getLanguage().name(), "language");
+        var admin = e.target.admin();
+        eq("A", admin.examineConsumerConnectionInfo(group).getSubscriptionTable().get(topic).getSubString(), "filter");
+        eq(Set.of(group), admin.queryTopicConsumeByWho(topic).getGroupList(), "groups of the topic");
+        eq(1, admin.examineProducerConnectionInfo(topic, topic).getConnectionSet().size(), "producers");
+        first.close();
+        members(e, group, 1);
+
+        DefaultLitePullConsumer pulling = new DefaultLitePullConsumer(group);
+        pulling.setNamesrvAddr(e.target.namesrv);
+        pulling.subscribe(topic, "A");
+        pulling.start();
+        e.closing(pulling::shutdown);
+        int queues = pulling.fetchMessageQueues(topic).size();
+        until(60000, "all queues at the pulling consumer", () -> pulling.assignment().size() == queues);
+        members(e, group, 2);
+    }
+
+    private static void asked(Env e) throws Exception {
+        String topic = e.topic("NORMAL");
+        String group = e.group();
+        Sink sink = new Sink();
+        e.push(group, topic, sink);
+        e.producer(topic).send(message(topic, "twice").setKeys("k").build());
+        sink.await(1, 60000);
+        String id = members(e, group, 1).iterator().next().getClientId();
+        var admin = e.target.admin();
+        var info = admin.getConsumerRunningInfo(group, id, true);
+        eq(topic, info.getSubscriptionSet().first().getTopic(), "subscription");
+        ok(info.getJstack().contains("check-clients-asked"), "the stack trace lacks this thread: " + Env.cut(info.getJstack()));
+        var stored = (MessageClientExt) admin.queryMessage(topic, "k", 1, 0, Long.MAX_VALUE).getMessageList().get(0);
+        eq(CMResult.CR_SUCCESS, admin.consumeMessageDirectly(group, id, topic, stored.getOffsetMsgId()).getConsumeResult(), "result");
+        eq(List.of("twice", "twice"), sink.texts(), "deliveries");
+    }
+
+    /** For the cluster of `check secured`, where the user app may use the topic and the group Mine, and not the topic Other. */
+    static void signed(Env e) throws Exception {
+        var settings = e.settings().enableSsl(true).setRequestTimeout(Duration.ofSeconds(30));
+        var producers = Env.SDK.newProducerBuilder().setTopics("Mine");
+        Env.refused(40100, "no credentials", () -> producers.setClientConfiguration(settings.build()).build());
+        settings.setCredentialProvider(new StaticSessionCredentialsProvider("app", "wrong"));
+        Env.refused(40100, "a wrong password", () -> producers.setClientConfiguration(settings.build()).build());
+        settings.setCredentialProvider(new StaticSessionCredentialsProvider("app", System.getenv("APP_PASSWORD")));
+        Producer p = e.closing(producers.setClientConfiguration(settings.build()).build());
+        Env.refused(40100, "another topic", () -> p.send(Env.plain("Other", "x")));
+        p.send(Env.plain("Mine", "signed"));
+        var consumer = e.closing(Env.SDK.newSimpleConsumerBuilder().setClientConfiguration(settings.build()).setConsumerGroup("Mine")
+            .setAwaitDuration(Env.POLL).setSubscriptionExpressions(Map.of("Mine", FilterExpression.SUB_ALL)).build());
+        eq(List.of("signed"), texts(take(consumer, 1, 60000)), "messages");
+    }
+
+    /** Holds for one broker group. */
+    private static void priority(Env e) throws Exception {
+        String topic = e.topic("PRIORITY");
+        Producer p = e.producer(topic);
+        for (int priority : new int[] {1, 3, 0, 2}) {
+            p.send(message(topic, "p" + priority).setPriority(priority).build());
+        }
+        eq(List.of("p3", "p2", "p1", "p0"), texts(take(e.simple(e.group(), topic), 4, 60000)), "order");
+    }
+
+    /** A lite topic delivers nothing more until the last message is acknowledged, so the second round proves the first ack. */
+    private static void lite(Env e) throws Exception {
+        String topic = e.topic("LITE");
+        String group = e.group(c -> c.setAttributes(Map.of("+lite.bind.topic", topic)));
+        Producer p = e.producer(topic);
+        Sink sink = new Sink();
+        e.closing(Env.SDK.newLitePushConsumerBuilder().setClientConfiguration(e.settings().build()).setConsumerGroup(group)
+            .bindTopic(topic).setMessageListener(sink).build()).subscribeLite("mine");
+        for (int round = 1; round <= 2; round++) {
+            p.send(message(topic, "other").setLiteTopic("other").build());
+            p.send(message(topic, "m" + round).setLiteTopic("mine").build());
+            eq(Optional.of("mine"), sink.await(round, 50000).get(round - 1).message.getLiteTopic(), "lite topic");
+        }
+        eq(List.of("m1", "m2"), sink.texts(), "messages");
+    }
+}
