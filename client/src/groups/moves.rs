@@ -295,6 +295,9 @@ async fn planned_at(
     if requests::settings(client, &wish.group).await?.is_none() {
         return Ok(None);
     }
+    if wish.queue_id.is_some() || matches!(wish.goal, Goal::Offset(_)) {
+        requests::check_resets_by_offset(client, &wish.group).await?;
+    }
     if is_broadcasting(client, &wish.group).await? {
         return Ok(Some(Err(MoveError::Broadcasting(wish.group.clone()))));
     }

@@ -45,6 +45,13 @@ pub async fn settings(client: &Client, group: &str) -> Result<Option<Subscriptio
     }
 }
 
+/// Fails at a broker of RocketMQ 4, which would take [`Target::Offset`] for the beginning of all queues. It is known by
+/// its lack of request 352.
+pub async fn check_resets_by_offset(client: &Client, group: &str) -> Result<(), RequestError> {
+    let asked = Asked { client, code: RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, timeout: TIMEOUT };
+    asked.success(&GroupName { group: group.into() }, &[]).await.map(drop)
+}
+
 /// Deletes a group with its offsets (207).
 pub async fn delete(client: &Client, group: &str) -> Result<(), RequestError> {
     let header = DeleteSubscriptionGroup { group_name: group.into(), clean_offset: true };
