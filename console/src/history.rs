@@ -1,6 +1,6 @@
 //! The last hour of rates and lag, in memory. But for `now_ms` pure.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 
 const KEPT_MS: i64 = 3_600_000;
 /// Samples that come sooner after the last are dropped, which bounds a series.
@@ -48,6 +48,28 @@ impl History {
     }
 }
 
+/// When each broker group last had so many members. Name servers forget a broker that dies, and a cluster
+/// that has lost a whole group would look complete.
+#[derive(Default)]
+pub struct Roll(BTreeMap<(String, usize), i64>);
+
+impl Roll {
+    /// Takes the number of members by group, and says which groups had more within the last hour.
+    pub fn missing(&mut self, members: &BTreeMap<&str, usize>, now_ms: i64) -> Vec<String> {
+        self.0.retain(|_, seen_ms| now_ms - *seen_ms < KEPT_MS);
+        self.0.extend(members.iter().map(|(group, count)| (((*group).to_owned(), *count), now_ms)));
+        let most: BTreeMap<&str, usize> =
+            self.0.keys().map(|(group, count)| (group.as_str(), *count)).collect();
+        let fewer = |(group, most)| {
+            let now = members.get(group).copied().unwrap_or(0);
+            (now < most).then(|| {
+                format!("{group}: registered brokers fell from {most} to {now} within the last hour")
+            })
+        };
+        most.into_iter().filter_map(fewer).collect()
+    }
+}
+
 /// Returns how fast a counter grows per second. Across a gap, or where it falls, that is not known.
 pub fn per_second(counter: &[Point]) -> Vec<Point> {
     let rate = |pair: &[Point]| {
@@ -64,6 +86,14 @@ pub fn now_ms() -> i64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_group_that_vanishes_is_missed_for_an_hour() {
+        let (mut roll, rest) = (Roll::default(), [("a", 2)].into());
+        assert!(roll.missing(&[("a", 1), ("b", 2)].into(), 0).is_empty());
+        assert_eq!(roll.missing(&rest, 1), ["b: registered brokers fell from 2 to 0 within the last hour"]);
+        assert!(roll.missing(&rest, KEPT_MS).is_empty());
+    }
 
     #[test]
     fn history_is_bounded_in_points_and_series() {

@@ -12,7 +12,7 @@ use client::{Connections, Credentials};
 use protocol::bodies::cluster_info::ClusterInfo;
 use tokio::sync::Semaphore;
 
-use crate::history::{History, Point, Series, now_ms};
+use crate::history::{History, Point, Roll, Series, now_ms};
 use crate::problem::{Problem, Result};
 
 pub mod brokers;
@@ -37,6 +37,7 @@ pub struct Reader {
     turns: Rc<Semaphore>,
     /// Of all identities. A series is shown only beside the answer that feeds it.
     history: Rc<RefCell<History>>,
+    roll: Rc<RefCell<Roll>>,
 }
 
 /// What the name servers know of brokers.
@@ -52,6 +53,7 @@ impl Reader {
             routes,
             cache: Default::default(),
             turns: Rc::new(Semaphore::new(MAX_QUESTIONS)),
+            roll: Rc::default(),
             history: Rc::default(),
         }
     }
@@ -60,6 +62,7 @@ impl Reader {
         Reader {
             turns: self.turns.clone(),
             history: self.history.clone(),
+            roll: self.roll.clone(),
             ..Reader::new(self.routes.signed_by(user))
         }
     }

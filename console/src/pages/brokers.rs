@@ -52,7 +52,7 @@ pub async fn show(visit: &Visit, group: &str, id: &str) -> Result<Page> {
     let html = html! {
         .stack { @if let Some(problem) = &row.problem { (notice(Tone::Bad, &format!("This broker {problem}"), "")) } }
         (tiles(&[
-            ("Messages in per second", rate(facts.and_then(rate_in))), ("Messages out per second", rate(facts.and_then(rate_out))),
+            ("Messages in/s", rate(facts.and_then(rate_in))), ("Messages out/s", rate(facts.and_then(rate_out))),
             ("Disk", disk(row.disk_used_percent)), ("Running for", known(started.map(|ms| age(Some(ms), "")))),
         ]))
         (card("Producers", known(producers.map(|producers| table(&["Group", "Client", "Address", "Language"], "No producer has sent a heartbeat.", html! {

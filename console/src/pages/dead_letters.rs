@@ -76,7 +76,11 @@ pub async fn show(visit: &Visit, group: &str) -> Result<Page> {
             "resend-letters",
             &[("group", group)],
             html! {
-                button.primary { "Send selected again…" } button #toggle type="button" hidden { "Select all or none" } (list)
+                @if letters.iter().any(|(_, sent)| *sent != Some(true)) {
+                    button.primary { "Send selected again…" }
+                    button #toggle type="button" hidden { "Select all or none" }
+                }
+                (list)
             },
         ),
     };

@@ -1,6 +1,7 @@
 //! The first page: whether the cluster is well, and what needs somebody.
 
 use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
 use maud::{Markup, html};
 use serde_json::json;
@@ -43,7 +44,7 @@ pub async fn show(visit: &Visit) -> Page {
     });
     let html = html! {
         (verdict)
-        (tiles(&[("Messages in per second", now(rate_in)), ("Messages out per second", now(rate_out)), ("Waiting for consumers", count(lag)), ("Dead letters", count(dead))]))
+        (tiles(&[("Messages in/s", now(rate_in)), ("Messages out/s", now(rate_out)), ("Waiting for consumers", count(lag)), ("Dead letters", count(dead))]))
         .columns {
             (card("Messages per second", chart(&[("In", rate_in), ("Out", rate_out)])))
             (card("Lag of all groups", chart(&[("Messages", lag_history)])))
@@ -70,13 +71,13 @@ pub fn verdict(health: Result<&Health, &Problem>, resource: Option<&Resource>) -
     let explanation = resource.map(|resource| &resource.explanation);
     let unready = explanation.filter(|explanation| !explanation.ready);
     let healthy = health.ok().map(|health| health.status.problems.is_empty() && unready.is_none());
-    let html = html! { .stack {
+    let html = html! { .columns {
         @match health {
             Err(problem) if problem.is_forbidden() => (notice(Tone::Plain, "You may not see the cluster's health", "That takes the right Get on the cluster. Topics leads to your own topics and their groups.")),
             Err(_) => (notice(Tone::Bad, "The cluster does not answer", "Check that it runs and that the console was given its name server.")),
             Ok(Health { status, .. }) => {
                 @if healthy == Some(true) {
-                    @let clusters = Vec::from_iter(std::collections::BTreeSet::from_iter(status.rows.iter().map(|row| row.cluster.as_str())));
+                    @let clusters = Vec::from_iter(BTreeSet::from_iter(status.rows.iter().map(|row| row.cluster.as_str())));
                     (notice(Tone::Good, "The cluster is healthy", &format!("{}: {}, answering and in sync.", clusters.join(", "), counted(status.rows.len() as i64, "registered broker"))))
                 } @else {
                     .notice.bad {
@@ -85,7 +86,7 @@ pub fn verdict(health: Result<&Health, &Problem>, resource: Option<&Resource>) -
                         @if let Some(explanation) = unready { p { (explanation.cluster) ": " (explanation.headline) } }
                     }
                 }
-                @for found in &status.attention { (notice(Tone::Warn, found, "")) }
+                @if !status.attention.is_empty() { (attention(&status.attention)) }
             }
         }
         @for finding in explanation.iter().flat_map(|explanation| &explanation.findings) {
@@ -93,4 +94,22 @@ pub fn verdict(health: Result<&Health, &Problem>, resource: Option<&Resource>) -
         }
     } };
     (healthy, html)
+}
+
+/// Says once what several broker groups report, with a link in place of a command that has a page.
+fn attention(found: &[String]) -> Markup {
+    let mut brokers: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for line in found {
+        let (broker, words) = line.split_once(": ").unwrap_or(("", line));
+        brokers.entry(words).or_default().push(broker);
+    }
+    html! { .notice.warn {
+        strong { "Worth a look" }
+        @for (words, brokers) in brokers {
+            @match words.split_once(", see gantry dead-letters") {
+                Some((words, _)) => p.sentence { a href="/dead-letters" { (words) } },
+                None => p { (brokers.join(", ")) ": " (words) },
+            }
+        }
+    } }
 }

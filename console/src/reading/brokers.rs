@@ -10,7 +10,7 @@ use protocol::bodies::route::MASTER_ID;
 use protocol::codes::ResponseCode;
 
 use super::{LIST_LASTS, Reader, VALUE_LASTS};
-use crate::history::{Point, Series};
+use crate::history::{Point, Series, now_ms};
 use crate::kubernetes::{Kubernetes, Resource};
 use crate::problem::{Problem, Result};
 
@@ -45,7 +45,10 @@ impl Reader {
             let stored = stored.filter(|_| !facts.is_empty());
             let delivered = stored.and(facts.values().map(rate_out).sum());
             let (rate_in, rate_out) = (self.record(Series::In, stored), self.record(Series::Out, delivered));
-            Ok(Health { status: judge(observed), facts, rate_in, rate_out })
+            let mut status = judge(observed);
+            let members = status.rows.iter().map(|row| (row.group.as_str(), row.members)).collect();
+            status.attention.extend(self.roll.borrow_mut().missing(&members, now_ms()));
+            Ok(Health { status, facts, rate_in, rate_out })
         })
         .await
     }
