@@ -10,7 +10,7 @@ use client::broker_groups::{self, BrokerGroup};
 use client::routes::Routes;
 use client::{Connections, Credentials};
 use protocol::bodies::cluster_info::ClusterInfo;
-use tokio::sync::Semaphore;
+use tokio::sync::{Mutex, Semaphore};
 
 use crate::history::{History, Point, Roll, Series, now_ms};
 use crate::problem::{Problem, Result};
@@ -35,6 +35,8 @@ pub struct Reader {
     pub routes: Routes,
     cache: cache::Cache,
     turns: Rc<Semaphore>,
+    /// Held while consumers are asked. A Java client that is asked about several groups at once can stall.
+    relaying: Rc<Mutex<()>>,
     /// Of all identities. A series is shown only beside the answer that feeds it.
     history: Rc<RefCell<History>>,
     roll: Rc<RefCell<Roll>>,
@@ -54,6 +56,7 @@ impl Reader {
             cache: Default::default(),
             turns: Rc::new(Semaphore::new(MAX_QUESTIONS)),
             roll: Rc::default(),
+            relaying: Rc::default(),
             history: Rc::default(),
         }
     }
@@ -63,6 +66,7 @@ impl Reader {
             turns: self.turns.clone(),
             history: self.history.clone(),
             roll: self.roll.clone(),
+            relaying: self.relaying.clone(),
             ..Reader::new(self.routes.signed_by(user))
         }
     }

@@ -115,6 +115,7 @@ impl Reader {
 
     pub async fn members(&self, name: &str) -> Result<Rc<Members>> {
         self.shared("members", name, LIST_LASTS, async {
+            let _alone = self.relaying.lock().await;
             Ok(Groups::new(self.routes.clone()).members(name).await?)
         })
         .await
