@@ -43,7 +43,7 @@ const HOMES: &[(&str, &[&str])] = &[
     ("redb", &["controller"]),
     ("tonic*", &["proxy"]),
     ("prost*", &["proxy"]),
-    ("axum", &["daemon", "console", "operator"]),
+    ("axum", &["daemon", "operator"]),
     ("maud", &["console"]),
     ("serde-saphyr", &["manifest"]),
     ("socket2", &["remoting", "bench"]),
