@@ -44,7 +44,7 @@ impl Inbound {
         let system = message.system_properties.unwrap_or_default();
         let born_ms = system.born_timestamp.map_or(now_ms, timestamp_ms);
         let mut text = String::with_capacity(256);
-        push_user(&mut text, &message.user_properties)?;
+        push_user(&mut text, &message.user_properties, &system)?;
         push_labels(&mut text, &system)?;
         push_delivery(&mut text, &system, config, now_ms)?;
         properties::push(&mut text, names::PRODUCER_GROUP, topic);
@@ -53,7 +53,7 @@ impl Inbound {
         require!(
             size <= MAX_ALL_BYTES,
             MessagePropertiesTooLarge,
-            "properties, tag and keys have {size} bytes, the limit is {MAX_ALL_BYTES}"
+            "user and system properties have {size} bytes, the limit is {MAX_ALL_BYTES}"
         );
         let kind = type_of(&text);
         let compressed = if system.body_encoding() == Encoding::Gzip { SYS_COMPRESSED } else { 0 };
@@ -69,13 +69,17 @@ impl Inbound {
     }
 }
 
-fn push_user(text: &mut String, user: &BTreeMap<String, String>) -> Result<(), Refusal> {
-    let (count, size) =
-        (user.len(), user.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>());
+fn push_user(
+    text: &mut String,
+    user: &BTreeMap<String, String>,
+    system: &SystemProperties,
+) -> Result<(), Refusal> {
+    let texts = user.keys().chain(user.values()).chain(&system.tag).chain(&system.keys);
+    let (count, size) = (user.len(), texts.map(String::len).sum::<usize>());
     require!(
         count <= MAX_USER_PROPERTIES && size <= MAX_USER_BYTES,
         MessagePropertiesTooLarge,
-        "{count} properties with {size} bytes; the limits are {MAX_USER_PROPERTIES} and {MAX_USER_BYTES}"
+        "{count} properties, {size} bytes with tag and keys; the limits are {MAX_USER_PROPERTIES} and {MAX_USER_BYTES}"
     );
     for (name, value) in user {
         require!(!is_reserved(name), IllegalMessagePropertyKey, "property {name} is used by the system");

@@ -72,6 +72,17 @@ fn no_field_can_smuggle_in_a_property() {
 }
 
 #[test]
+fn tag_and_keys_count_toward_the_size_of_the_properties() {
+    let refused =
+        |change| Inbound::read(message(change), "T", &defaults(), 0).err().map(|refusal| refusal.code);
+    assert_eq!(refused(|system| system.tag = Some("t".repeat(16 * 1024 - 4))), None);
+    assert_eq!(
+        refused(|system| system.tag = Some("t".repeat(16 * 1024 - 3))),
+        Some(Code::MessagePropertiesTooLarge)
+    );
+}
+
+#[test]
 fn zlib_is_inflated_and_a_damaged_body_gets_no_valid_digest() {
     let seen =
         |message: Message| (message.body, message.system_properties.unwrap().body_digest.unwrap().checksum);

@@ -2,7 +2,7 @@
 
 use futures::{StreamExt, stream};
 
-use super::receive::MAX_INVISIBLE_MS;
+use super::receive::check_invisible;
 use crate::call::Call;
 use crate::lease::Lease;
 use crate::names;
@@ -32,11 +32,7 @@ pub async fn change(
     let changed = async {
         let consumer = Consumer::admit(call, &request.topic, &request.group)?;
         let invisible_ms = request.invisible_duration.map_or(0, duration_ms);
-        require!(
-            (0..=MAX_INVISIBLE_MS).contains(&invisible_ms),
-            IllegalInvisibleTime,
-            "the invisible time is {invisible_ms} ms; allowed are 0 to {MAX_INVISIBLE_MS}"
-        );
+        check_invisible(invisible_ms, 0)?;
         let lease = consumer.lease(&request.receipt_handle, request.lite_topic()).await?;
         lease.change(call.cluster(), invisible_ms, request.suspend(), call.deadline).await
     };
@@ -92,7 +88,7 @@ impl<'a> Consumer<'a> {
         require!(
             !lease.receipt()?.handle.is_expired(now_ms()),
             InvalidReceiptHandle,
-            "the receipt handle has expired"
+            "INVALID_RECEIPT_HANDLE: the receipt handle has expired"
         );
         Ok(lease)
     }

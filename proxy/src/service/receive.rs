@@ -20,7 +20,7 @@ use crate::time::{duration_ms, now_ms, timestamp};
 use crate::v2::receive_message_response::Content;
 use crate::v2::{Code, Message, ReceiveMessageRequest, ReceiveMessageResponse};
 
-pub const MAX_INVISIBLE_MS: i64 = 12 * 3_600_000;
+const MAX_INVISIBLE_MS: i64 = 12 * 3_600_000;
 /// Left of a call's time for the broker's answer.
 const MARGIN: Duration = Duration::from_millis(700);
 /// Bytes of a request. Its texts go into a header, where a broker would drop the shared connection over too many.
@@ -55,11 +55,7 @@ async fn prepare(call: &mut Call, reader: Reader) -> Result<Box<Pop>, Refusal> {
     let (mut invisible_ms, least) =
         (request.invisible_duration.map_or(0, duration_ms), config.min_invisible.as_millis() as i64);
     if !request.auto_renew {
-        require!(
-            (least..=MAX_INVISIBLE_MS).contains(&invisible_ms),
-            IllegalInvisibleTime,
-            "the invisible time is {invisible_ms} ms; allowed are {least} to {MAX_INVISIBLE_MS}"
-        );
+        check_invisible(invisible_ms, least)?;
     } else if proxy.renewals.count() < config.max_renewing_messages {
         invisible_ms = config.push_invisible.as_millis() as i64;
     } else {
@@ -83,6 +79,17 @@ async fn prepare(call: &mut Call, reader: Reader) -> Result<Box<Pop>, Refusal> {
         until: begun + polling,
         _permits: permits,
     }))
+}
+
+/// Begins with the words of Java's proxy, which applications match.
+pub fn check_invisible(ms: i64, least: i64) -> Result<(), Refusal> {
+    let too = if ms < least { "small" } else { "large" };
+    require!(
+        (least..=MAX_INVISIBLE_MS).contains(&ms),
+        IllegalInvisibleTime,
+        "the invisibleTime is too {too}: {ms} ms; allowed are {least} to {MAX_INVISIBLE_MS}"
+    );
+    Ok(())
 }
 
 /// Returns how long an empty receive lasts.
