@@ -98,7 +98,11 @@ fn images() -> Vec<PathBuf> {
     let archive = |folder: &Path, name: &str| folder.join(format!("{name}.tar"));
     let members = ["gantry-broker", "gantry-namesrv", "gantry-controller"];
     let of_both = [&first, &second].into_iter().flat_map(|folder| members.map(|name| archive(folder, name)));
-    ["gantry-operator", "gantry"].map(|name| archive(&first, name)).into_iter().chain(of_both).collect()
+    ["gantry-operator", "gantry", "gantry-proxy"]
+        .map(|name| archive(&first, name))
+        .into_iter()
+        .chain(of_both)
+        .collect()
 }
 
 /// Returns the folder with the binaries that are in the images.
