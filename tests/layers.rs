@@ -29,7 +29,13 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("operator", &["manifest", "planner", "client", "members", "daemon"]),
     ("local", &["manifest", "planner", "members", "namesrv", "controller", "broker", "proxy", "daemon"]),
     ("bench", &["protocol", "tls", "client", "local"]),
-    ("cli", &["manifest", "planner", "protocol", "client", "store", "members", "console", "local", "bench"]),
+    (
+        "cli",
+        &[
+            "manifest", "planner", "protocol", "client", "store", "members", "console", "daemon", "local",
+            "bench",
+        ],
+    ),
     ("tests", &["*"]),
 ];
 

@@ -9,9 +9,14 @@ use clap::{Args, ValueEnum};
 use console::{Login, Options, Shutdown};
 use tokio::net::TcpListener;
 
+#[cfg(not(feature = "kubernetes"))]
+use crate::kubernetes::forward as forwarded;
 use crate::name_server::runtime;
 use crate::{output, whom};
 
+#[cfg(feature = "kubernetes")]
+mod forwarded;
+mod member;
 mod resource;
 
 /// Serves the web console of a cluster, Gantry's or Apache RocketMQ's, and prints its link.
@@ -19,6 +24,9 @@ mod resource;
 /// On loopback the link has a key that logs you in. Any other address needs --password-file or --login users.
 #[derive(Args)]
 pub struct Arguments {
+    /// Opens the console that this cluster has in Kubernetes, through a forwarded port
+    #[arg(conflicts_with_all = ["viewers", "host", "read_only", "sample", "owners_file", "kubernetes"])]
+    name: Option<String>,
     /// Where it listens; port 0 takes a free one
     #[arg(long, value_name = "IP:PORT", default_value = "127.0.0.1:9875")]
     listen: SocketAddr,
@@ -46,6 +54,12 @@ pub struct Arguments {
     /// Also shows this RocketMQCluster's conditions and events, and can restart it
     #[arg(long, value_name = "NAMESPACE/NAME")]
     kubernetes: Option<String>,
+    /// Connects as members do, by the tls.* settings in this file
+    #[arg(long, value_name = "FILE", hide = true)]
+    member_tls: Option<PathBuf>,
+    /// Listens on the socket that gantry up passes, and exits with it
+    #[arg(long, hide = true)]
+    inherit_socket: bool,
     #[command(flatten, next_help_heading = "Which cluster")]
     whom: whom::Arguments,
 }
@@ -61,10 +75,18 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
 }
 
 async fn serve(arguments: &Arguments) -> anyhow::Result<()> {
+    if let Some(name) = &arguments.name
+        && let whom::Whom::Kubernetes { place, .. } = whom::whom(&arguments.whom, Some(name))?
+    {
+        return forwarded::serve(place.kubernetes(None).await?, name, arguments.listen).await;
+    }
     let (login, address) = (login(arguments)?, arguments.listen);
     login.check(address.ip())?;
     let options = Options {
-        routes: arguments.whom.routes().await?,
+        routes: match &arguments.member_tls {
+            Some(file) => member::routes(&arguments.whom, file)?,
+            None => arguments.whom.routes().await?,
+        },
         login,
         hosts: arguments.host.clone(),
         read_only: arguments.read_only,
@@ -75,9 +97,12 @@ async fn serve(arguments: &Arguments) -> anyhow::Result<()> {
             None => None,
         },
     };
-    let listener = TcpListener::bind(address)
-        .await
-        .with_context(|| format!("listen on {address} (--listen names another address)"))?;
+    let listener = match arguments.inherit_socket {
+        true => TcpListener::from_std(local::console::inherit()?)?,
+        false => TcpListener::bind(address)
+            .await
+            .with_context(|| format!("listen on {address} (--listen names another address)"))?,
+    };
     let shutdown = Shutdown::on_signals().context("listen for signals")?;
     let key = match &options.login {
         Login::Key(key) if arguments.key_file.is_none() => format!("?key={key}"),

@@ -21,6 +21,7 @@ enum Role {
     Namesrv,
     Controller,
     Broker,
+    Proxy,
 }
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
@@ -28,6 +29,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         Role::Namesrv => manifest::Role::NameServer,
         Role::Controller => manifest::Role::Controller,
         Role::Broker => manifest::Role::Broker,
+        Role::Proxy => manifest::Role::Proxy,
     };
     let Arguments { config, live, store, .. } = arguments.clone();
     local::member::run(&local::member::Member { role, config, live, store })

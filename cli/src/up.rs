@@ -32,7 +32,7 @@ mod watched;
 /// two runs.
 #[derive(Args)]
 pub struct Arguments {
-    /// The manifest, a YAML file with one RocketMQCluster and any topics, groups, users and Secrets; without it a quickstart, one name server and one broker
+    /// The manifest, a YAML file with one RocketMQCluster and any topics, groups, users and Secrets; without it a quickstart, one name server, broker and proxy
     file: Option<PathBuf>,
     /// Keeps data and logs in this folder, also for the next run; without it they go at the end
     #[arg(long, value_name = "DIR")]
@@ -43,6 +43,9 @@ pub struct Arguments {
     /// Makes the files of a folder the keys of a Secret that the manifest refers to; changes are followed
     #[arg(long = "secret", value_name = "NAME=DIR", value_parser = named_folder)]
     secrets: Vec<(String, PathBuf)>,
+    /// Does not serve the web console
+    #[arg(long)]
+    no_console: bool,
     /// Writes lines for people, or one JSON object per line
     #[arg(long, value_enum, default_value_t = Format::Text)]
     output: Format,
@@ -67,6 +70,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     };
     let mut options = LocalOptions::new(std::env::current_exe().context("find this command's own file")?);
     options.documents = documents;
+    options.console = !arguments.no_console;
     options.data = arguments.data.clone();
     options.secrets = arguments.secrets.iter().cloned().collect();
     options.port_offset = arguments.port_offset;

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod place;
+mod stateless;
 
 use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
@@ -69,6 +70,7 @@ fn people_read_a_line_per_member_the_address_and_how_to_send_a_first_message() {
     assert_eq!(process.wait().unwrap().code(), Some(0));
     let address = format!("127.0.0.1:{}", 9876 + place.offset);
     assert!(read[0].starts_with(&format!("dev-namesrv-0  ready      name server  {address} ")), "{read:?}");
+    assert!(read.remove(3).starts_with("Console: http://127.0.0.1:"), "{read:?}");
     let data = place.data().canonicalize().unwrap();
     assert_eq!(
         read[1..],

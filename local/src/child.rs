@@ -98,7 +98,7 @@ pub(crate) fn last_words(log: &Path) -> Option<String> {
     end.lines().map(str::trim).rfind(|line| !line.is_empty()).map(str::to_owned)
 }
 
-fn open_log(path: &Path) -> io::Result<File> {
+pub(crate) fn open_log(path: &Path) -> io::Result<File> {
     if path.metadata().is_ok_and(|file| file.len() >= LARGEST_LOG) {
         std::fs::rename(path, path.with_extension("1"))?;
     }

@@ -34,6 +34,7 @@ const APPLIED_WITHIN: Duration = Duration::from_secs(60);
 /// too, but nobody waits for them then.
 pub struct Cluster {
     board: Board,
+    console: Option<String>,
     data: PathBuf,
     access: PathBuf,
     name: String,
@@ -79,6 +80,7 @@ impl Cluster {
             calls,
         )?;
         let (data, access) = (machine.data().to_owned(), machine.access_folder());
+        let console = machine.console_link();
         let (orders, told) = watch::channel(Orders::default());
         let (declared, (done, applied)) = (watch::Sender::new(machine.declared()), watch::channel(false));
         let keeper = Keeper::open(data.join(record_name(manifest.name())), Arc::clone(&listener));
@@ -86,6 +88,7 @@ impl Cluster {
         let owner = tokio::spawn(look_after(machine, told, called, declared));
         Ok(Cluster {
             board,
+            console,
             data,
             access,
             name: manifest.name().to_owned(),
@@ -154,6 +157,18 @@ impl Cluster {
         addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(";")
     }
 
+    /// Returns the proxies' addresses the way gRPC clients take them, if there are any.
+    pub fn proxy_address(&self) -> Option<String> {
+        let addresses: Vec<String> =
+            self.board.addresses(Role::Proxy).iter().map(ToString::to_string).collect();
+        (!addresses.is_empty()).then(|| addresses.join(";"))
+    }
+
+    /// Returns the link that opens the console; it contains the key.
+    pub fn console_link(&self) -> Option<&str> {
+        self.console.as_deref()
+    }
+
     /// Returns the process of a member, while there is one.
     pub fn pid(&self, member: &str) -> Option<u32> {
         self.board.pid(member)
@@ -174,7 +189,7 @@ impl Cluster {
         Caller::of(&Secret::read_folder(&self.access).unwrap_or_default())
     }
 
-    /// Stops masters, then slaves, which so get the last messages too, then controllers and name servers; each member has its
+    /// Stops proxies, masters, then slaves, which so get the last messages too, then controllers and name servers; each member has its
     /// time and is killed after that. Then removes what goes with the cluster: volumes that are not kept, and a
     /// temporary data folder.
     pub async fn stop(self) {

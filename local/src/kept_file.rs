@@ -86,7 +86,7 @@ fn group_of(folder: &str, cluster: &str) -> Option<u32> {
     group.parse().ok()
 }
 
-fn draw_token() -> Result<String, StartError> {
+pub(crate) fn draw_token() -> Result<String, StartError> {
     let source = Path::new("/dev/urandom");
     let mut bytes = [0; TOKEN_BYTES];
     File::open(source)

@@ -14,6 +14,8 @@
 //! | `documents.rs` | the topics, groups and users beside the manifest |
 //! | `questions.rs` | where members are reached, so that they can be asked |
 //! | `control.rs` | the socket at which commands read and annotate a cluster with controllers |
+//! | `console.rs` | the web console: its port, and its process from the first visit on |
+//! | `proxies.rs` | which ports proxies get |
 //! | `told.rs` | pure: what the user hears of plans, once |
 //! | `settings.rs`, `placement.rs` | pure: a member's settings, folder and ports on this machine |
 //! | `ports.rs` | pure: who listens where |
@@ -35,6 +37,7 @@
 mod board;
 mod child;
 mod cluster;
+pub mod console;
 pub mod control;
 mod documents;
 mod event;
@@ -49,6 +52,7 @@ mod options;
 pub mod placement;
 mod port_holder;
 pub mod ports;
+mod proxies;
 mod questions;
 pub mod restart;
 mod secrets;

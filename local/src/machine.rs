@@ -18,6 +18,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
 use crate::board::{Board, Standing};
+use crate::console::Console;
 use crate::control::{Annotation, Call, Socket};
 use crate::documents::Declared;
 use crate::event::Event;
@@ -27,6 +28,7 @@ use crate::kept_file;
 use crate::options::LocalOptions;
 use crate::placement::{Placement, Site, store};
 use crate::ports::{NAME_SERVER, loopback};
+use crate::proxies;
 use crate::questions::{admin_port, groups, questions};
 use crate::secrets;
 use crate::start_error::StartError;
@@ -38,7 +40,7 @@ use crate::world::{Refused, World, is_broker};
 const GIVEN_UP: &str = "CrashLoopBackOff";
 /// The order in which members stop: slaves after masters, so that they get the last messages too. Brokers with
 /// controllers stop together, or each master would hand over to the next one to stop.
-const LEAVING: [&str; 5] = ["master", "slave", "broker", "controller", "name server"];
+const LEAVING: [&str; 6] = ["proxy", "master", "slave", "broker", "controller", "name server"];
 
 /// The processes, folders and files of a cluster.
 pub(crate) struct Machine {
@@ -68,6 +70,7 @@ pub(crate) struct Machine {
     /// Where calls of commands go, until the control socket is opened for them.
     calls: Option<mpsc::Sender<Call>>,
     socket: Option<Socket>,
+    console: Option<Console>,
     /// Why the last order to controllers failed; it is given again and again, and this is told once.
     failed_order: Option<String>,
 }
@@ -104,6 +107,7 @@ impl Machine {
             data: data.path.clone(),
             offset: options.port_offset,
             stops_within: options.broker_stops_within,
+            proxies: BTreeMap::new(),
         };
         let mut machine = Machine {
             world,
@@ -125,6 +129,7 @@ impl Machine {
             freed: Vec::new(),
             calls: Some(calls),
             socket: None,
+            console: None,
             failed_order: None,
         };
         match machine.begin(manifest) {
@@ -161,6 +166,7 @@ impl Machine {
         }
         placements.iter().try_for_each(files::prepare)?;
         placements.into_iter().for_each(|placement| self.spawn(placement, true));
+        self.open_console();
         Ok(())
     }
 
@@ -258,6 +264,9 @@ impl Machine {
     pub(crate) async fn stop(mut self) {
         // While the port that it is named after is still ours.
         self.socket.take();
+        if let Some(console) = self.console.take() {
+            console.close().await;
+        }
         for duty in LEAVING {
             let crew = self.running.values().filter(|running| running.placement.duty() == duty);
             crew.for_each(|running| {
@@ -282,6 +291,11 @@ impl Machine {
         if let Some(left) = self.data.remove_if_temporary() {
             (self.listener)(Event::Note(format!("temporary folder {} could not be removed", left.display())));
         }
+    }
+
+    /// Returns the link to the console, if there is one.
+    pub(crate) fn console_link(&self) -> Option<String> {
+        self.console.as_ref().map(|console| console.link.clone())
     }
 
     /// Returns the data folder.
@@ -353,6 +367,7 @@ impl Machine {
             Err(error) => self.note(error.to_string()),
         }
         self.write_live_files();
+        self.console.iter().for_each(|console| console.follow(&self.world, &self.site));
     }
 
     fn start_late(&mut self, placement: Placement) {
@@ -386,6 +401,21 @@ impl Machine {
         self.running.insert(placement.name.clone(), Running { placement, stop, ended: false });
     }
 
+    fn open_console(&mut self) {
+        if !self.options.console {
+            return;
+        }
+        match Console::open(
+            &self.world,
+            &self.site,
+            self.options.gantry_bin.clone(),
+            Arc::clone(&self.listener),
+        ) {
+            Ok(console) => self.console = Some(console),
+            Err(error) => self.note(format!("there is no console: {error:#}")),
+        }
+    }
+
     fn open_socket(&mut self) {
         let Some(calls) = self.calls.take() else { return };
         match Socket::open(NAME_SERVER.saturating_add(self.site.offset), calls) {
@@ -395,7 +425,10 @@ impl Machine {
     }
 
     /// Returns members that are to run and do not, name servers first.
-    fn new_placements(&self) -> Result<Vec<Placement>, StartError> {
+    fn new_placements(&mut self) -> Result<Vec<Placement>, StartError> {
+        proxies::seat_new(&self.world, self.site.offset, &mut self.site.proxies)
+            .into_iter()
+            .for_each(|note| self.note(note));
         let pods = self.world.pods_in_order().into_iter();
         pods.filter(|pod| !pod.terminating && !self.running.contains_key(&pod.name))
             .map(|pod| {

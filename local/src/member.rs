@@ -46,7 +46,7 @@ pub fn run(member: &Member) -> anyhow::Result<()> {
     }
     start_logging(&settings)?;
     let role = member.role;
-    runtime(role).context("start the runtime")?.block_on(async {
+    runtime(role, &settings).context("start the runtime")?.block_on(async {
         let shutdown = Shutdown::on_signals().context("listen for signals")?;
         let ports = Inheritance::from_runner();
         stop_with_the_runner(shutdown.clone());
@@ -56,15 +56,19 @@ pub fn run(member: &Member) -> anyhow::Result<()> {
             Role::Controller => run_controller(&settings, member.live.clone(), shutdown).await,
             #[cfg(not(feature = "controller"))]
             Role::Controller => Err(crate::StartError::WithoutControllers.into()),
+            Role::Proxy => run_proxy(&settings, shutdown).await,
             Role::Broker => run_broker(settings, member.live.clone(), ports, shutdown).await,
         }
     })
 }
 
-/// The threads of a server's own command: a broker works, the others wait for the disk now and then.
-fn runtime(role: Role) -> std::io::Result<tokio::runtime::Runtime> {
+/// The threads of a server's own command: brokers and proxies work, the others wait for the disk now and then.
+fn runtime(role: Role, settings: &[(String, String)]) -> std::io::Result<tokio::runtime::Runtime> {
     let mut builder = tokio::runtime::Builder::new_multi_thread();
-    if role != Role::Broker {
+    if role == Role::Proxy {
+        builder
+            .worker_threads(proxy::Config::from_properties(settings).unwrap_or_else(unusable).worker_threads);
+    } else if role != Role::Broker {
         builder.worker_threads(2);
     }
     builder.enable_all().build()
@@ -95,6 +99,12 @@ async fn run_controller(
     let config = controller::Config::from_properties(settings).unwrap_or_else(unusable);
     let listeners = controller::Listeners::bind(&config).await?;
     Ok(controller::run(config, live, listeners, shutdown).await?)
+}
+
+async fn run_proxy(settings: &[(String, String)], shutdown: Shutdown) -> anyhow::Result<()> {
+    let config = proxy::Config::from_properties(settings).unwrap_or_else(unusable);
+    let listeners = proxy::Listeners::bind(&config).await?;
+    Ok(proxy::run(config, listeners, shutdown).await?)
 }
 
 async fn run_broker(

@@ -22,13 +22,15 @@ pub struct LocalOptions {
     pub documents: Documents,
     /// The command each member runs as: `<gantry_bin> member <role> ...`.
     pub gantry_bin: PathBuf,
+    /// Whether the web console is served, by `<gantry_bin> console`.
+    pub console: bool,
     pub restart: RestartPolicy,
     /// How long a member may take from start to ready; recovery of a large store takes seconds. A slave that
     /// still catches up after that is left alone, and the cluster counts as ready without it.
     pub ready_within: Duration,
     /// When the user hears why a member is not ready yet.
     pub told_after: Duration,
-    /// How long a broker may take to stop before it is killed.
+    /// How long a broker or a proxy may take to stop before it is killed.
     pub broker_stops_within: Duration,
     /// How long a name server or a controller may take to stop before it is killed.
     pub name_server_stops_within: Duration,
@@ -43,6 +45,7 @@ impl LocalOptions {
             secrets: BTreeMap::new(),
             documents: Documents::default(),
             gantry_bin,
+            console: false,
             restart: RestartPolicy::default(),
             ready_within: Duration::from_secs(120),
             told_after: Duration::from_secs(10),

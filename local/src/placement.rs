@@ -1,9 +1,10 @@
 //! A member on this machine, pure: its folder, its ports and its files of settings.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use manifest::cluster::StorageType;
+use manifest::cluster::{Stateless, StorageType};
 use manifest::{BrokerRole, Role, Validated};
 use members::Answers;
 use planner::Timestamp;
@@ -63,7 +64,7 @@ impl Placement {
         self.role == Role::Broker && is_controlled(&self.properties)
     }
 
-    /// Returns what the member is in its cluster, for people: `name server`, `controller`, `master`, `slave`, or `broker`
+    /// Returns what the member is in its cluster, for people: `name server`, `controller`, `proxy`, `master`, `slave`, or `broker`
     /// where masters are elected.
     pub fn duty(&self) -> &'static str {
         match self.role {
@@ -83,7 +84,12 @@ pub fn of_new_cluster(manifest: &Validated, data: &Path, offset: u16) -> anyhow:
     let mut world = World::new(manifest, Kept::default(), Timestamp::UNIX_EPOCH)
         .map_err(|Refused(problems)| anyhow::anyhow!("{}", problems.join("; ")))?;
     world.settle(&Answers::default(), Timestamp::UNIX_EPOCH);
-    let site = Site { data: data.to_owned(), offset, stops_within: Duration::from_secs(30) };
+    let site = Site {
+        data: data.to_owned(),
+        offset,
+        stops_within: Duration::from_secs(30),
+        proxies: BTreeMap::new(),
+    };
     let placed = world.pods_in_order().into_iter().map(|pod| Ok(site.place(&world, pod)?));
     placed.collect()
 }
@@ -97,6 +103,8 @@ pub(crate) struct Site {
     pub(crate) offset: u16,
     /// How long a broker may take to stop.
     pub(crate) stops_within: Duration,
+    /// The seats of proxies, by name.
+    pub(crate) proxies: BTreeMap<String, u32>,
 }
 
 impl Site {
@@ -117,7 +125,7 @@ impl Site {
     pub(crate) fn place(&self, world: &World, pod: &PodFacts) -> Result<Placement, PortTooLarge> {
         let role = role(pod);
         let ports_of = |member: &str| self.ports(world, member);
-        let seat = seat(world, &pod.name).unwrap_or(Seat::NameServer(u32::MAX));
+        let seat = seat(self, world, &pod.name).unwrap_or(Seat::NameServer(u32::MAX));
         let ports = ports(seat, self.offset)?;
         let name_servers = self.name_servers(world);
         let folder = self.folder(&pod.name);
@@ -133,7 +141,7 @@ impl Site {
         let properties = static_settings(&world.static_settings(pod).unwrap_or_default(), &whereabouts);
         let live = world.live_settings(pod).map(|text| live_settings(&text, &whereabouts));
         let ephemeral = world.manifest().cluster().spec.brokers.storage.kind == StorageType::EmptyDir;
-        let store = (role != Role::NameServer).then(|| store(&folder, ephemeral));
+        let store = matches!(role, Role::Broker | Role::Controller).then(|| store(&folder, ephemeral));
         let (ordinal, broker_role) =
             (ordinal(pod), world.role_of(pod).filter(|_| !is_controlled(&properties)));
         let name = pod.name.clone();
@@ -141,7 +149,7 @@ impl Site {
     }
 
     /// Returns the name servers' addresses, as clients take them.
-    fn name_servers(&self, world: &World) -> String {
+    pub(crate) fn name_servers(&self, world: &World) -> String {
         let ordinals = 0..world.manifest().cluster().spec.name_servers.replicas.unsigned_abs();
         let known = ordinals.filter_map(|ordinal| self.ports(world, &world.names().name_server(ordinal)));
         known.map(|ports| loopback(ports.remoting).to_string()).collect::<Vec<_>>().join(";")
@@ -149,7 +157,7 @@ impl Site {
 
     /// Returns a member's ports, if it has any.
     pub(crate) fn ports(&self, world: &World, member: &str) -> Option<Ports> {
-        ports(seat(world, member)?, self.offset).ok()
+        ports(seat(self, world, member)?, self.offset).ok()
     }
 
     /// Returns a member's folder.
@@ -164,12 +172,14 @@ pub(crate) fn store(folder: &Path, ephemeral: bool) -> PathBuf {
     folder.join(if ephemeral { "ephemeral-store" } else { "store" })
 }
 
-fn seat(world: &World, member: &str) -> Option<Seat> {
+fn seat(site: &Site, world: &World, member: &str) -> Option<Seat> {
     let (names, ordinal) = (world.names(), ordinal_of(member)?);
     if member == names.name_server(ordinal) {
         Some(Seat::NameServer(ordinal))
     } else if member == names.controller(ordinal) {
         Some(Seat::Controller(ordinal))
+    } else if member == format!("{}-{ordinal}", names.stateless(Stateless::Proxy)) {
+        Some(Seat::Proxy(site.proxies.get(member).copied().unwrap_or(ordinal)))
     } else {
         world.kept.places.get(member).map(|place| Seat::Broker(*place))
     }

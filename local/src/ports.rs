@@ -14,6 +14,12 @@ const CONTROLLER_STEP: u32 = 10;
 const BROKER: u16 = 10911;
 /// From one broker's port to the next one's: room for the ports around it.
 const BROKER_STEP: u32 = 20;
+/// The first proxy's port, RocketMQ's usual one.
+const PROXY: u16 = 8081;
+/// How many seats there are for proxies; their health ports lie that far below.
+pub(crate) const PROXY_SEATS: u16 = 100;
+/// The console's port.
+pub(crate) const CONSOLE: u16 = 9875;
 
 /// The largest offset: the largest cluster a manifest allows still fits below port 65536.
 pub const LARGEST_OFFSET: u16 = 48_000;
@@ -25,7 +31,7 @@ pub struct Ports {
     pub remoting: u16,
     /// Probes and metrics.
     pub health: u16,
-    /// Where the runner asks how it is; name servers have none.
+    /// Where the runner asks how it is; name servers and proxies have none.
     pub admin: Option<u16>,
     /// What only a broker has.
     pub of_broker: Option<BrokerPorts>,
@@ -46,6 +52,7 @@ pub enum Seat {
     NameServer(u32),
     Controller(u32),
     Broker(u32),
+    Proxy(u32),
 }
 
 impl Ports {
@@ -73,6 +80,12 @@ pub fn ports(seat: Seat, offset: u16) -> Result<Ports, PortTooLarge> {
         Seat::NameServer(number) => Ok(Ports {
             remoting: place(NAME_SERVER, number)?,
             health: place(NAME_SERVER_HEALTH, number)?,
+            admin: None,
+            of_broker: None,
+        }),
+        Seat::Proxy(number) => Ok(Ports {
+            remoting: place(PROXY, number)?,
+            health: place(PROXY - PROXY_SEATS, number)?,
             admin: None,
             of_broker: None,
         }),

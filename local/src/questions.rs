@@ -65,7 +65,12 @@ mod tests {
         let mut world = World::new(manifest, Kept::default(), Timestamp::UNIX_EPOCH).unwrap();
         world.settle(&Answers::default(), Timestamp::UNIX_EPOCH);
         world.kept.world.cluster.status.brokers.group_statuses[0].state = GroupState::Draining;
-        let site = Site { data: "data".into(), offset: 0, stops_within: Duration::from_secs(30) };
+        let site = Site {
+            data: "data".into(),
+            offset: 0,
+            stops_within: Duration::from_secs(30),
+            proxies: Default::default(),
+        };
         let master =
             |name: &str, port: u16| Master { name: name.to_owned(), address: loopback(port).to_string() };
         let draining = Draining {

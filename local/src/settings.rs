@@ -41,10 +41,14 @@ pub(crate) fn static_settings(text: &str, place: &Whereabouts) -> Settings {
     }
     match place.ports.admin {
         None => {
-            set("kvConfigPath", place.folder.join("kvConfig.json").display().to_string());
             set("namesrvAddr", place.name_servers.to_owned());
             // Brokers start after the name servers: waiting for them would be for ever.
             settings.remove("warmUpMillis");
+            // No Service has to notice that a proxy stops.
+            settings.remove("shutdownDelayMillis");
+            if let Some(path) = settings.get_mut("kvConfigPath") {
+                *path = place.folder.join("kvConfig.json").display().to_string();
+            }
         }
         Some(admin) => {
             set("adminPort", admin.to_string());
@@ -67,7 +71,8 @@ pub(crate) fn static_settings(text: &str, place: &Whereabouts) -> Settings {
     if let Some(master) = settings.get("haMasterAddress").and_then(|address| ha_of(address, place)) {
         settings.insert("haMasterAddress".to_owned(), master);
     }
-    if let Some(drain) = settings.get_mut("drainTimeoutMillis") {
+    for key in ["drainTimeoutMillis", "shutdownTimeoutMillis"] {
+        let Some(drain) = settings.get_mut(key) else { continue };
         // What it does not drain by then is killed with it.
         let most = place.stops_within.as_millis() / 2;
         *drain = drain.parse().unwrap_or(most).min(most).to_string();

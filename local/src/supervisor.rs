@@ -101,10 +101,10 @@ impl Supervisor {
         }
     }
 
-    /// Brokers start after the name servers, so that their first registration succeeds; `false` is a stop
+    /// Brokers and proxies start after the name servers, so that their first request succeeds; `false` is a stop
     /// before that.
     async fn wait_for_name_servers(&mut self) -> bool {
-        if !self.from_the_start || self.placement.role != Role::Broker {
+        if !self.from_the_start || !matches!(self.placement.role, Role::Broker | Role::Proxy) {
             return true;
         }
         tokio::select! {
@@ -205,7 +205,7 @@ impl Supervisor {
     async fn stop_child(&self, child: &mut Child) -> RunEnd {
         let limit = match self.placement.role {
             Role::NameServer | Role::Controller => self.options.name_server_stops_within,
-            Role::Broker => self.options.broker_stops_within,
+            Role::Broker | Role::Proxy => self.options.broker_stops_within,
         };
         child.terminate();
         if let Ok(end) = timeout(limit, child.wait()).await {

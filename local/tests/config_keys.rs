@@ -7,7 +7,7 @@ use std::path::Path;
 
 use local::placement::{Placement, of_new_cluster};
 use manifest::Role;
-use manifest::config_keys::{BROKER_KEYS, ConfigKey, KeyClass, NAME_SERVER_KEYS, ValueForm};
+use manifest::config_keys::{BROKER_KEYS, ConfigKey, KeyClass, NAME_SERVER_KEYS, PROXY_KEYS, ValueForm};
 
 /// The smallest and the largest value a key may have.
 fn extremes(form: ValueForm) -> Vec<String> {
@@ -53,6 +53,14 @@ fn every_key_of_the_name_server_is_in_the_manifests_table() {
 }
 
 #[test]
+fn the_proxy_accepts_what_a_manifest_may_set() {
+    for setting in settings(PROXY_KEYS) {
+        let settings = [("namesrvAddr".to_owned(), "127.0.0.1:9876".to_owned()), setting];
+        assert_eq!(proxy::Config::from_properties(&settings).unwrap().unknown, [], "{settings:?}");
+    }
+}
+
+#[test]
 fn the_broker_accepts_what_a_manifest_may_set() {
     for setting in settings(BROKER_KEYS) {
         let mut settings = vec![setting];
@@ -73,7 +81,11 @@ fn the_broker_accepts_what_a_manifest_may_set() {
 /// Every member's own properties are settings that its server knows.
 #[test]
 fn the_servers_know_every_setting_of_their_members() {
-    let examples = [include_str!("../../deploy/2m-2s-sync.yaml"), include_str!("../../deploy/failover.yaml")];
+    let examples = [
+        include_str!("../../deploy/2m-2s-sync.yaml"),
+        include_str!("../../deploy/failover.yaml"),
+        include_str!("../../deploy/quickstart.yaml"),
+    ];
     let members = |text| of_new_cluster(&manifest::load(text).unwrap(), Path::new("/data"), 0).unwrap();
     for placement in examples.into_iter().flat_map(members) {
         let settings = all_settings(&placement);
@@ -83,6 +95,7 @@ fn the_servers_know_every_setting_of_their_members() {
             Role::Controller => controller::Config::from_properties(&settings).unwrap().unknown,
             #[cfg(not(feature = "controller"))]
             Role::Controller => continue,
+            Role::Proxy => proxy::Config::from_properties(&settings).unwrap().unknown,
             Role::Broker => broker::Config::from_properties(&settings).unwrap().unknown,
         };
         assert_eq!(unknown, [], "{}", placement.name);
@@ -92,7 +105,10 @@ fn the_servers_know_every_setting_of_their_members() {
 fn all_settings(placement: &Placement) -> Vec<(String, String)> {
     let mut live = placement.live.clone().unwrap_or_default();
     // It numbers the settings and is none.
-    assert_eq!(live.remove("configRevision").is_some(), placement.role != Role::NameServer);
+    assert_eq!(
+        live.remove("configRevision").is_some(),
+        matches!(placement.role, Role::Broker | Role::Controller)
+    );
     placement.properties.clone().into_iter().chain(live).collect()
 }
 

@@ -618,6 +618,146 @@ spec:
                 maxLength: 64
                 minLength: 1
                 type: string
+              console:
+                default: {}
+                description: The web console on Kubernetes; `gantry up` has one without it.
+                properties:
+                  enabled:
+                    default: false
+                    description: "Whether there is one. Default: false. Live."
+                    type: boolean
+                  hosts:
+                    description: >-
+                      Host names that browsers may use besides those of its Service, such as that of
+                      an Ingress; at most 16. Restart.
+                    items:
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                    maxItems: 16
+                    type: array
+                  networkPolicyPeers:
+                    description: "Who may connect, as peers of a NetworkPolicy. Default: those of the listener `internal`. Live."
+                    items:
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    maxItems: 64
+                    type: array
+                  passwordSecretRef:
+                    description: "A Secret with the login password under the key `password`. Where `acl` is enforced, people log in as users of the cluster instead. Default: a random password in the Secret `<name>-console`. Restart."
+                    properties:
+                      name:
+                        description: Its name.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  podTemplate:
+                    description: >-
+                      A partial PodTemplateSpec, merged last; the console's own container is called
+                      `console`. Restart.
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  readOnly:
+                    default: false
+                    description: "Whether it refuses all changes. Default: false. Restart."
+                    type: boolean
+                  resources:
+                    default: {}
+                    description: Its CPU and memory. Restart.
+                    properties:
+                      limits:
+                        additionalProperties:
+                          maxLength: 32
+                          x-kubernetes-preserve-unknown-fields: true
+                        description: What it may use at most.
+                        maxProperties: 64
+                        type: object
+                      requests:
+                        additionalProperties:
+                          maxLength: 32
+                          x-kubernetes-preserve-unknown-fields: true
+                        description: "What is set aside for it: amounts by resource, such as `cpu: 500m`."
+                        maxProperties: 64
+                        type: object
+                    type: object
+                  scheduling:
+                    default: {}
+                    description: Where it runs. Restart.
+                    properties:
+                      affinity:
+                        description: Affinity of the pods, beside the above.
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                      antiAffinity:
+                        default: Preferred
+                        description: "Whether members of one group, or of the role, run on different nodes. Default: `Preferred`."
+                        enum:
+                        - Required
+                        - Preferred
+                        - Disabled
+                        type: string
+                      nodeSelector:
+                        additionalProperties:
+                          maxLength: 1024
+                          type: string
+                        description: Labels that a node must have.
+                        maxProperties: 64
+                        type: object
+                      priorityClassName:
+                        description: Priority class of the pods.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      runtimeClassName:
+                        description: Runtime class of the pods.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      schedulerName:
+                        description: Scheduler of the pods.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      tolerations:
+                        description: Tolerations of the pods.
+                        items:
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxItems: 64
+                        type: array
+                      topologySpreadConstraints:
+                        description: Topology spread constraints of the pods, beside the above.
+                        items:
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxItems: 64
+                        type: array
+                      zoneSpread:
+                        default: Preferred
+                        description: "Whether they run in different zones. Default: `Preferred`."
+                        enum:
+                        - Required
+                        - Preferred
+                        - Disabled
+                        type: string
+                      zones:
+                        description: "Zones: group g runs wholly in the one numbered g modulo their count. Needs `zoneSpread: Disabled`."
+                        items:
+                          maxLength: 63
+                          minLength: 1
+                          type: string
+                        maxItems: 64
+                        type: array
+                    type: object
+                  serviceAccountName:
+                    description: "A service account with which it shows conditions and events, and requests restarts. Default: it has no access to Kubernetes. Restart."
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                type: object
               controllers:
                 description: "The controllers, which elect masters; only with `brokers.replication.mode: Controller`."
                 properties:
@@ -857,6 +997,11 @@ spec:
                     properties:
                       broker:
                         description: The broker's image.
+                        maxLength: 512
+                        minLength: 1
+                        type: string
+                      console:
+                        description: The console's image, which is that of the command `gantry`.
                         maxLength: 512
                         minLength: 1
                         type: string
@@ -1316,7 +1461,7 @@ spec:
                 description: The gRPC proxy.
                 properties:
                   autoscaling:
-                    description: "Lets their number follow their load. Default: it does not. Live."
+                    description: "Lets their number follow their load, instead of `replicas`; needs `resources.requests.cpu`. Default: it does not. Live."
                     properties:
                       max:
                         description: The most, 1 to 64.
@@ -1344,17 +1489,26 @@ spec:
                   config:
                     additionalProperties:
                       maxLength: 1024
-                      type: string
+                      x-kubernetes-int-or-string: true
                     default: {}
-                    description: More settings of the proxy by key, at most 128. Live or restart, by key.
+                    description: More settings of the proxy by key, at most 128. Restart.
                     maxProperties: 128
                     type: object
                   enabled:
                     default: false
                     description: "Whether there is one. Default: false. Live."
                     type: boolean
+                  networkPolicyPeers:
+                    description: "Who may connect, as peers of a NetworkPolicy. Default: those of the listener `internal`. Live."
+                    items:
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    maxItems: 64
+                    type: array
                   podTemplate:
-                    description: A partial PodTemplateSpec, merged last. Restart.
+                    description: >-
+                      A partial PodTemplateSpec, merged last; the proxy's own container is called
+                      `proxy`. Restart.
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   replicas:
@@ -1860,6 +2014,20 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              console:
+                description: The console, if enabled.
+                properties:
+                  ready:
+                    default: 0
+                    description: How many are ready.
+                    format: int32
+                    type: integer
+                  replicas:
+                    default: 0
+                    description: How many there should be.
+                    format: int32
+                    type: integer
+                type: object
               controllers:
                 description: The controllers, in mode `Controller`.
                 properties:
@@ -1938,6 +2106,10 @@ spec:
                     description: Name servers by listener.
                     maxProperties: 64
                     type: object
+                  console:
+                    description: The console.
+                    maxLength: 1024
+                    type: string
                   nameServerIPs:
                     description: Name servers by address, joined by `;`.
                     maxLength: 1024
@@ -2036,6 +2208,20 @@ spec:
                     description: Its version.
                     maxLength: 1024
                     type: string
+                type: object
+              proxy:
+                description: The proxies, if enabled.
+                properties:
+                  ready:
+                    default: 0
+                    description: How many are ready.
+                    format: int32
+                    type: integer
+                  replicas:
+                    default: 0
+                    description: How many there should be.
+                    format: int32
+                    type: integer
                 type: object
               rollout:
                 description: The restart in progress.

@@ -1,4 +1,4 @@
-//! The keys of `spec.brokers.config` and `spec.nameServers.config`: what each does to a running member,
+//! The keys of the `config` maps of brokers, name servers and proxies: what each does to a running member,
 //! and which are refused because a field, or nobody, sets them.
 
 use std::collections::BTreeMap;
@@ -214,6 +214,39 @@ pub const BROKER_KEYS: &[ConfigKey] = &[
     key("transactionTimeOut", Restart(Number(1, 3_600_000))),
     key("writeGraceMillis", Restart(Number(0, 600_000))),
     key("writeTimeoutMillis", Restart(Number(100, 3_600_000))),
+];
+
+/// The keys of `spec.proxy.config`. The ranges of the two long polling times meet, so that any pair goes together.
+pub const PROXY_KEYS: &[ConfigKey] = &[
+    key("bindAddress", Forbidden),
+    key("defaultInvisibleTimeMills", Restart(Number(1_000, 3_600_000))),
+    key("enableTopicMessageTypeCheck", Restart(Flag)),
+    key("grpcClientConsumerMaxLongPollingTimeoutMillis", Restart(Number(5_000, 60_000))),
+    key("grpcClientConsumerMinLongPollingTimeoutMillis", Restart(Number(0, 5_000))),
+    key("grpcMaxConcurrentCallsPerConnection", Restart(Number(1, 1_000_000))),
+    key("grpcServerPort", Forbidden),
+    key("healthPort", Forbidden),
+    key("keepAliveMillis", Restart(Number(100, 3_600_000))),
+    key("listenPort", Forbidden),
+    key("logFormat", Field("spec.logging.format")),
+    key("logLevel", Field("spec.logging.level")),
+    key("maxBufferedBytes", Restart(Bytes(1 << 20, 1 << 40))),
+    key("maxCachedNames", Restart(Number(1, 1_000_000))),
+    key("maxClients", Restart(Number(1, 100_000))),
+    key("maxConnectionAgeMillis", Restart(Number(0, 2_592_000_000))),
+    key("maxConnections", Restart(Number(1, 1_000_000))),
+    key("maxDelayTimeMills", Restart(Number(0, 315_360_000_000))),
+    key("maxMessageSize", Restart(Bytes(1 << 10, 15 << 20))),
+    key("maxRenewingMessages", Restart(Number(1, 100_000_000))),
+    key("maxWaitingReceives", Restart(Number(1, 10_000_000))),
+    key("metadataRefreshMillis", Restart(Number(10, 3_600_000))),
+    key("minInvisibleTimeMillsForRecv", Restart(Number(1, 3_600_000))),
+    key("namesrvAddr", Forbidden),
+    key("proxyProtocolFrom", Restart(Networks)),
+    key("renewMaxTimeMillis", Restart(Number(0, 86_400_000))),
+    key("shutdownDelayMillis", Restart(Number(0, 600_000))),
+    key("shutdownTimeoutMillis", Restart(Number(0, 600_000))),
+    key("workerThreads", Restart(Number(1, 256))),
 ];
 
 /// Keys of brokers that fields of the manifest set, and that say who a broker is.

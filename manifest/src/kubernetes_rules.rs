@@ -16,6 +16,8 @@ use crate::problem::{Problem, child};
 use crate::schedule::{SCHEDULE_FORM, Schedule};
 use crate::units::{DURATION_FORM, format_duration, parse_amount, parse_duration};
 
+mod stateless;
+
 /// The words of address patterns.
 const WORDS: [&str; 6] = ["{cluster}", "{group}", "{ordinal}", "{pod}", "{node}", "{zone}"];
 const HIGHEST_PORT: i32 = 65_535;
@@ -52,6 +54,7 @@ pub(crate) fn check(spec: &ClusterSpec) -> Vec<Problem> {
     if let Some(controllers) = &spec.controllers {
         found.controllers(controllers);
     }
+    found.stateless(spec);
     found.node_ports(spec);
     for (index, listener) in spec.listeners.iter().enumerate() {
         found.listener(&format!("spec.listeners[{index}]"), listener, &spec.brokers);
@@ -122,6 +125,8 @@ impl Found {
             ("broker", &image.overrides.broker),
             ("controller", &image.overrides.controller),
             ("namesrv", &image.overrides.namesrv),
+            ("proxy", &image.overrides.proxy),
+            ("console", &image.overrides.console),
         ];
         for (role, reference) in overrides {
             if let Some(reference) = reference.as_deref().filter(|reference| !is_image(reference)) {

@@ -37,7 +37,7 @@ pub(crate) fn check(spec: &ClusterSpec) -> Vec<Problem> {
     }
     let mut schedulings =
         vec![("nameServers", &spec.name_servers.scheduling), ("brokers", &spec.brokers.scheduling)];
-    schedulings.push(("proxy", &spec.proxy.scheduling));
+    schedulings.extend(spec.stateless().map(|spec| (spec.role.as_str(), spec.scheduling)));
     schedulings.extend(spec.controllers.iter().map(|controllers| ("controllers", &controllers.scheduling)));
     problems.extend(schedulings.into_iter().filter_map(|(role, scheduling)| check_zones(role, scheduling)));
     problems

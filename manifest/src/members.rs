@@ -17,15 +17,17 @@ pub enum Role {
     NameServer,
     Controller,
     Broker,
+    Proxy,
 }
 
 impl Role {
-    /// Returns the role as it stands in names of files and commands: `namesrv`, `controller`, `broker`.
+    /// Returns the role as it stands in names of files and commands: `namesrv`, `controller`, `broker`, `proxy`.
     pub fn as_str(self) -> &'static str {
         match self {
             Role::NameServer => "namesrv",
             Role::Controller => "controller",
             Role::Broker => "broker",
+            Role::Proxy => "proxy",
         }
     }
 }

@@ -6,7 +6,9 @@ use std::fmt::Write;
 use serde_json::Value;
 
 use crate::cluster::schema::{DURATION_PATTERN, QUANTITY_PATTERN, is_text_or_number};
-use crate::config_keys::{BROKER_KEYS, ConfigKey, KeyClass, NAME_SERVER_KEYS, ValueForm, in_words};
+use crate::config_keys::{
+    BROKER_KEYS, ConfigKey, KeyClass, NAME_SERVER_KEYS, PROXY_KEYS, ValueForm, in_words,
+};
 use crate::crd;
 use crate::documents::Kind;
 use crate::documents::definition::spec_schema;
@@ -49,6 +51,7 @@ pub fn reference() -> String {
     object("spec", &crd::schema()["properties"]["spec"], &mut page);
     keys("Keys of spec.brokers.config", BROKER_KEYS, "spec.brokers.config", &mut page);
     keys("Keys of spec.nameServers.config", NAME_SERVER_KEYS, "spec.nameServers.config", &mut page);
+    keys("Keys of spec.proxy.config", PROXY_KEYS, "spec.proxy.config", &mut page);
     reserved(&mut page);
     page
 }

@@ -26,6 +26,9 @@ pub struct Effective {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub controllers: Option<EffectiveControllers>,
     pub brokers: EffectiveBrokers,
+    /// `spec.proxy.replicas`, if proxies are enabled.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub proxies: Option<u32>,
     pub logging: Logging,
 }
 
@@ -99,6 +102,7 @@ pub fn resolve(validated: &Validated) -> Effective {
         },
         controllers: resolve_controllers(validated),
         brokers: resolve_brokers(validated),
+        proxies: spec.proxy.enabled.then(|| spec.proxy.replicas.unsigned_abs()),
         logging: spec.logging.clone(),
     }
 }

@@ -18,9 +18,7 @@ const LATER: &[(&str, &str)] = &[
     ("spec.brokers.scaleIn.migrateRemaining", "a group goes only when its consumers have read everything"),
     ("spec.brokers.storage.commitLog", "a broker keeps everything in one directory"),
     ("spec.controllers.config", "all settings of controllers are fields"),
-    ("spec.image.overrides.proxy", "there is no gRPC proxy yet"),
     ("spec.logging.targets", "one level holds for the whole member"),
-    ("spec.proxy", "there is no gRPC proxy yet"),
 ];
 
 /// Names that are kept for features to come, and why they cannot be given.
@@ -44,6 +42,7 @@ const KUBERNETES: &[&str] = &[
     "spec.brokers.storage.storageClassName",
     "spec.brokers.storage.volumeAttributesClassName",
     "spec.brokers.terminationGracePeriod",
+    "spec.console",
     "spec.controllers.podTemplate",
     "spec.controllers.resources",
     "spec.controllers.scheduling",
@@ -62,6 +61,12 @@ const KUBERNETES: &[&str] = &[
     "spec.networkPolicy",
     "spec.paused",
     "spec.podDisruptionBudget",
+    "spec.proxy.autoscaling",
+    "spec.proxy.networkPolicyPeers",
+    "spec.proxy.podTemplate",
+    "spec.proxy.resources",
+    "spec.proxy.scheduling",
+    "spec.proxy.service",
     "spec.serviceAccountName",
     "spec.stopped",
     "spec.userIds",

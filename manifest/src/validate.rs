@@ -9,7 +9,9 @@ use crate::cluster::{
     Brokers, ClusterSpec, Flush, FlushMode, Replication, ReplicationMode, RocketMQCluster, Storage,
     StorageType,
 };
-use crate::config_keys::{BROKER_KEYS, NAME_SERVER_KEYS, check_config, check_together, segment_size};
+use crate::config_keys::{
+    BROKER_KEYS, NAME_SERVER_KEYS, PROXY_KEYS, check_config, check_together, segment_size,
+};
 use crate::controller_rules;
 use crate::kubernetes_rules;
 use crate::listener_rules;
@@ -211,6 +213,7 @@ fn check_spec(cluster: &RocketMQCluster, found: &mut Found) {
         found.refuse("spec.version", spec.version.as_str(), "must be a semantic version, such as 0.1.0");
     }
     found.0.0.extend(check_config("spec.nameServers.config", &spec.name_servers.config, NAME_SERVER_KEYS).0);
+    found.0.0.extend(check_config("spec.proxy.config", &spec.proxy.config, PROXY_KEYS).0);
 }
 
 fn check_external_name_servers(spec: &ClusterSpec, found: &mut Found) {

@@ -2,7 +2,7 @@
 //! passed over.
 
 use crate::cluster::{ClusterSpec, FlushMode, IdleGroups, ListenerType, LostVolume, StorageType};
-use crate::cluster::{Flush, LoadBalancer, NodePort, ScaleIn};
+use crate::cluster::{Console, Flush, LoadBalancer, NodePort, Proxy, ScaleIn};
 use crate::problem::Problem;
 
 /// Returns each with the reason.
@@ -35,6 +35,22 @@ pub(crate) fn check(spec: &ClusterSpec) -> Vec<Problem> {
         spec.image.overrides.controller.is_some() && spec.controllers_in_effect().is_none(),
         "spec.image.overrides.controller",
         "spec.brokers.replication.mode is not Controller, so no controllers run",
+    );
+    note(
+        spec.proxy.autoscaling.is_some() && spec.proxy.replicas != Proxy::default().replicas,
+        "spec.proxy.replicas",
+        "spec.proxy.autoscaling decides their number",
+    );
+    note(
+        spec.console.password_secret_ref.is_some() && spec.acl.is_enforced(),
+        "spec.console.passwordSecretRef",
+        "spec.acl is enforced, so people log in as users of the cluster",
+    );
+    note(!spec.proxy.enabled && spec.proxy != Proxy::default(), "spec.proxy", "spec.proxy.enabled is false");
+    note(
+        !spec.console.enabled && spec.console != Console::default(),
+        "spec.console",
+        "spec.console.enabled is false",
     );
     let no_volumes = "spec.brokers.storage.type is EmptyDir, so there are no volumes";
     let of_volumes = [

@@ -251,8 +251,14 @@ fn bad_cluster_settings_are_refused() {
             &["spec.controllers.replica: 3: unknown field, did you mean replicas?"],
         ),
         (
-            spec("proxy: { enabled: true }"),
-            &["spec.proxy.enabled: true: not supported yet: there is no gRPC proxy yet; remove it"],
+            spec("proxy: { autoscaling: { min: 3, max: 2 }, config: { maxConections: 7 } }"),
+            &["spec.proxy.autoscaling.min: 3: must be at most max, which is 2",
+            r#"spec.proxy.config.maxConections: "7": unknown key, did you mean maxConnections?"#,
+            "spec.proxy.resources.requests.cpu: required with autoscaling, whose target is a percentage of it; for example 500m"],
+        ),
+        (
+            spec("console: { hosts: ['https://mq.example.com'] }"),
+            &[r#"spec.console.hosts[0]: "https://mq.example.com": must be lower-case letters, digits, dashes and dots, with a letter or digit at both ends"#],
         ),
         (
             spec("tls: { issuer: { type: Secret } }"),
@@ -327,7 +333,7 @@ fn bad_cluster_settings_are_refused() {
         (
             spec("replicas: 3"),
             &[
-                "spec.replicas: 3: unknown field; allowed are acl, allowedNamespaces, brokers, clusterName, controllers, deletion, dns, image, listeners, logging, masterService, monitoring, nameServers, networkPolicy, paused, podDisruptionBudget, serviceAccountName, stopped, tls, userIds, version",
+                "spec.replicas: 3: unknown field; allowed are acl, allowedNamespaces, brokers, clusterName, console, controllers, deletion, dns, image, listeners, logging, masterService, monitoring, nameServers, networkPolicy, paused, podDisruptionBudget, proxy, serviceAccountName, stopped, tls, userIds, version",
             ],
         ),
     ]);
@@ -694,7 +700,7 @@ spec:
     flush: { mode: sync, interval: 1 }
     storage: { siz: 10Gi, diskFullPercent: 10 }
     config: { brokerId: 7, wrong: \"1\" }
-  proxy: { enabled: true }
+  proxy: { replicas: 0 }
 ";
     let paths: Vec<String> = load(text).unwrap_err().0.into_iter().map(|problem| problem.path).collect();
     let expected = [
@@ -710,7 +716,7 @@ spec:
         "spec.brokers.storage.size",
         "spec.nameServers.replicas",
         "spec.nameServers.warmUp",
-        "spec.proxy.enabled",
+        "spec.proxy.replicas",
         "spec.version",
     ];
     assert_eq!(paths, expected);

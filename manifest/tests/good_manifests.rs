@@ -68,6 +68,7 @@ fn the_smallest_manifest_gets_the_documented_defaults() {
     assert_eq!(
         effective(SMALLEST),
         Effective {
+            proxies: None,
             controllers: None,
             name: "dev".to_owned(),
             namespace: None,
@@ -102,6 +103,7 @@ fn every_field_that_works_reaches_the_effective_manifest() {
     assert_eq!(
         effective(EVERYTHING),
         Effective {
+            proxies: None,
             controllers: None,
             name: "orders".to_owned(),
             namespace: Some("messaging".to_owned()),

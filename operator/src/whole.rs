@@ -20,6 +20,10 @@ const GIVEN: [&str; 5] = ["clusterIP", "clusterIPs", "healthCheckNodePort", "ipF
 fn own_places(kind: Kind) -> &'static [&'static [&'static str]] {
     match kind {
         Kind::StatefulSet => &[&["spec", "template"]],
+        // Not the annotations: taking out that of `kubectl rollout restart` would undo the restart.
+        Kind::Deployment => &[&["spec", "template", "spec"]],
+        // Its `behavior` is left to whoever wants to tune it.
+        Kind::HorizontalPodAutoscaler => &[&["spec", "scaleTargetRef"]],
         Kind::Service => &[&["spec", "selector"], &["spec", "ports"]],
         Kind::PodDisruptionBudget | Kind::NetworkPolicy | Kind::PodMonitor | Kind::PrometheusRule => {
             &[&["spec"]]

@@ -25,6 +25,8 @@ pub const FOLDER: &str = "/etc/gantry/access";
 pub(crate) const VOLUME: &str = "gantry-access";
 /// Components whose pods say which revision of it they have taken over.
 pub const SERVERS: [&str; 4] = ["broker", "controller", "namesrv", "proxy"];
+/// The file that tells the console how to connect to members: as proxies do.
+pub const CONSOLE_TLS: &str = "tls-proxy.properties";
 /// Its keys with lines `name:secret`.
 pub const INNER_USERS: &str = "inner-users";
 pub const SUPER_USERS: &str = "super-users";

@@ -12,6 +12,7 @@ use crate::plan::initialization::without_leader;
 use crate::plan::volumes::ignores_attributes;
 use crate::seen::Seen;
 use crate::shape::VolumeShape;
+use crate::stateless::deployments;
 use crate::status::{full_disk, is_observed, is_ready, is_writable, master};
 use crate::step::{Action, NOT_ITS_TURN, Waiting};
 
@@ -92,6 +93,7 @@ pub const REASONS: &[(&str, &[&str])] = &[
             "StoreIdentityMismatch",
             "ListenerWithoutAddress",
             "NoControllerLeader",
+            "NoProxy",
             "StateLost",
             "RequestRefused",
             "AsExpected",
@@ -467,6 +469,9 @@ impl View<'_, '_> {
         if let Some(waiting) = self.waiting(&["ScalingIn", "ScalingOut"]) {
             return said("True", waiting.reason, waiting.message.clone());
         }
+        if let Some(text) = deployments(self.desired).find_map(|seen| seen.rollout()).filter(|_| known) {
+            return said("True", "RollingOut", text);
+        }
         let comes = !known && !self.groups.iter().all(is_ready);
         if let Some(waiting) = self.waiting(&["Securing"]).filter(|_| !comes) {
             return said("True", waiting.reason, waiting.message.clone());
@@ -520,6 +525,9 @@ impl View<'_, '_> {
                 let text = format!("a slave of group {} is not in sync with its master", group.index);
                 return said("True", "ReplicaOutOfSync", text);
             }
+        }
+        if let Some((reason, text)) = deployments(self.desired).find_map(|seen| seen.shortage()) {
+            return said("True", reason, text);
         }
         said("False", "AsExpected", "every member is ready and in sync")
     }

@@ -308,7 +308,7 @@ fn says_the_same(ready: &Condition, other: &Condition) -> bool {
 }
 
 /// What to do where the manual sends its readers here.
-const HERE: [(&str, &str); 7] = [
+const HERE: [(&str, &str); 8] = [
     ("Blocked", "Do what the message says: it names the object and the way out."),
     ("Creating", "Wait. If it takes more than a few minutes, mend what is named above."),
     (
@@ -324,6 +324,10 @@ const HERE: [(&str, &str); 7] = [
          delete the node from Kubernetes.",
     ),
     ("NoNameServer", "Mend what keeps their pods from running."),
+    (
+        "NoProxy",
+        "Fix what keeps their pods from running. A new proxy is ready once a name server has answered it.",
+    ),
     (
         "RollingOut",
         "Wait. If it stands still, the first pod that did not come back stops it; setting the manifest back mends it.",

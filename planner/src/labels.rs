@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use manifest::cluster::Stateless;
+
 /// Of the cluster that an object belongs to.
 pub const CLUSTER: &str = "gantry.rs/cluster";
-/// `broker`, `controller` or `namesrv`.
+/// `broker`, `controller`, `namesrv`, `proxy` or `console`.
 pub const COMPONENT: &str = "gantry.rs/component";
 /// The number of a broker's group.
 pub const GROUP: &str = "gantry.rs/group";
@@ -64,6 +66,7 @@ pub enum Part {
     /// All brokers.
     Brokers,
     Group(u32),
+    Stateless(Stateless),
 }
 
 impl Part {
@@ -74,6 +77,7 @@ impl Part {
             Part::NameServers => "namesrv",
             Part::Controllers => "controller",
             Part::Brokers | Part::Group(_) => "broker",
+            Part::Stateless(role) => role.as_str(),
         }
     }
 }

@@ -15,11 +15,12 @@
 //! | `elected.rs`, `request.rs` | who leads where controllers elect; what a person asks of them |
 //! | `plan/` | what to do next, one file per decision |
 //! | `status.rs`, `conditions.rs`, `refused.rs` | what is reported, also of a manifest that is refused |
+//! | `stateless.rs` | how the Deployments of proxy and console are doing |
 //! | `stuck.rs` | what does not mend by waiting |
 //! | `accepted.rs` | the last manifest that was accepted, as it is kept |
 //! | `manual.rs` | every reason of a condition in words, and what to do |
 //! | `documents/` | topics, groups and users: from documents and what masters have, to calls and status |
-//! | `world.rs`, `world/written.rs` | a Kubernetes in memory that carries out steps |
+//! | `world.rs`, `world/` | a Kubernetes in memory that carries out steps |
 //! | `rehearse.rs`, `rehearse/` | all that a plan comes to when everything goes well |
 //! | `report.rs`, `report/objects.rs` | what a rehearsal tells people and scripts, as `gantry plan` shows it |
 //! | `explain.rs`, `explain/objects.rs` | why a cluster is not ready and what to do, as `gantry explain` says it |
@@ -51,6 +52,7 @@ pub mod report;
 pub mod request;
 mod seen;
 mod shape;
+mod stateless;
 mod status;
 pub mod step;
 mod stuck;

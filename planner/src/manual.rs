@@ -37,13 +37,14 @@ impl Reason {
 }
 
 /// Reasons that stand in no condition.
-const ELSEWHERE: [(&str, &str); 11] = [
+const ELSEWHERE: [(&str, &str); 12] = [
     ("ConsumersFail", "the alert `GantryConsumersFail`"),
     ("DeadLetters", "the alert `GantryDeadLetters`, `gantry status`, the message of a member"),
     ("DelayedMessagesLate", "the alert `GantryDelayedMessagesLate`"),
     ("FrequentFailovers", "the alert `GantryFrequentFailovers`"),
     ("NotItsTurn", "events, and the message of `Progressing`"),
     ("OtherOperator", "events"),
+    ("ProxyRequestsFail", "the alert `GantryProxyRequestsFail`"),
     ("SpecIgnored", "events"),
     ("StepFailed", "events"),
     (
@@ -228,7 +229,7 @@ pub const MANUAL: &[Reason] = &[
     entry("Matches", "Volumes are as the manifest says.", "Nothing."),
     entry(
         "MemberNotReady",
-        "A member of a group, or a controller, is not ready, and the others work without it.",
+        "A member of a group, a controller, a proxy or the console is not ready, and the others work without it.",
         "`gantry explain NAME` says why its pod does not run. A pod on a node that is lost comes back when the node does, \
          or when you delete the node from Kubernetes.",
     ),
@@ -263,6 +264,11 @@ pub const MANUAL: &[Reason] = &[
         "Kubernetes does not let a StatefulSet make one of its pods: a quota, a policy, a PriorityClass that does not exist, or \
          something in `podTemplate`.",
         "The events of the StatefulSet say which: `kubectl describe statefulset`. Mend that, or take it out of the manifest.",
+    ),
+    entry(
+        "NoProxy",
+        "No proxy is ready, so gRPC clients can neither send nor receive. Remoting clients are not affected.",
+        "`gantry explain NAME` says why the pods do not run. A new proxy is ready once a name server has answered it.",
     ),
     entry(
         "NotItsTurn",
@@ -322,6 +328,12 @@ pub const MANUAL: &[Reason] = &[
         "Protected",
         "All listeners and the links between members require TLS, and clients must say who they are.",
         "Nothing.",
+    ),
+    entry(
+        "ProxyRequestsFail",
+        "A proxy answers more than 5 % of its calls with a server error, or refuses them because it has reached a limit.",
+        "See the label `code` of `gantry_proxy_requests_total`. For 42900, add proxies or raise the limit in `proxy.config`. \
+         For 50000 and above, check the brokers with `gantry status NAME`.",
     ),
     entry(
         "Refused",

@@ -1,5 +1,6 @@
 //! What everything is called: objects, pods, addresses. Names are a function of the cluster's, so that they stay.
 
+use manifest::cluster::Stateless;
 use manifest::{Effective, Validated};
 
 /// Names of one cluster's things.
@@ -18,7 +19,8 @@ pub fn groups_in_words(groups: &[u32]) -> String {
     format!("group{plural} {numbers}")
 }
 
-/// Returns the names of all members that a new cluster has: name servers, controllers, then brokers group by group.
+/// Returns the names of all members that a new cluster has: name servers, controllers, brokers group by group, then
+/// proxies as `gantry up` numbers them.
 pub fn members(effective: &Effective) -> Vec<String> {
     let names = Names { cluster: effective.name.clone(), namespace: String::new(), domain: String::new() };
     let name_servers = (0..effective.name_servers.replicas).map(|ordinal| names.name_server(ordinal));
@@ -28,7 +30,13 @@ pub fn members(effective: &Effective) -> Vec<String> {
         members.map(|ordinal| names.broker(group, ordinal)).collect::<Vec<_>>()
     });
     let controllers = 0..effective.controllers.as_ref().map_or(0, |controllers| controllers.replicas);
-    name_servers.chain(controllers.map(|ordinal| names.controller(ordinal))).chain(brokers).collect()
+    let proxies = (0..effective.proxies.unwrap_or(0))
+        .map(|ordinal| format!("{}-{ordinal}", names.stateless(Stateless::Proxy)));
+    name_servers
+        .chain(controllers.map(|ordinal| names.controller(ordinal)))
+        .chain(brokers)
+        .chain(proxies)
+        .collect()
 }
 
 impl Names {
@@ -113,6 +121,11 @@ impl Names {
         format!("{}-controller-live", self.cluster)
     }
 
+    /// Returns the name of a role's Deployment, and of the Service, the policies and the Secret that go with it.
+    pub fn stateless(&self, role: Stateless) -> String {
+        format!("{}-{}", self.cluster, role.as_str())
+    }
+
     /// Returns the name of what is over all brokers.
     pub fn brokers(&self) -> String {
         format!("{}-broker", self.cluster)
@@ -162,6 +175,9 @@ impl Names {
     }
 }
 
+/// The volume with the console's password, and the key in its Secret.
+pub const CONSOLE_LOGIN: &str = "login";
+pub const CONSOLE_PASSWORD: &str = "password";
 /// The volume with a broker's store.
 pub const DATA: &str = "data";
 /// The listener that brokers and clients inside use; the one that always is.

@@ -12,6 +12,8 @@ pub enum Kind {
     ConfigMap,
     Service,
     StatefulSet,
+    Deployment,
+    HorizontalPodAutoscaler,
     PodDisruptionBudget,
     NetworkPolicy,
     PodMonitor,
@@ -21,12 +23,14 @@ pub enum Kind {
 
 impl Kind {
     /// Every kind that the planner makes.
-    pub const ALL: [Kind; 10] = [
+    pub const ALL: [Kind; 12] = [
         Kind::ServiceAccount,
         Kind::Secret,
         Kind::ConfigMap,
         Kind::Service,
         Kind::StatefulSet,
+        Kind::Deployment,
+        Kind::HorizontalPodAutoscaler,
         Kind::PodDisruptionBudget,
         Kind::NetworkPolicy,
         Kind::PodMonitor,
@@ -42,6 +46,8 @@ impl Kind {
             Kind::ConfigMap => "ConfigMap",
             Kind::Service => "Service",
             Kind::StatefulSet => "StatefulSet",
+            Kind::Deployment => "Deployment",
+            Kind::HorizontalPodAutoscaler => "HorizontalPodAutoscaler",
             Kind::PodDisruptionBudget => "PodDisruptionBudget",
             Kind::NetworkPolicy => "NetworkPolicy",
             Kind::PodMonitor => "PodMonitor",
@@ -54,7 +60,8 @@ impl Kind {
     pub fn api_version(self) -> &'static str {
         match self {
             Kind::ServiceAccount | Kind::Secret | Kind::ConfigMap | Kind::Service => "v1",
-            Kind::StatefulSet => "apps/v1",
+            Kind::StatefulSet | Kind::Deployment => "apps/v1",
+            Kind::HorizontalPodAutoscaler => "autoscaling/v2",
             Kind::PodDisruptionBudget => "policy/v1",
             Kind::NetworkPolicy => "networking.k8s.io/v1",
             Kind::PodMonitor | Kind::PrometheusRule => "monitoring.coreos.com/v1",
@@ -70,6 +77,8 @@ impl Kind {
             Kind::ConfigMap => "configmaps",
             Kind::Service => "services",
             Kind::StatefulSet => "statefulsets",
+            Kind::Deployment => "deployments",
+            Kind::HorizontalPodAutoscaler => "horizontalpodautoscalers",
             Kind::PodDisruptionBudget => "poddisruptionbudgets",
             Kind::NetworkPolicy => "networkpolicies",
             Kind::PodMonitor => "podmonitors",

@@ -8,6 +8,7 @@ use manifest::cluster::status::GroupState;
 use manifest::units::parse_quantity;
 use serde::Serialize;
 
+use crate::build::pod::template_hash;
 use crate::facts::Facts;
 use crate::labels::CLUSTER_UID;
 use crate::names::groups_in_words;
@@ -93,7 +94,7 @@ impl Report {
             refused,
             fields,
             objects,
-            restarts: restarts(rehearsal),
+            restarts: restarts(facts, rehearsal),
             write_pauses: rehearsal.pauses.iter().map(write_pause).collect(),
             steps: steps(facts, rehearsal),
             waits: waits(rehearsal),
@@ -122,12 +123,19 @@ fn taken(rehearsal: &Rehearsal) -> impl Iterator<Item = &Step> {
     })
 }
 
-fn restarts(rehearsal: &Rehearsal) -> Vec<Restart> {
+fn restarts(facts: &Facts, rehearsal: &Rehearsal) -> Vec<Restart> {
     let restart = |step: &Step| match &step.action {
         Action::Evict { pod, .. } | Action::DeletePod { pod, .. } => {
             let start = format!("{pod} restarts: ");
             let why = step.reason.strip_prefix(&start).unwrap_or(&step.reason).to_owned();
             Some(Restart { pod: pod.clone(), why })
+        }
+        Action::Apply { object, .. } if object.reference.kind == Kind::Deployment => {
+            let before = &facts.objects.get(&object.reference)?.json;
+            (template_hash(before) != template_hash(&object.json)).then(|| Restart {
+                pod: format!("{}-*", object.reference.name),
+                why: "their template changes; Kubernetes replaces them one by one".to_owned(),
+            })
         }
         _ => None,
     };
@@ -197,6 +205,11 @@ fn steps(facts: &Facts, rehearsal: &Rehearsal) -> Vec<String> {
             }
             Action::Apply { object, .. } if step.class != Class::None => {
                 told.push(goes_to(object));
+            }
+            Action::Apply { object, .. } if object.reference.kind == Kind::Deployment => {
+                let before =
+                    facts.objects.get(&object.reference).map(|before| &before.json["spec"]["replicas"]);
+                told.extend((before != Some(&object.json["spec"]["replicas"])).then(|| goes_to(object)));
             }
             Action::Apply { object, .. } if object.reference.kind == Kind::StatefulSet => {
                 told.extend(more_pods(facts, object));

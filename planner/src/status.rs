@@ -4,7 +4,7 @@ use manifest::cluster::status::{
     BrokersStatus, ClusterStatus, DrainStatus, GroupState, GroupStatus, MemberStatus, NameServersStatus,
     OperatorStatus, RolloutStatus, StorageStatus,
 };
-use manifest::cluster::{FlushMode, ReplicationMode};
+use manifest::cluster::{FlushMode, ReplicationMode, Stateless};
 use manifest::{BrokerRole, REFUSING_AFTER_FORCED};
 
 use crate::build::endpoints::endpoints;
@@ -18,6 +18,7 @@ use crate::plan::scale_in::Progress;
 use crate::plan::shaping::expected_store;
 use crate::seen::{Seen, SeenGroup};
 use crate::shape::READ_WRITE;
+use crate::stateless;
 
 mod failover;
 
@@ -75,6 +76,8 @@ pub(crate) fn status(desired: &Desired, seen: &Seen, outcome: &Outcome) -> Clust
         name_servers: NameServersStatus { replicas: small(set), ready: count(ready) },
         controllers: failover::controllers(desired, seen, outcome),
         brokers: brokers(desired, outcome, groups),
+        proxy: stateless::status(desired, Stateless::Proxy),
+        console: stateless::status(desired, Stateless::Console),
         rollout: rollout(outcome),
         storage: StorageStatus { resizing: outcome.resizing.clone(), lost: lost(seen) },
         certificates: security::certificates(desired),

@@ -16,6 +16,7 @@ use crate::plan::controllers::of_controllers;
 use crate::plan::scale_in::elapsed;
 use crate::plan::volumes::There;
 use crate::seen::{Seen, SeenGroup, SeenRole};
+use crate::stateless::{SeenDeployment, deployments};
 use crate::step::Waiting;
 
 /// The condition, and the reason that begins with it elsewhere.
@@ -55,6 +56,12 @@ pub(crate) fn find(desired: &Desired, seen: &Seen) -> Option<Cause> {
         })
         .or_else(|| roles().flat_map(|role| role.pods.values()).find_map(|pod| does_not_run(pod)))
         .or_else(|| roles().find_map(no_pod))
+        .or_else(|| deployments(desired).find_map(|seen| of_deployment(&seen)))
+}
+
+fn of_deployment(seen: &SeenDeployment) -> Option<Cause> {
+    let refused = || Some(Cause { reason: "NoPod", word: "NoPod".to_owned(), message: seen.refusal()? });
+    seen.pods.iter().find_map(|pod| does_not_run(pod)).or_else(refused)
 }
 
 fn no_volume(claim: &ClaimFacts, there: &There) -> Option<Cause> {

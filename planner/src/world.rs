@@ -1,5 +1,5 @@
 //! A Kubernetes in memory with one cluster in it: keeps objects as an API server does, carries out steps, and makes of
-//! StatefulSets what their controller makes of them. Rehearsals, `gantry up` and the model of the tests run on it, so that a
+//! StatefulSets and Deployments what their controllers make of them. Rehearsals, `gantry up` and the model of the tests run on it, so that a
 //! step is carried out in one place.
 //!
 //! Whoever uses it plays the rest: when pods start, what members say, what becomes of a volume.
@@ -16,6 +16,7 @@ use crate::object::{Kind, Object, ObjectRef};
 use crate::step::{Action, Order};
 pub use written::Addresses;
 
+mod deployments;
 mod written;
 
 /// Stands for what is drawn by whoever makes a secret.
@@ -62,7 +63,7 @@ pub enum Errand {
     Order { pod: String, order: Order },
 }
 
-/// What the controller of StatefulSets did, by names.
+/// What the controllers of StatefulSets and Deployments did, by names.
 #[derive(Debug, Default)]
 pub struct Ran {
     pub pods: Vec<String>,
@@ -234,9 +235,11 @@ impl Kubernetes {
         !self.claims.contains_key(name)
     }
 
-    /// Removes an object; with a StatefulSet its pods go.
+    /// Removes an object; with a StatefulSet or a Deployment its pods go.
     pub fn remove(&mut self, reference: &ObjectRef) {
-        self.objects.remove(reference);
+        if let Some(gone) = self.objects.remove(reference).filter(|_| reference.kind == Kind::Deployment) {
+            self.selected_by(&gone.json).into_iter().for_each(|pod| pod.terminating = true);
+        }
         if reference.kind == Kind::StatefulSet {
             let pods = self.pods.values_mut().filter(|pod| is_of(&pod.name, &reference.name));
             pods.for_each(|pod| pod.terminating = true);
@@ -283,6 +286,7 @@ impl Kubernetes {
         for set in sets {
             self.run_set(&set, &mut ran);
         }
+        self.run_deployments(&mut ran);
         ran
     }
 
@@ -312,7 +316,11 @@ impl Kubernetes {
         }
         let pods = self.pods.keys().filter(|pod| is_of(pod, &set.name)).count();
         let status = json!({ "replicas": pods, "observedGeneration": json["metadata"]["generation"] });
-        if json["status"] != status {
+        self.set_status(set, status, ran);
+    }
+
+    fn set_status(&mut self, set: &ObjectRef, status: Value, ran: &mut Ran) {
+        if self.objects.get(set).is_some_and(|observed| observed.json["status"] != status) {
             let version = self.fresh();
             if let Some(observed) = self.objects.get_mut(set) {
                 observed.json["status"] = status;

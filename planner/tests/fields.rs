@@ -51,6 +51,8 @@ enum Effect {
 const BROKER: Effect = Restart(&["broker"]);
 const NAMESRV: Effect = Restart(&["namesrv"]);
 const CONTROLLER: Effect = Restart(&["controller"]);
+const PROXY: Effect = Restart(&["proxy"]);
+const CONSOLE: Effect = Restart(&["console"]);
 const ALL: Effect = Restart(&["broker", "namesrv"]);
 
 /// Each leaf of the spec, another value, and what becomes of it.
@@ -64,7 +66,6 @@ fn rows() -> Vec<(&'static str, Value, Effect)> {
         ("image.pullSecrets", json!([{ "name": "x" }]), ALL),
         ("image.overrides.broker", json!("x:1"), BROKER),
         ("image.overrides.namesrv", json!("x:1"), NAMESRV),
-        ("image.overrides.proxy", json!("x:1"), Later),
         ("paused", json!(true), Nothing),
         ("stopped", json!(true), Nothing),
         ("deletion.policy", json!("Delete"), Nothing),
@@ -162,6 +163,33 @@ fn controller_rows() -> Vec<(&'static str, Value, Effect)> {
     rows
 }
 
+/// The same for a cluster with proxies and a console.
+fn stateless_rows() -> Vec<(&'static str, Value, Effect)> {
+    let pod = || json!({ "metadata": { "annotations": { "a": "b" } } });
+    let peers = || json!([{ "ipBlock": { "cidr": "10.0.0.0/8" } }]);
+    let mut rows = vec![
+        ("image.overrides.proxy", json!("x:1"), PROXY),
+        ("image.overrides.console", json!("x:1"), CONSOLE),
+        ("proxy.enabled", json!(false), Objects),
+        ("proxy.replicas", json!(3), Objects),
+        ("proxy.autoscaling", json!({ "min": 2, "max": 4 }), Objects),
+        ("proxy.service.type", json!("NodePort"), Objects),
+        ("proxy.service.annotations", json!({ "a": "b" }), Objects),
+        ("proxy.networkPolicyPeers", peers(), Objects),
+        ("proxy.config", json!({ "maxConnections": 7 }), PROXY),
+        ("proxy.podTemplate", pod(), PROXY),
+        ("console.enabled", json!(false), Objects),
+        ("console.readOnly", json!(true), CONSOLE),
+        ("console.passwordSecretRef", json!({ "name": "x" }), CONSOLE),
+        ("console.hosts", json!(["mq.example.com"]), CONSOLE),
+        ("console.serviceAccountName", json!("x"), CONSOLE),
+        ("console.networkPolicyPeers", peers(), Objects),
+        ("console.podTemplate", pod(), CONSOLE),
+    ];
+    rows.extend(pod_rows("proxy", PROXY).chain(pod_rows("console", CONSOLE)));
+    rows
+}
+
 /// What the pods of every role have.
 fn pod_rows(role: &str, effect: Effect) -> impl Iterator<Item = (&'static str, Value, Effect)> {
     let scheduling = [
@@ -205,7 +233,9 @@ fn listener_rows() -> Vec<(&'static str, Value, Effect)> {
 
 #[test]
 fn every_field_does_what_the_manual_says() {
-    for (base, rows) in [(base(), rows()), (with_controllers(), controller_rows())] {
+    for (base, rows) in
+        [(base(), rows()), (with_controllers(), controller_rows()), (with_all_roles(), stateless_rows())]
+    {
         for (path, value, expected) in rows {
             check_mark(path, &value, expected);
             let mut changed = base.clone();
@@ -281,7 +311,6 @@ fn check_mark(path: &str, value: &Value, effect: Effect) {
 /// by step.
 const DOES_NOTHING_HERE: &[&str] = &[
     "brokers.replication.requiredAcks",
-    "image.overrides.proxy",
     "monitoring.podMonitor.interval",
     "monitoring.podMonitor.labels",
     "monitoring.prometheusRule.labels",
@@ -429,13 +458,13 @@ fn no_field_is_forgotten() {
     let schema = &manifest::crd::definition()["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
     let mut leaves = BTreeSet::new();
     collect(&schema["properties"]["spec"], "", &mut leaves);
-    let rows = [rows(), controller_rows()].concat();
+    let rows = [rows(), controller_rows(), stateless_rows()].concat();
     let known = |leaf: &str| {
         rows.iter().any(|(path, ..)| *path == leaf || leaf.starts_with(&format!("{path}.")))
 || security_rows().iter().any(|(path, _)| leaf.starts_with(path))
             // Zones need another field changed with them; golden files have them.
             || leaf.ends_with("scheduling.zones")
-            || ["listeners", "proxy"].iter().any(|whole| leaf == *whole || leaf.starts_with(&format!("{whole}.")))
+            || leaf == "listeners"
     };
     let forgotten: Vec<&String> = leaves.iter().filter(|leaf| !known(leaf)).collect();
     assert_eq!(forgotten, Vec::<&String>::new());
@@ -449,9 +478,10 @@ fn no_field_is_forgotten() {
 /// A pod that is not restricted is not let in by many namespaces.
 #[test]
 fn pods_keep_to_the_restricted_profile() {
-    let manifest = load(&with_controllers()).unwrap();
+    let manifest = load(&with_all_roles()).unwrap();
     let objects = objects_of(&manifest);
-    let sets = objects.iter().filter(|object| object.reference.kind == Kind::StatefulSet);
+    let sets =
+        objects.iter().filter(|object| matches!(object.reference.kind, Kind::StatefulSet | Kind::Deployment));
     for set in sets {
         let pod = &set.json["spec"]["template"]["spec"];
         let container = &pod["containers"][0];
@@ -511,6 +541,13 @@ fn with_controllers() -> Value {
     manifest
 }
 
+fn with_all_roles() -> Value {
+    let mut manifest = with_controllers();
+    manifest["spec"]["proxy"] = json!({ "enabled": true, "resources": { "requests": { "cpu": "100m" } } });
+    manifest["spec"]["console"] = json!({ "enabled": true });
+    manifest
+}
+
 fn load(manifest: &Value) -> Result<Validated, String> {
     manifest::load(&manifest.to_string()).map_err(|problems| format!("{problems:?}"))
 }
@@ -567,6 +604,16 @@ fn effect(before: &Validated, after: &Validated) -> Effect {
         (false, true) => return NAMESRV,
         (false, false) if restarts("controller") => return CONTROLLER,
         (false, false) => {}
+    }
+    for (name, effect) in [("mq-proxy", PROXY), ("mq-console", CONSOLE)] {
+        let name = planner::object::ObjectRef::new(Kind::Deployment, name);
+        if before
+            .get(&name)
+            .zip(after.get(&name))
+            .is_some_and(|(old, new)| old["spec"]["template"] != new["spec"]["template"])
+        {
+            return effect;
+        }
     }
     if differ("/spec/replicas") || sets_now(&before) != sets_now(&after) {
         return Pods;

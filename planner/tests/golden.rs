@@ -91,19 +91,22 @@ fn a_broker_on_an_empty_dir_is_told_the_limit_at_which_its_pod_is_evicted() {
 /// Asks Prometheus' own `promtool`, from the PATH; without one only the text of the alerts is tested, by the committed objects.
 #[test]
 fn alerts_fire_when_somebody_is_needed_and_not_otherwise() {
+    try_alerts("../deploy/production.yaml", "orders", "tests/alerts.yaml");
+    try_alerts("tests/manifests/stateless.yaml", "mq", "tests/proxy-alerts.yaml");
+}
+
+fn try_alerts(manifest: &str, cluster: &str, cases: &str) {
     let (folder, scratch) =
         (Path::new(env!("CARGO_MANIFEST_DIR")), Path::new(env!("CARGO_TARGET_TMPDIR")).join("alerts"));
     if Command::new("promtool").arg("--version").output().is_err() {
         return println!("the alerts were not tried: there is no promtool");
     }
     let secured = "\nspec:\n  tls: {}\n  acl: { enabled: true, superUserSecretRef: { name: admin } }\n";
-    let objects = objects(
-        &fs::read_to_string(folder.join("../deploy/production.yaml")).unwrap().replace("\nspec:\n", secured),
-    );
+    let objects = objects(&fs::read_to_string(folder.join(manifest)).unwrap().replace("\nspec:\n", secured));
     fs::create_dir_all(&scratch).unwrap();
-    let rules = &find(&objects, Kind::PrometheusRule, "orders").json["spec"];
+    let rules = &find(&objects, Kind::PrometheusRule, cluster).json["spec"];
     fs::write(scratch.join("alerts.json"), rules.to_string()).unwrap();
-    fs::copy(folder.join("tests/alerts.yaml"), scratch.join("alerts.yaml")).unwrap();
+    fs::copy(folder.join(cases), scratch.join("alerts.yaml")).unwrap();
     let tried =
         Command::new("promtool").args(["test", "rules"]).arg(scratch.join("alerts.yaml")).output().unwrap();
     assert!(tried.status.success(), "{}", String::from_utf8_lossy(&tried.stderr));
@@ -163,7 +166,7 @@ fn in_order(json: &Value) -> Value {
 }
 
 fn through_types(kind: Kind, json: &Value) -> Option<Value> {
-    use k8s_openapi::api::{apps, core, networking, policy};
+    use k8s_openapi::api::{apps, autoscaling, core, networking, policy};
     fn through<T: serde::Serialize + serde::de::DeserializeOwned>(json: &Value) -> Option<Value> {
         Some(serde_json::to_value(serde_json::from_value::<T>(json.clone()).unwrap()).unwrap())
     }
@@ -173,6 +176,8 @@ fn through_types(kind: Kind, json: &Value) -> Option<Value> {
         Kind::ConfigMap => through::<core::v1::ConfigMap>(json),
         Kind::Service => through::<core::v1::Service>(json),
         Kind::StatefulSet => through::<apps::v1::StatefulSet>(json),
+        Kind::Deployment => through::<apps::v1::Deployment>(json),
+        Kind::HorizontalPodAutoscaler => through::<autoscaling::v2::HorizontalPodAutoscaler>(json),
         Kind::PodDisruptionBudget => through::<policy::v1::PodDisruptionBudget>(json),
         Kind::NetworkPolicy => through::<networking::v1::NetworkPolicy>(json),
         Kind::PodMonitor | Kind::PrometheusRule | Kind::Certificate => None,

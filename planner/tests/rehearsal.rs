@@ -1,6 +1,8 @@
 //! Rehearsals of a day's work: what restarts, in which order, which groups stop taking messages, what is waited for.
 #![allow(clippy::unwrap_used)]
 
+mod stateless;
+
 use manifest::Validated;
 use planner::facts::{Facts, OperatorSettings};
 use planner::rehearse::{Moment, Pause, Rehearsal, rehearse, settled};

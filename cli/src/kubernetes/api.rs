@@ -27,7 +27,7 @@ const REMEDY: &str = "set KUBECONFIG to a kubeconfig, or choose one of its conte
 /// An API server and a namespace.
 #[derive(Clone)]
 pub struct Kubernetes {
-    client: Client,
+    pub client: Client,
     config: Config,
     pub namespace: String,
     address: String,

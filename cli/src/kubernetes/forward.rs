@@ -200,7 +200,8 @@ fn brokers(info: &ClusterInfo, groups: &[GroupStatus], pods: &[Pod]) -> BTreeMap
     found.collect()
 }
 
-fn in_words(pod: &str, error: &kube::Error) -> String {
+/// Says why a port of a pod is not forwarded.
+pub fn in_words(pod: &str, error: &kube::Error) -> String {
     let doing = format!("reach pod {pod} through the API server");
     match error {
         kube::Error::Api(status) if [401, 403].contains(&status.code) => format!(

@@ -46,6 +46,10 @@ pub mod forward {
 
     use super::Kubernetes;
 
+    pub async fn serve(kubernetes: Kubernetes, _: &str, _: std::net::SocketAddr) -> anyhow::Result<()> {
+        match kubernetes.never {}
+    }
+
     pub async fn routes(kubernetes: Kubernetes, _: &str, _: ClientOptions) -> anyhow::Result<Routes> {
         match kubernetes.never {}
     }

@@ -191,6 +191,17 @@ fn summary(out: &mut String, status: &ClusterStatus) {
     if let Some(endpoints) = &status.endpoints.name_servers {
         let _ = writeln!(out, "clients connect to {endpoints}");
     }
+    if let Some((proxy, endpoint)) = status.proxy.as_ref().zip(status.endpoints.proxy.as_ref()) {
+        let _ = writeln!(
+            out,
+            "gRPC clients connect to {endpoint}; {} of {} proxies ready",
+            proxy.ready, proxy.replicas
+        );
+    }
+    if let Some(console) = &status.console {
+        let state = if console.ready > 0 { "ready; kubectl gantry console opens it" } else { "not ready" };
+        let _ = writeln!(out, "the console is {state}");
+    }
 }
 
 fn conditions(conditions: &[Condition], now: Timestamp) -> String {

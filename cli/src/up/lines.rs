@@ -24,6 +24,8 @@ pub struct Summary {
     authority: Option<PathBuf>,
     /// The flags that commands need to get in.
     login: String,
+    proxy: Option<String>,
+    console: Option<String>,
     data: PathBuf,
     kept: bool,
     topics_are_created: bool,
@@ -40,6 +42,8 @@ impl Summary {
             login: login(cluster, manifest),
             cluster_name: effective.cluster_name.clone(),
             name_server: cluster.name_server_address(),
+            proxy: cluster.proxy_address(),
+            console: cluster.console_link().map(str::to_owned),
             data: cluster.data().to_owned(),
             kept,
             topics_are_created: effective.brokers.auto_create_topics,
@@ -49,6 +53,12 @@ impl Summary {
 
     fn text(&self) -> String {
         let kept = if self.kept { "" } else { "  (goes at the end; keep it with --data DIR)" };
+        let proxy = self
+            .proxy
+            .as_ref()
+            .map(|address| format!("\nProxy for gRPC clients: {address}"))
+            .unwrap_or_default();
+        let console = self.console.as_ref().map(|link| format!("\nConsole: {link}")).unwrap_or_default();
         let usual = self.name_server == "127.0.0.1:9876";
         let address = if usual { String::new() } else { format!(" -n '{}'", self.name_server) };
         let address = address + &self.login;
@@ -72,7 +82,7 @@ impl Summary {
             ),
         };
         format!(
-            "\nCluster {} is ready. Name server: {}{authority}\nData and logs: {}{kept}\n\n{next}\n\n\
+            "\nCluster {} is ready. Name server: {}{proxy}{console}{authority}\nData and logs: {}{kept}\n\n{next}\n\n\
              Ctrl-C stops the cluster.",
             self.cluster_name,
             self.name_server,
@@ -149,7 +159,7 @@ impl Line {
             Line::Event(Event::Note(text)) => json!({ "event": "note", "text": text }),
             Line::ClusterReady(summary) => {
                 let mut line = json!({
-                    "event": "cluster_ready", "cluster": summary.cluster_name,
+                    "event": "cluster_ready", "cluster": summary.cluster_name, "proxy": summary.proxy, "console": summary.console,
                     "name_server": summary.name_server, "data": summary.data, "closed": summary.closed,
                 });
                 if let Some(file) = &summary.authority {

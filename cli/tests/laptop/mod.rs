@@ -1,5 +1,9 @@
 //! Topics and messages of a cluster in Kubernetes from outside: through an API server that leads to ports of its pods.
 
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpStream;
+use std::process::{Child, Stdio};
+
 use planner::facts::OperatorSettings;
 use planner::object::{Kind, ObjectRef};
 use planner::rehearse::settled;
@@ -79,4 +83,63 @@ fn a_cluster_that_requires_tls_is_reached_with_the_authority_that_it_publishes()
     let created = server.gantry(&["topic", "create", "orders", "-n", "messaging"]);
     assert!(created.status.success(), "{created:?}");
     assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
+}
+
+/// A `gantry console`; killed with the value.
+struct Console(Child);
+
+impl Console {
+    /// Returns it with the port and the path of its link.
+    fn start(server: &ApiServer, arguments: &[&str]) -> (Console, u16, String) {
+        let mut command =
+            server.prepared(env!("CARGO_BIN_EXE_gantry").into(), &["console", "--listen=127.0.0.1:0"]);
+        let mut console = Console(command.args(arguments).stdout(Stdio::piped()).spawn().unwrap());
+        let line = BufReader::new(console.0.stdout.as_mut().unwrap()).lines().next().unwrap().unwrap();
+        let (port, path) = line.strip_prefix("Console: http://127.0.0.1:").unwrap().split_once('/').unwrap();
+        (console, port.parse().unwrap(), path.to_owned())
+    }
+}
+
+impl Drop for Console {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+#[test]
+fn the_link_to_a_console_in_kubernetes_logs_in_whoever_may_read_its_password() {
+    let place = Place::new(&crate::place::manifest(1));
+    let mut up = Up::start(place.command());
+    up.event("cluster_ready");
+    let text = crate::place::manifest(1).replace("brokers:", "console: { enabled: true }, brokers:");
+    let manifest = manifest::load(&text).unwrap();
+    let facts = settled(&manifest, &OperatorSettings::default(), "2030-01-01T00:00:00Z".parse().unwrap());
+    let server = ApiServer::start(&json!(manifest.cluster()), &facts);
+    std::fs::write(server.folder().join("password"), "open sesame").unwrap();
+    let (_pod, port, _) = Console::start(&server, &["--password-file=password", "-n", &place.name_server()]);
+
+    let secret = "/api/v1/namespaces/messaging/secrets/dev-console";
+    let mut objects = server.objects.lock().unwrap();
+    objects.get_mut(secret).unwrap()["data"]["password"] = json!("b3BlbiBzZXNhbWU=");
+    let mut spec = objects["/apis/apps/v1/namespaces/messaging/deployments/dev-console"]["spec"]["template"]
+        ["spec"]
+        .clone();
+    spec["containers"][0]["ports"][0]["containerPort"] = json!(port);
+    objects.get_mut("/api/v1/namespaces/messaging/pods").unwrap()["items"][0]["spec"] = spec;
+    drop(objects);
+
+    let logs_in = || {
+        let (_forward, port, path) = Console::start(&server, &["dev"]);
+        let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
+        stream.set_read_timeout(Some(crate::place::DEADLINE)).unwrap();
+        write!(stream, "GET /{path} HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\n\r\n").unwrap();
+        let head: Vec<String> =
+            BufReader::new(stream).lines().map(Result::unwrap).take_while(|line| !line.is_empty()).collect();
+        assert!(head[0].starts_with("HTTP/1.1 "), "{head:?}");
+        head.iter().any(|line| line.starts_with("set-cookie:"))
+    };
+    assert!(logs_in());
+    server.objects.lock().unwrap().remove(secret);
+    assert!(!logs_in());
 }

@@ -281,10 +281,10 @@ impl World {
         &mut self.kept.world.pods
     }
 
-    /// Returns all pods, name servers first, then controllers, then brokers by group.
+    /// Returns all pods, name servers first, then controllers, then brokers by group, then proxies.
     pub(crate) fn pods_in_order(&self) -> Vec<&PodFacts> {
         let mut pods: Vec<&PodFacts> = self.pods().values().collect();
-        pods.sort_by_key(|pod| (group_of(pod), role(pod) == Role::Controller, ordinal(pod)));
+        pods.sort_by_key(|pod| (role(pod), group_of(pod), ordinal(pod)));
         pods
     }
 
@@ -325,7 +325,8 @@ impl World {
 
     fn file_of(&self, config_map: &str, pod: &PodFacts) -> Option<String> {
         let object = self.kept.world.objects.get(&ObjectRef::new(Kind::ConfigMap, config_map))?;
-        let text = object.json.get("data")?.get(format!("{}.properties", pod.name)).and_then(Value::as_str);
+        let whose = if role(pod) == Role::Proxy { Role::Proxy.as_str() } else { &pod.name };
+        let text = object.json.get("data")?.get(format!("{whose}.properties")).and_then(Value::as_str);
         text.map(str::to_owned)
     }
 }
@@ -345,6 +346,7 @@ pub(crate) fn role(pod: &PodFacts) -> Role {
     match pod.labels.get(COMPONENT).map(String::as_str) {
         Some("broker") => Role::Broker,
         Some("controller") => Role::Controller,
+        Some("proxy") => Role::Proxy,
         _ => Role::NameServer,
     }
 }

@@ -10,7 +10,8 @@
 //! | File | Idea |
 //! |---|---|
 //! | `brokers.rs`, `storage.rs`, `change.rs` | broker groups; where messages are kept; how groups change |
-//! | `name_servers.rs`, `controllers.rs`, `proxy.rs` | the other roles |
+//! | `name_servers.rs`, `controllers.rs`, `proxy.rs`, `console.rs` | the other roles |
+//! | `stateless.rs` | what proxy and console have in common |
 //! | `listeners.rs`, `security.rs` | addresses; TLS and access |
 //! | `kubernetes.rs` | what shapes pods and other objects |
 //! | `observe.rs` | logs and metrics |
@@ -28,6 +29,7 @@ use serde::{Deserialize, Serialize};
 
 mod brokers;
 mod change;
+mod console;
 mod controllers;
 mod kubernetes;
 mod listeners;
@@ -36,6 +38,7 @@ mod observe;
 mod proxy;
 pub(crate) mod schema;
 mod security;
+mod stateless;
 pub mod status;
 mod storage;
 
@@ -44,6 +47,7 @@ pub use change::{
     Approval, IdleGroups, PrimaryUpdate, Rollout, RolloutWindow, ScaleIn, ScaleInPolicy, ScaleOut,
     TopicInheritance,
 };
+pub use console::Console;
 pub use controllers::{ControllerLoss, ControllerStorage, Controllers, Failover, UncleanElection};
 pub use kubernetes::{
     AntiAffinity, Deletion, DeletionPolicy, Dns, Image, ImageOverrides, Object, PullPolicy, PullSecret,
@@ -59,6 +63,7 @@ pub use security::{
     Acl, AclPolicy, AclVersion, ClientAuth, Enforcement, InternalTls, IssuerRef, IssuerType, SecretRef, Tls,
     TlsIssuer,
 };
+pub use stateless::{Stateless, StatelessSpec};
 pub use status::ClusterStatus;
 pub use storage::{AccessMode, CommitLog, LostVolume, Storage, StorageType, WhenScaled};
 
@@ -157,6 +162,9 @@ pub struct ClusterSpec {
     /// The gRPC proxy.
     #[serde(default)]
     pub proxy: Proxy,
+    /// The web console on Kubernetes; `gantry up` has one without it.
+    #[serde(default)]
+    pub console: Console,
     /// Where clients reach brokers, at most 8, one of them `internal`. Default: one of type `PodService` at 10911.
     /// Restart.
     #[serde(default = "listeners::internal")]

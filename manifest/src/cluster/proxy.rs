@@ -17,19 +17,24 @@ pub struct Proxy {
     /// How many, 1 to 64. Default: 2. Live.
     #[schemars(range(min = 1, max = 64))]
     pub replicas: i32,
-    /// Lets their number follow their load. Default: it does not. Live.
+    /// Lets their number follow their load, instead of `replicas`; needs `resources.requests.cpu`. Default: it does not.
+    /// Live.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub autoscaling: Option<Autoscaling>,
     /// How they are reached.
     pub service: ProxyService,
-    /// More settings of the proxy by key, at most 128. Live or restart, by key.
-    #[schemars(extend("maxProperties" = 128))]
+    /// Who may connect, as peers of a NetworkPolicy. Default: those of the listener `internal`. Live.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(schema_with = "schema::objects")]
+    pub network_policy_peers: Vec<Object>,
+    /// More settings of the proxy by key, at most 128. Restart.
+    #[schemars(schema_with = "schema::settings", extend("maxProperties" = 128))]
     pub config: BTreeMap<String, String>,
     /// CPU and memory of each proxy. Restart.
     pub resources: Resources,
     /// Where proxies run. Restart.
     pub scheduling: Scheduling,
-    /// A partial PodTemplateSpec, merged last. Restart.
+    /// A partial PodTemplateSpec, merged last; the proxy's own container is called `proxy`. Restart.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::object")]
     pub pod_template: Option<Object>,
@@ -83,6 +88,7 @@ impl Default for Proxy {
             replicas: 2,
             autoscaling: None,
             service: ProxyService::default(),
+            network_policy_peers: Vec::new(),
             config: BTreeMap::new(),
             resources: Resources::default(),
             scheduling: Scheduling::default(),

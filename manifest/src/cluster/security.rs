@@ -142,6 +142,13 @@ pub enum AclPolicy {
     Allow,
 }
 
+impl Acl {
+    /// Says whether requests without the right are refused.
+    pub fn is_enforced(&self) -> bool {
+        self.enabled && self.enforcement == Enforcement::Enforce
+    }
+}
+
 impl Default for Tls {
     fn default() -> Self {
         Tls {

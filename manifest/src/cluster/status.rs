@@ -35,6 +35,12 @@ pub struct ClusterStatus {
     pub controllers: Option<ControllersStatus>,
     /// The broker groups.
     pub brokers: BrokersStatus,
+    /// The proxies, if enabled.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub proxy: Option<StatelessStatus>,
+    /// The console, if enabled.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub console: Option<StatelessStatus>,
     /// The restart in progress.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rollout: Option<RolloutStatus>,
@@ -87,6 +93,9 @@ pub struct Endpoints {
     /// The proxy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub proxy: Option<String>,
+    /// The console.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub console: Option<String>,
     /// Name servers by listener.
     pub by_listener: BTreeMap<String, Vec<String>>,
 }
@@ -98,6 +107,16 @@ pub struct NameServersStatus {
     /// How many there are.
     pub replicas: i32,
     /// How many of them are ready.
+    pub ready: i32,
+}
+
+/// The pods of a role without state.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct StatelessStatus {
+    /// How many there should be.
+    pub replicas: i32,
+    /// How many are ready.
     pub ready: i32,
 }
 

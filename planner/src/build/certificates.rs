@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use serde_json::json;
 
-use super::addresses::{OWN_POD, cluster_ip, of_broker};
+use super::addresses::{OWN_POD, balancer_host, cluster_ip, of_broker};
 use super::{endpoints, object};
 use crate::desired::Desired;
 use crate::labels::Part;
@@ -28,6 +28,7 @@ pub(crate) fn names(desired: &Desired, shape: &Shape) -> BTreeSet<String> {
     for service in services {
         let qualified = format!("{service}.{}", names.namespace);
         hosts.extend(cluster_ip(desired, &service));
+        hosts.extend(balancer_host(desired, &service).ok());
         hosts.extend([names.service_host(&service), format!("{qualified}.svc"), qualified, service]);
     }
     let headless = [names.name_servers_headless(), names.brokers_headless(), names.controllers_headless()];

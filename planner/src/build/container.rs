@@ -7,7 +7,7 @@ use crate::desired::Desired;
 
 /// What differs between roles.
 pub(super) struct Container<'a> {
-    /// `broker`, `controller` or `namesrv`.
+    /// `broker`, `controller`, `namesrv`, `proxy` or `console`.
     pub(super) component: &'a str,
     /// A full reference instead of prefix and version.
     pub(super) image: Option<&'a str>,
@@ -70,7 +70,11 @@ fn image(desired: &Desired, container: &Container) -> String {
     let prefix = desired.spec().image.prefix.as_ref().unwrap_or(&desired.facts.operator.image_prefix);
     // A tag has no place for `+build`.
     let tag = desired.effective.version.replace('+', "_");
-    format!("{prefix}gantry-{}:{tag}", container.component)
+    match container.component {
+        // It is part of the command.
+        "console" => format!("{prefix}gantry:{tag}"),
+        component => format!("{prefix}gantry-{component}:{tag}"),
+    }
 }
 
 fn from_pod(name: &str, path: &str) -> Value {

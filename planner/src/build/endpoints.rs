@@ -1,11 +1,12 @@
-//! Where clients connect: the name servers, by name, by address, and by listener.
+//! Where clients connect: the name servers, by name, by address, and by listener; proxy and console.
 
 use std::collections::BTreeMap;
 
 use manifest::cluster::status::Endpoints;
-use manifest::cluster::{Listener, ListenerType};
+use manifest::cluster::{Listener, ListenerType, Stateless};
 
 use super::addresses::{Address, Missing, Vars, balancer_host, cluster_ip, fill, node_port};
+use super::stateless;
 use crate::desired::Desired;
 use crate::names::INTERNAL;
 
@@ -22,7 +23,8 @@ pub(crate) fn endpoints(desired: &Desired, listed: u32) -> Endpoints {
     Endpoints {
         name_servers: Some((0..listed).map(short).collect::<Vec<_>>().join(";")),
         name_server_ips: (!ips.is_empty()).then(|| ips.join(";")),
-        proxy: None,
+        proxy: stateless::endpoint(desired, Stateless::Proxy),
+        console: stateless::endpoint(desired, Stateless::Console),
         by_listener: by_listener(desired, listed),
     }
 }

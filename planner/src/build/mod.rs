@@ -5,12 +5,14 @@
 
 use k8s_openapi::jiff::Timestamp;
 use manifest::Validated;
+use manifest::cluster::Stateless;
 use serde_json::{Value, json};
 
 use crate::desired::Desired;
 use crate::facts::Facts;
 use crate::hash::hash;
-use crate::labels::{INTENT_HASH, Part};
+use crate::labels::{COMPONENT, INTENT_HASH, Part};
+use crate::names::CONSOLE_PASSWORD;
 use crate::object::{Kind, Object, ObjectRef};
 use crate::shape::Shape;
 
@@ -20,6 +22,7 @@ pub(crate) mod broker_services;
 pub(crate) mod brokers;
 pub(crate) mod certificates;
 mod client_config;
+mod console;
 mod container;
 pub(crate) mod controllers;
 mod dashboards;
@@ -32,9 +35,11 @@ pub(crate) mod name_servers;
 mod network_policies;
 pub(crate) mod pod;
 pub(crate) mod pod_template;
+mod proxy;
 mod scheduling;
 mod service;
 mod service_account;
+mod stateless;
 pub(crate) mod static_config;
 
 /// Returns the objects that a new cluster of this manifest ends up with, as far as addresses are known. For people: what
@@ -62,6 +67,7 @@ pub(crate) fn build(desired: &Desired, shape: &Shape) -> Vec<Object> {
         objects.push(live_config::build(desired, shape, *index, group));
         objects.push(brokers::build(desired, *index, group));
     }
+    objects.extend(stateless::build(desired, shape));
     objects.extend(monitors::build(desired));
     objects.extend(dashboards::build(desired));
     objects
@@ -80,6 +86,12 @@ fn internal_secret(desired: &Desired) -> Object {
 
 /// The keys of the internal secret.
 pub(crate) const SECRET_KEYS: [&str; 1] = ["token"];
+
+/// Returns the keys whose values are drawn when a secret is made.
+pub(crate) fn secret_keys(secret: &Object) -> [&'static str; 1] {
+    let of_console = secret.json["metadata"]["labels"][COMPONENT] == Stateless::Console.as_str();
+    if of_console { [CONSOLE_PASSWORD] } else { SECRET_KEYS }
+}
 
 /// Returns a child of the cluster: the body, with everything that all children have.
 fn object(desired: &Desired, part: Part, kind: Kind, name: &str, body: Value) -> Object {

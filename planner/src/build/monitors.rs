@@ -166,6 +166,10 @@ fn alerts(desired: &Desired) -> Value {
             summary: &summary,
         });
         alerts.extend(controllers.iter().flat_map(|pods| of_failover(namespace, pods, &ready(pods))));
+        if desired.spec().proxy.enabled {
+            let pods = format!("{cluster}-proxy-[a-z0-9]+-[a-z0-9]{{5}}");
+            alerts.extend(of_proxies(namespace, &pods, &ready(&pods)));
+        }
     }
     alerts.into_iter().map(|alert| alert.json(cluster)).collect()
 }
@@ -230,6 +234,32 @@ fn of_failover(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>; 3] 
                 metric("group_epoch")
             ),
             summary: "the master of {{ $labels.group }} changes again and again",
+        },
+    ]
+}
+
+fn of_proxies(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>; 2] {
+    let calls = |codes: &str| {
+        format!(
+            "sum by (pod) (rate(gantry_proxy_requests_total{{namespace=\"{namespace}\",pod=~\"{pods}\"{codes}}}[5m]))"
+        )
+    };
+    [
+        Alert {
+            name: "GantryNoProxy",
+            reason: "NoProxy",
+            severity: "critical",
+            after: "1m",
+            expression: format!("(sum({ready}) or vector(0)) == 0"),
+            summary: "no proxy is ready: gRPC clients can neither send nor receive",
+        },
+        Alert {
+            name: "GantryProxyRequestsFail",
+            reason: "ProxyRequestsFail",
+            severity: "warning",
+            after: "10m",
+            expression: format!("{} > 0.05 * {}", calls(",code=~\"42900|5....\""), calls("")),
+            summary: "{{ $labels.pod }} fails or refuses more than 5 percent of its calls",
         },
     ]
 }

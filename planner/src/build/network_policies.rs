@@ -1,8 +1,9 @@
 //! Who may connect: clients by the listeners' peers, brokers to their own group, the operator, and everyone to health.
 
+use manifest::cluster::StatelessSpec;
 use serde_json::{Value, json};
 
-use super::object;
+use super::{object, stateless};
 use crate::desired::{ADMIN, CONTROLLER, Desired, HEALTH, Ports};
 use crate::labels::Part;
 use crate::object::{Kind, Object};
@@ -15,13 +16,14 @@ pub(super) fn build(desired: &Desired, shape: &Shape) -> Vec<Object> {
     let mut objects = vec![name_servers(desired)];
     objects.extend(shape.controllers.as_ref().map(|_| controllers(desired)));
     objects.extend(shape.groups.keys().map(|group| brokers(desired, *group)));
+    objects.extend(desired.spec().stateless_in_effect().map(|spec| of_stateless(desired, &spec)));
     objects
 }
 
 /// Brokers, the operator and other name servers ask the port of the listener `internal`.
 fn name_servers(desired: &Desired) -> Object {
     let pods = |part| json!({ "podSelector": { "matchLabels": desired.selector(part) } });
-    let ours = [pods(Part::Brokers), pods(Part::NameServers), operator(desired)];
+    let ours = with_stateless(desired, vec![pods(Part::Brokers), pods(Part::NameServers), operator(desired)]);
     let mut rules: Vec<Value> = Vec::new();
     for (listener, port) in desired.listeners() {
         let peers = peers(&listener.network_policy_peers, &ours);
@@ -55,7 +57,7 @@ fn brokers(desired: &Desired, group: u32) -> Object {
     let given: Vec<_> = listeners.iter().flat_map(|listener| listener.network_policy_peers.clone()).collect();
     let clients = match anyone {
         true => Vec::new(),
-        false => peers(&given, &[own_group.clone(), operator(desired)]),
+        false => peers(&given, &with_stateless(desired, vec![own_group.clone(), operator(desired)])),
     };
     let of_clients: Vec<i32> = [listen, listen - 2].into_iter().chain(desired.secure_port(group)).collect();
     let rules = vec![
@@ -65,6 +67,24 @@ fn brokers(desired: &Desired, group: u32) -> Object {
         rule(&[health], Vec::new()),
     ];
     policy(desired, part, &desired.names.group(group), rules)
+}
+
+/// Without peers of its own it has those of the listener `internal`, or it would be a way around them.
+fn of_stateless(desired: &Desired, spec: &StatelessSpec) -> Object {
+    let given = match (spec.network_policy_peers, desired.internal()) {
+        ([], Some(listener)) => &listener.network_policy_peers,
+        (own, _) => own,
+    };
+    let (_, port) = stateless::port(spec.role);
+    let rules = vec![rule(&[port], peers(given, &[])), rule(&[HEALTH], Vec::new())];
+    policy(desired, Part::Stateless(spec.role), &desired.names.stateless(spec.role), rules)
+}
+
+/// Adds the cluster's own clients.
+fn with_stateless(desired: &Desired, mut ours: Vec<Value>) -> Vec<Value> {
+    let parts = desired.spec().stateless_in_effect().map(|spec| Part::Stateless(spec.role));
+    ours.extend(parts.map(|part| json!({ "podSelector": { "matchLabels": desired.selector(part) } })));
+    ours
 }
 
 fn peers(given: &[manifest::cluster::Object], ours: &[Value]) -> Vec<Value> {

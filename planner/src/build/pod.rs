@@ -1,6 +1,6 @@
 //! The pod template of every role: account, security, scheduling, then the manifest's own template, then its hash.
 
-use manifest::cluster::{Object as Json, Scheduling, UserIds};
+use manifest::cluster::{Object as Json, Scheduling, Stateless, UserIds};
 use serde_json::{Value, json};
 
 use super::{pod_template, scheduling, service_account};
@@ -41,6 +41,12 @@ pub(super) fn build(desired: &Desired, pod: Pod) -> Value {
         "containers": [pod.container],
         "volumes": pod.volumes,
     });
+    if pod.part == Part::Stateless(Stateless::Console)
+        && let Some(account) = &desired.spec().console.service_account_name
+    {
+        spec["serviceAccountName"] = json!(account);
+        spec["automountServiceAccountToken"] = json!(true);
+    }
     if desired.spec().user_ids == UserIds::Fixed {
         for id in ["runAsUser", "runAsGroup", "fsGroup"] {
             spec["securityContext"][id] = json!(NOBODY);
@@ -78,12 +84,13 @@ fn request_to_restart<'a>(desired: &Desired<'a>, part: Part) -> Option<&'a str> 
     if let Some(asked) = facts.cluster.annotations.get(RESTART) {
         return Some(asked);
     }
-    let set = match part {
-        Part::Group(group) => desired.names.group(group),
-        Part::Controllers => desired.names.controllers(),
-        _ => desired.names.name_servers(),
+    let (kind, set) = match part {
+        Part::Group(group) => (Kind::StatefulSet, desired.names.group(group)),
+        Part::Controllers => (Kind::StatefulSet, desired.names.controllers()),
+        Part::Stateless(role) => (Kind::Deployment, desired.names.stateless(role)),
+        _ => (Kind::StatefulSet, desired.names.name_servers()),
     };
-    if let Some(set) = child(desired, Kind::StatefulSet, &set) {
+    if let Some(set) = child(desired, kind, &set) {
         return set.json.pointer("/spec/template/metadata/annotations")?.get(RESTART)?.as_str();
     }
     let selector = desired.selector(part);

@@ -122,13 +122,18 @@ pub(crate) fn file_name(pod: &str) -> String {
     format!("{pod}.properties")
 }
 
-fn config_map(desired: &Desired, part: Part, start: &str, files: BTreeMap<String, String>) -> Object {
+pub(super) fn config_map(
+    desired: &Desired,
+    part: Part,
+    start: &str,
+    files: BTreeMap<String, String>,
+) -> Object {
     let data = json!(files);
     let name = format!("{start}-{}", hash8(&data));
     object(desired, part, Kind::ConfigMap, &name, json!({ "data": data, "immutable": true }))
 }
 
-fn logging(desired: &Desired) -> [(String, String); 1] {
+pub(super) fn logging(desired: &Desired) -> [(String, String); 1] {
     let format = match desired.spec().logging.format {
         LogFormat::Json => "json",
         LogFormat::Text => "text",
@@ -142,6 +147,6 @@ fn usual_drain_ms(desired: &Desired) -> u128 {
     (grace.as_millis() / 2).min(600_000)
 }
 
-fn put(settings: &mut BTreeMap<String, String>, key: &str, value: impl ToString) {
+pub(super) fn put(settings: &mut BTreeMap<String, String>, key: &str, value: impl ToString) {
     settings.insert(key.to_owned(), value.to_string());
 }

@@ -6,12 +6,13 @@ use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::{Outcome, access, ensure, groups_that_run, volumes};
-use crate::build::SECRET_KEYS;
+use crate::build::secret_keys;
 use crate::desired::Desired;
 use crate::facts::Observed;
 use crate::labels::GROUP;
 use crate::object::{Kind, Object, ObjectRef};
 use crate::seen::{Seen, child};
+use crate::stateless::is_disabled;
 use crate::step::{Action, Class, MIGRATES, Step, Waiting};
 use manifest::cluster::status::GroupState;
 
@@ -44,7 +45,7 @@ pub(super) fn ensure_children(
         if observed.deleting || (is_secret && observed.json.get("type").is_none()) {
             continue;
         }
-        if is_secret && let Some(key) = SECRET_KEYS.into_iter().find(|key| !has_key(observed, key)) {
+        if is_secret && let Some(key) = secret_keys(object).into_iter().find(|key| !has_key(observed, key)) {
             // Its content is drawn when it is made, and no apply brings another one.
             let reason = format!("{} has no {key}: it is made again", object.reference);
             let action = Action::Delete { object: object.reference.clone(), uid: observed.uid.clone() };
@@ -96,9 +97,10 @@ pub(super) fn collision(reference: &ObjectRef) -> Waiting {
 fn create(object: &Object) -> Step {
     let reason = format!("{} is missing", object.reference);
     match object.reference.kind {
-        Kind::Secret => {
-            Step::quiet(Action::CreateSecret { object: object.clone(), keys: SECRET_KEYS.to_vec() }, reason)
-        }
+        Kind::Secret => Step::quiet(
+            Action::CreateSecret { object: object.clone(), keys: secret_keys(object).to_vec() },
+            reason,
+        ),
         _ => Step::quiet(Action::Create(object.clone()), reason),
     }
 }
@@ -129,7 +131,7 @@ fn may_be_for_none(desired: &Desired, outcome: &Outcome, set: &Object) -> bool {
 /// Whether an old view must not overwrite a newer one: numbers of pods, and what brokers were told.
 fn is_guarded(object: &Object) -> bool {
     let is_live = object.reference.kind == Kind::ConfigMap && object.json.get("immutable").is_none();
-    object.reference.kind == Kind::StatefulSet || is_live
+    matches!(object.reference.kind, Kind::StatefulSet | Kind::Deployment) || is_live
 }
 
 /// Children that are not wanted any more. A StatefulSet goes only without pods; settings only when nobody has them.
@@ -159,7 +161,7 @@ pub(super) fn delete_leftovers(desired: &Desired, seen: &Seen, built: &[Object],
                 let group = observed.json.pointer("/metadata/labels").and_then(|all| all.get(GROUP));
                 let known = group.and_then(Value::as_str).and_then(|group| group.parse().ok());
                 let of_removed = known.is_some_and(|group: u32| !outcome.records.groups.contains_key(&group));
-                if of_removed && !still_used {
+                if (of_removed || is_disabled(desired, &observed.json)) && !still_used {
                     gone.push(reference);
                 } else if !still_used {
                     former.entry(of.to_owned()).or_default().push((reference, observed.created));

@@ -1,4 +1,4 @@
-//! The end of a cluster, in order: brokers, controllers, name servers, then volumes if they are to go, then the finalizer. What is
+//! The end of a cluster, in order: brokers with proxies and console, controllers, name servers, then volumes if they are to go, then the finalizer. What is
 //! owned and left goes by itself.
 
 use manifest::cluster::DeletionPolicy;
@@ -22,7 +22,8 @@ pub(crate) fn decide(desired: &Desired, seen: &Seen) -> (Vec<Step>, Vec<Waiting>
     if desired.spec().deletion.protection {
         return (Vec::new(), vec![protected()]);
     }
-    let steps: Vec<Step> = seen.groups.values().flat_map(|group| stop(desired, &group.role)).collect();
+    let mut steps = stop_deployments(desired);
+    steps.extend(seen.groups.values().flat_map(|group| stop(desired, &group.role)));
     if !steps.is_empty() {
         return (steps, Vec::new());
     }
@@ -77,6 +78,19 @@ pub(crate) fn protected() -> Waiting {
     let message = "it was deleted, which cannot be taken back, and spec.deletion.protection is true: set it to false to let \
                    the cluster go";
     Waiting { reason: "Deleting", message: message.to_owned(), blocked: true }
+}
+
+/// Nothing waits for their pods: they hold nothing.
+fn stop_deployments(desired: &Desired) -> Vec<Step> {
+    let all = desired.facts.objects.iter();
+    all.filter(|(object, observed)| {
+        object.kind == Kind::Deployment && !observed.foreign && !observed.deleting
+    })
+    .map(|(object, observed)| {
+        let reason = format!("{} is deleted: {} stops", desired.names.cluster, object.name);
+        Step::quiet(Action::Delete { object: object.clone(), uid: observed.uid.clone() }, reason)
+    })
+    .collect()
 }
 
 /// A StatefulSet takes its pods along. Pods without one, as when it is just made again, would stay for good.

@@ -361,12 +361,13 @@ metadata:
 apiVersion: v1
 data:
   clusterName: DefaultCluster
+  endpoints: quickstart-proxy.default.svc:8081
   namesrvAddr: quickstart-namesrv-0.default.svc:9876
   namesrvAddr.ips: 10.96.1.229:9876
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: c15c6c80c5c6b68b
+    gantry.rs/intent-hash: e43439f9087e8b1c
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: quickstart
@@ -480,6 +481,43 @@ spec:
       gantry.rs/cluster: quickstart
       gantry.rs/component: broker
       gantry.rs/group: "0"
+  policyTypes:
+  - Ingress
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  annotations:
+    gantry.rs/intent-hash: fb4c66eec09e8f47
+  labels:
+    app.kubernetes.io/component: proxy
+    app.kubernetes.io/instance: quickstart
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: quickstart
+    gantry.rs/component: proxy
+  name: quickstart-proxy
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: quickstart
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ingress:
+  - ports:
+    - port: 8081
+      protocol: TCP
+  - ports:
+    - port: 5557
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      gantry.rs/cluster: quickstart
+      gantry.rs/component: proxy
   policyTypes:
   - Ingress
 ---
@@ -1028,6 +1066,238 @@ spec:
       resources:
         requests:
           storage: 10Gi
+---
+apiVersion: v1
+data:
+  proxy.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    bindAddress=0.0.0.0
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    listenPort=8081
+    logFormat=text
+    logLevel=info
+    namesrvAddr=quickstart-namesrv-0.default.svc:9876
+    shutdownDelayMillis=5000
+    shutdownTimeoutMillis=30000
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-proxy.properties
+immutable: true
+kind: ConfigMap
+metadata:
+  annotations:
+    gantry.rs/intent-hash: acfbb910cf03832f
+  labels:
+    app.kubernetes.io/component: proxy
+    app.kubernetes.io/instance: quickstart
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: quickstart
+    gantry.rs/component: proxy
+  name: quickstart-proxy-5af02e0d
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: quickstart
+    uid: 11111111-2222-3333-4444-555555555555
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 82a2e775141148ba
+  labels:
+    app.kubernetes.io/component: proxy
+    app.kubernetes.io/instance: quickstart
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: quickstart
+    gantry.rs/component: proxy
+  name: quickstart-proxy
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: quickstart
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ports:
+  - name: tcp-grpc
+    port: 8081
+    protocol: TCP
+    targetPort: 8081
+  publishNotReadyAddresses: false
+  selector:
+    gantry.rs/cluster: quickstart
+    gantry.rs/component: proxy
+  type: ClusterIP
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 8a8cf3e88a0dc0d0
+  labels:
+    app.kubernetes.io/component: proxy
+    app.kubernetes.io/instance: quickstart
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: quickstart
+    gantry.rs/component: proxy
+  name: quickstart-proxy
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: quickstart
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  replicas: 1
+  revisionHistoryLimit: 2
+  selector:
+    matchLabels:
+      gantry.rs/cluster: quickstart
+      gantry.rs/component: proxy
+  strategy:
+    rollingUpdate:
+      maxSurge: 1
+      maxUnavailable: 0
+    type: RollingUpdate
+  template:
+    metadata:
+      annotations:
+        gantry.rs/template-hash: 22195baaf118d7cf
+      labels:
+        app.kubernetes.io/component: proxy
+        app.kubernetes.io/instance: quickstart
+        app.kubernetes.io/managed-by: gantry-operator
+        app.kubernetes.io/name: gantry
+        app.kubernetes.io/version: "0.1.0"
+        gantry.rs/cluster: quickstart
+        gantry.rs/component: proxy
+    spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  gantry.rs/cluster: quickstart
+                  gantry.rs/component: proxy
+              topologyKey: kubernetes.io/hostname
+            weight: 100
+      automountServiceAccountToken: false
+      containers:
+      - args:
+        - run
+        - --config=/etc/gantry/static/proxy.properties
+        env:
+        - name: POD_NAME
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.name
+        - name: POD_NAMESPACE
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.namespace
+        - name: POD_UID
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.uid
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: status.podIP
+        - name: NODE_NAME
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: spec.nodeName
+        image: gantry-proxy:0.1.0
+        imagePullPolicy: IfNotPresent
+        livenessProbe:
+          failureThreshold: 3
+          httpGet:
+            path: /livez
+            port: health
+            scheme: HTTP
+          periodSeconds: 10
+          timeoutSeconds: 1
+        name: proxy
+        ports:
+        - containerPort: 8081
+          name: tcp-grpc
+          protocol: TCP
+        - containerPort: 5557
+          name: health
+          protocol: TCP
+        readinessProbe:
+          failureThreshold: 2
+          httpGet:
+            path: /readyz
+            port: health
+            scheme: HTTP
+          periodSeconds: 2
+          timeoutSeconds: 1
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        startupProbe:
+          failureThreshold: 30
+          httpGet:
+            path: /startupz
+            port: health
+            scheme: HTTP
+          periodSeconds: 2
+          timeoutSeconds: 1
+        volumeMounts:
+        - mountPath: /etc/gantry/static
+          name: static
+        - mountPath: /etc/gantry/access
+          name: gantry-access
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: quickstart
+      terminationGracePeriodSeconds: 45
+      topologySpreadConstraints:
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: quickstart
+            gantry.rs/component: proxy
+        maxSkew: 1
+        topologyKey: topology.kubernetes.io/zone
+        whenUnsatisfiable: ScheduleAnyway
+      volumes:
+      - configMap:
+          name: quickstart-proxy-5af02e0d
+        name: static
+      - name: gantry-access
+        secret:
+          secretName: quickstart-access
 ---
 apiVersion: v1
 kind: Secret

@@ -1,9 +1,9 @@
-# operator InvalidSpec: spec.proxy.enabled: not supported yet: there is no gRPC proxy yet; remove it
+# operator InvalidSpec: spec.proxy.resources.requests.cpu: required with autoscaling, whose target is a percentage of it; for example 500m
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata: { name: proxy }
 spec:
   version: "0.1.0"
-  proxy: { enabled: true }
+  proxy: { enabled: true, autoscaling: { min: 2, max: 4 } }
   brokers:
     storage: { size: 10Gi }

@@ -1,0 +1,21 @@
+//! How a console that is part of its cluster connects: with the members' certificate, which is renewed while it runs.
+
+use std::path::Path;
+
+use client::routes::Routes;
+use client::{ClientOptions, Connections};
+use daemon::config::Reader;
+use daemon::metrics::Metrics;
+
+use crate::whom::{self, Whom};
+
+/// Returns routes without a user: requests are signed by whoever has logged in.
+pub fn routes(whom: &whom::Arguments, tls_file: &Path) -> anyhow::Result<Routes> {
+    let Whom::NameServer { address, .. } = whom::whom(whom, None)? else {
+        anyhow::bail!("--member-tls needs a name server; give -n HOST:PORT");
+    };
+    let settings = [("tls.config.file".to_owned(), tls_file.display().to_string())];
+    let config = daemon::tls::Config::read(&mut Reader::new(&settings));
+    let tls = daemon::tls::start(&config, &Metrics::new())?.connector();
+    Ok(Routes::new(Connections::new(ClientOptions { tls, ..ClientOptions::default() }), &address))
+}

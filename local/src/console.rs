@@ -1,0 +1,166 @@
+//! The web console of a local cluster, by socket activation: the runner holds the port and starts the process when somebody
+//! connects. Until then it costs nothing, and whatever happens to it leaves the cluster alone.
+//!
+//! The process gets the listening socket over its standard input, and exits when that closes.
+
+use std::ffi::OsString;
+use std::io;
+use std::net::TcpListener;
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
+use std::path::PathBuf;
+use std::process::ExitStatus;
+use std::time::Duration;
+
+use anyhow::Context;
+use planner::access::CONSOLE_TLS;
+use planner::documents::{OWNERS, record_name};
+use tokio::net::TcpStream;
+use tokio::process::Command;
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
+use tokio::time::sleep;
+
+use crate::child::{last_words, open_log};
+use crate::event::Event;
+use crate::placement::Site;
+use crate::ports::{CONSOLE, loopback};
+use crate::supervisor::Listener;
+use crate::world::World;
+use crate::{files, kept_file, kept_ports};
+
+/// The pause after a console has died.
+const RESTART_AFTER: Duration = Duration::from_secs(1);
+
+/// Returns the socket that the runner has passed to this process, which from now on exits with the runner.
+///
+/// # Errors
+/// No runner has started this process.
+pub fn inherit() -> anyhow::Result<TcpListener> {
+    let socket = kept_ports::receive(io::stdin()).and_then(|mut sockets| sockets.pop());
+    let socket = socket.context("standard input carries no socket; only gantry up passes one")?;
+    std::thread::spawn(|| {
+        let _ = io::copy(&mut io::stdin(), &mut io::sink());
+        std::process::exit(0);
+    });
+    Ok(socket.into())
+}
+
+/// An open port with the console behind it.
+pub(crate) struct Console {
+    pub(crate) link: String,
+    args: watch::Sender<Vec<OsString>>,
+    task: JoinHandle<()>,
+}
+
+impl Console {
+    /// Listens on the usual port, or on any if that is taken.
+    pub(crate) fn open(
+        world: &World,
+        site: &Site,
+        gantry_bin: PathBuf,
+        listener: Listener,
+    ) -> anyhow::Result<Console> {
+        let socket = TcpListener::bind(loopback(CONSOLE.saturating_add(site.offset)))
+            .or_else(|_| TcpListener::bind(loopback(0)))?;
+        socket.set_nonblocking(true)?;
+        let key = kept_file::draw_token()?;
+        // Also where users log in: an edit may switch access control off.
+        let link = format!("http://{}/?key={key}", socket.local_addr()?);
+        let (args, told) = watch::channel(args(world, site));
+        let activator = Activator { socket, gantry_bin, folder: folder(world, site), key };
+        Ok(Console { link, args, task: tokio::spawn(activator.run(told, listener)) })
+    }
+
+    /// Replaces the process if an edit has changed its arguments.
+    pub(crate) fn follow(&self, world: &World, site: &Site) {
+        let args = args(world, site);
+        if *self.args.borrow() != args {
+            self.args.send_replace(args);
+        }
+    }
+
+    /// Ends the process and closes the port.
+    pub(crate) async fn close(self) {
+        drop(self.args);
+        let _ = self.task.await;
+    }
+}
+
+fn folder(world: &World, site: &Site) -> PathBuf {
+    site.folder(&format!("{}-console", world.manifest().name()))
+}
+
+fn args(world: &World, site: &Site) -> Vec<OsString> {
+    let cluster = world.manifest().name();
+    let acl = &world.manifest().cluster().spec.acl;
+    let login: (&str, OsString) = match acl.is_enforced() {
+        true => ("--login", "users".into()),
+        false => ("--key-file", folder(world, site).join("key").into()),
+    };
+    let options = [
+        ("-n", site.name_servers(world).into()),
+        ("--owners-file", site.data.join(record_name(cluster)).join(OWNERS).into()),
+        ("--member-tls", site.access_folder(cluster).join(CONSOLE_TLS).into()),
+        login,
+    ];
+    // It has no user of its own to sign samples with.
+    let sample = (!acl.enabled).then(|| "--sample".into());
+    options.into_iter().flat_map(|(option, value)| [option.into(), value]).chain(sample).collect()
+}
+
+struct Activator {
+    socket: TcpListener,
+    gantry_bin: PathBuf,
+    folder: PathBuf,
+    key: String,
+}
+
+impl Activator {
+    async fn run(self, mut told: watch::Receiver<Vec<OsString>>, listener: Listener) {
+        loop {
+            let args = told.borrow_and_update().clone();
+            let serve = async {
+                let how = self
+                    .serve(&args)
+                    .await
+                    .map_or_else(|error| format!("{error:#}"), |status| status.to_string());
+                let words =
+                    last_words(&self.folder.join("log")).map(|words| format!("; it last said: {words}"));
+                // Whoever waits would start a broken console again and again.
+                while self.socket.accept().is_ok() {}
+                listener(Event::Note(format!(
+                    "the console has ended ({how}) and starts again at the next visit{}",
+                    words.unwrap_or_default()
+                )));
+                sleep(RESTART_AFTER).await;
+            };
+            tokio::select! {
+                () = serve => {}
+                changed = told.changed() => if changed.is_err() { return },
+            }
+        }
+    }
+
+    /// Waits for a visitor, then for the end of the process. Cancelling kills it.
+    async fn serve(&self, args: &[OsString]) -> anyhow::Result<ExitStatus> {
+        // Only to wait without accepting, which tokio offers for streams and not for listeners.
+        TcpStream::from_std(OwnedFd::from(self.socket.try_clone()?).into())?.readable().await?;
+        std::fs::create_dir_all(&self.folder).with_context(|| format!("create {}", self.folder.display()))?;
+        files::write_token(&self.folder.join("key"), &self.key)?;
+        let (stdin, its_end) = UnixStream::pair()?;
+        kept_ports::send(&stdin, &[&self.socket])?;
+        let log = open_log(&self.folder.join("log"))?;
+        let mut process = Command::new(&self.gantry_bin)
+            .args(["console", "--inherit-socket"])
+            .args(args)
+            .stdin(OwnedFd::from(its_end))
+            .stdout(log.try_clone()?)
+            .stderr(log)
+            .process_group(0)
+            .kill_on_drop(true)
+            .spawn()
+            .with_context(|| format!("start {}", self.gantry_bin.display()))?;
+        Ok(process.wait().await?)
+    }
+}

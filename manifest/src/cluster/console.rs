@@ -1,0 +1,43 @@
+//! The web console.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::kubernetes::{Object, Resources, Scheduling};
+use super::schema;
+use super::security::SecretRef;
+
+/// The web console: one pod behind a Service of type `ClusterIP`.
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Console {
+    /// Whether there is one. Default: false. Live.
+    pub enabled: bool,
+    /// Whether it refuses all changes. Default: false. Restart.
+    pub read_only: bool,
+    /// A Secret with the login password under the key `password`. Where `acl` is enforced, people log in as users of the cluster
+    /// instead. Default: a random password in the Secret `<name>-console`. Restart.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub password_secret_ref: Option<SecretRef>,
+    /// Host names that browsers may use besides those of its Service, such as that of an Ingress; at most 16. Restart.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16), inner(length(min = 1, max = 253)))]
+    pub hosts: Vec<String>,
+    /// A service account with which it shows conditions and events, and requests restarts. Default: it has no access to
+    /// Kubernetes. Restart.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    pub service_account_name: Option<String>,
+    /// Who may connect, as peers of a NetworkPolicy. Default: those of the listener `internal`. Live.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(schema_with = "schema::objects")]
+    pub network_policy_peers: Vec<Object>,
+    /// Its CPU and memory. Restart.
+    pub resources: Resources,
+    /// Where it runs. Restart.
+    pub scheduling: Scheduling,
+    /// A partial PodTemplateSpec, merged last; the console's own container is called `console`. Restart.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::object")]
+    pub pod_template: Option<Object>,
+}

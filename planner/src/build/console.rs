@@ -1,0 +1,79 @@
+//! What runs in the console's pod, and the Secret with its password.
+
+use manifest::cluster::StatelessSpec;
+use serde_json::json;
+
+use super::access_files;
+use super::container::{self, Container};
+use super::stateless::{Workload, of_role};
+use crate::access::{CONSOLE_TLS, FOLDER};
+use crate::desired::Desired;
+use crate::documents::{OWNERS, record_name};
+use crate::names::{CONSOLE_LOGIN, CONSOLE_PASSWORD};
+use crate::object::Kind;
+
+pub(super) const PORT: (&str, i32) = ("http", 9875);
+const LOGIN: (&str, &str) = (CONSOLE_LOGIN, "/etc/gantry/login");
+/// Which topics, groups and users are declared by documents.
+const DOCUMENTS: (&str, &str) = ("documents", "/etc/gantry/documents");
+const GRACE_S: u64 = 30;
+
+pub(super) fn workload(desired: &Desired, spec: &StatelessSpec, name_servers: &str) -> Workload {
+    let mut args = args(desired, spec, name_servers);
+    let documents = record_name(&desired.names.cluster);
+    let mut volumes = vec![
+        json!({ "name": DOCUMENTS.0, "configMap": { "name": documents, "optional": true } }),
+        access_files::volume(desired),
+    ];
+    let (mut mounts, mut mounted) = (vec![DOCUMENTS, access_files::MOUNT], Vec::new());
+    if desired.spec().acl.is_enforced() {
+        args.push("--login=users".to_owned());
+    } else {
+        let given = desired.spec().console.password_secret_ref.as_ref();
+        mounted.extend(
+            given.is_none().then(|| of_role(desired, spec.role, Kind::Secret, json!({ "type": "Opaque" }))),
+        );
+        let secret = given.map_or_else(|| desired.names.stateless(spec.role), |given| given.name.clone());
+        let items = json!([{ "key": CONSOLE_PASSWORD, "path": CONSOLE_PASSWORD }]);
+        volumes.push(json!({ "name": LOGIN.0, "secret": { "secretName": secret, "items": items } }));
+        mounts.push(LOGIN);
+        args.push(format!("--password-file={}/{CONSOLE_PASSWORD}", LOGIN.1));
+    }
+    let ports = vec![(PORT.0.to_owned(), PORT.1)];
+    let container = Container {
+        component: spec.role.as_str(),
+        image: spec.image,
+        args,
+        ports,
+        mounts,
+        resources: spec.resources,
+    };
+    let mut container = container::build(desired, &container);
+    for probe in ["startupProbe", "livenessProbe", "readinessProbe"] {
+        container[probe]["httpGet"] = json!({ "path": "/healthz", "port": PORT.0, "scheme": "HTTP" });
+    }
+    Workload { container, volumes, mounted, grace_s: GRACE_S }
+}
+
+fn args(desired: &Desired, spec: &StatelessSpec, name_servers: &str) -> Vec<String> {
+    let (console, names) = (&desired.spec().console, &desired.names);
+    let (service, namespace) = (names.stateless(spec.role), &names.namespace);
+    let mut args = ["console", "-n", name_servers].map(str::to_owned).to_vec();
+    args.push(format!("--listen=0.0.0.0:{}", PORT.1));
+    args.push(format!("--owners-file={}/{OWNERS}", DOCUMENTS.1));
+    args.push(format!("--member-tls={FOLDER}/{CONSOLE_TLS}"));
+    // It has no user of its own to sign samples with.
+    args.extend((!desired.spec().acl.enabled).then(|| "--sample".to_owned()));
+    let own = [
+        format!("{service}.{namespace}"),
+        format!("{service}.{namespace}.svc"),
+        names.service_host(&service),
+        service,
+    ];
+    args.extend(own.iter().chain(&console.hosts).map(|host| format!("--host={host}")));
+    args.extend(console.read_only.then(|| "--read-only".to_owned()));
+    args.extend(
+        console.service_account_name.is_some().then(|| format!("--kubernetes={namespace}/{}", names.cluster)),
+    );
+    args
+}

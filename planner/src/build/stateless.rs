@@ -1,0 +1,137 @@
+//! The objects of every role without state: Service, Deployment, disruption budget, autoscaler. A role's own file adds what
+//! runs in the pod.
+
+use manifest::cluster::{Autoscaling, Spread, Stateless, StatelessSpec};
+use serde_json::{Value, json};
+
+use super::pod::{self, Pod};
+use super::{annotated, console, endpoints, object, proxy, service};
+use crate::desired::Desired;
+use crate::labels::Part;
+use crate::object::{Kind, Object};
+use crate::seen::child;
+use crate::shape::Shape;
+
+/// What differs between roles.
+pub(super) struct Workload {
+    pub(super) container: Value,
+    pub(super) volumes: Vec<Value>,
+    /// The objects behind those volumes.
+    pub(super) mounted: Vec<Object>,
+    pub(super) grace_s: u64,
+}
+
+pub(super) fn build(desired: &Desired, shape: &Shape) -> Vec<Object> {
+    let mut objects = Vec::new();
+    for spec in desired.spec().stateless_in_effect() {
+        let name_servers =
+            endpoints::endpoints(desired, shape.name_servers.listed).name_servers.unwrap_or_default();
+        let mut workload = match spec.role {
+            Stateless::Proxy => proxy::workload(desired, &spec, &name_servers),
+            Stateless::Console => console::workload(desired, &spec, &name_servers),
+        };
+        objects.append(&mut workload.mounted);
+        objects.push(service_of(desired, &spec));
+        objects.extend(budget(desired, &spec));
+        objects.push(deployment(desired, &spec, workload));
+        objects.extend(autoscaler(desired, &spec));
+    }
+    objects
+}
+
+/// Returns name and number of a role's port for clients.
+pub(super) fn port(role: Stateless) -> (&'static str, i32) {
+    match role {
+        Stateless::Proxy => proxy::PORT,
+        Stateless::Console => console::PORT,
+    }
+}
+
+/// Returns where clients inside Kubernetes reach a role, if it is enabled.
+pub(super) fn endpoint(desired: &Desired, role: Stateless) -> Option<String> {
+    let names = &desired.names;
+    let enabled = desired.spec().stateless_in_effect().any(|spec| spec.role == role);
+    enabled.then(|| format!("{}.{}.svc:{}", names.stateless(role), names.namespace, port(role).1))
+}
+
+/// Returns a child that is named after its role.
+pub(super) fn of_role(desired: &Desired, role: Stateless, kind: Kind, body: Value) -> Object {
+    object(desired, Part::Stateless(role), kind, &desired.names.stateless(role), body)
+}
+
+fn service_of(desired: &Desired, spec: &StatelessSpec) -> Object {
+    let (part, (name, number)) = (Part::Stateless(spec.role), port(spec.role));
+    let given = spec.service.cloned().unwrap_or_default();
+    let mut body =
+        service::cluster_ip(&desired.selector(part), vec![service::port(name, number, number)], false);
+    body["spec"]["type"] = json!(given.kind);
+    annotated(
+        desired,
+        part,
+        Kind::Service,
+        &desired.names.stateless(spec.role),
+        json!(given.annotations),
+        body,
+    )
+}
+
+fn deployment(desired: &Desired, spec: &StatelessSpec, workload: Workload) -> Object {
+    let part = Part::Stateless(spec.role);
+    let pod = Pod {
+        part,
+        annotations: &[],
+        container: workload.container,
+        volumes: workload.volumes,
+        grace_s: workload.grace_s,
+        host_network: false,
+        scheduling: spec.scheduling,
+        template: spec.pod_template,
+    };
+    // Where each needs a node of its own, there may be none for an extra pod.
+    let unavailable = i32::from(spec.scheduling.anti_affinity == Spread::Required);
+    let body = json!({ "spec": {
+        "selector": { "matchLabels": desired.selector(part) },
+        "strategy": { "type": "RollingUpdate", "rollingUpdate": { "maxSurge": 1, "maxUnavailable": unavailable } },
+        "revisionHistoryLimit": 2,
+        "template": pod::build(desired, pod),
+    } });
+    let mut deployment = of_role(desired, spec.role, Kind::Deployment, body);
+    // Outside the hash: what an autoscaler decides is no reason to write.
+    deployment.json["spec"]["replicas"] = json!(replicas(desired, spec));
+    deployment
+}
+
+/// Repeats an autoscaler's number. Leaving the field out would reset it to 1 when autoscaling is switched on.
+fn replicas(desired: &Desired, spec: &StatelessSpec) -> i64 {
+    if desired.spec().stopped {
+        return 0;
+    }
+    let Some(Autoscaling { min, max, .. }) = spec.autoscaling else { return spec.replicas.into() };
+    let observed = child(desired, Kind::Deployment, &desired.names.stateless(spec.role));
+    let now = observed.and_then(|observed| observed.json["spec"]["replicas"].as_i64());
+    now.unwrap_or(0).clamp(i64::from(*min), i64::from(*max))
+}
+
+fn budget(desired: &Desired, spec: &StatelessSpec) -> Option<Object> {
+    let most = spec.autoscaling.map_or(spec.replicas, |autoscaling| autoscaling.max);
+    let body = json!({ "spec": {
+        "maxUnavailable": 1,
+        // One that is not ready holds nothing that a drain should wait for.
+        "unhealthyPodEvictionPolicy": "AlwaysAllow",
+        "selector": { "matchLabels": desired.selector(Part::Stateless(spec.role)) },
+    } });
+    let wanted = desired.spec().pod_disruption_budget.enabled && most > 1;
+    wanted.then(|| of_role(desired, spec.role, Kind::PodDisruptionBudget, body))
+}
+
+fn autoscaler(desired: &Desired, spec: &StatelessSpec) -> Option<Object> {
+    let autoscaling = spec.autoscaling.filter(|_| !desired.spec().stopped)?;
+    let target = json!({ "type": "Utilization", "averageUtilization": autoscaling.target_cpu_percent });
+    let body = json!({ "spec": {
+        "scaleTargetRef": { "apiVersion": "apps/v1", "kind": "Deployment", "name": desired.names.stateless(spec.role) },
+        "minReplicas": autoscaling.min,
+        "maxReplicas": autoscaling.max,
+        "metrics": [{ "type": "Resource", "resource": { "name": "cpu", "target": target } }],
+    } });
+    Some(of_role(desired, spec.role, Kind::HorizontalPodAutoscaler, body))
+}

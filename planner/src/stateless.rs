@@ -1,0 +1,92 @@
+//! How the Deployments of proxy and console are doing. Kubernetes replaces their pods; nothing is decided here.
+//!
+//! Numbers come from the Deployment's status, because evicted pods of a Deployment stay listed.
+
+use manifest::cluster::status::StatelessStatus;
+use manifest::cluster::{Stateless, StatelessSpec};
+use serde_json::Value;
+
+use crate::desired::Desired;
+use crate::facts::PodFacts;
+use crate::labels::COMPONENT;
+use crate::object::Kind;
+use crate::seen::child;
+
+/// A role that is enabled.
+pub(crate) struct SeenDeployment<'a> {
+    spec: StatelessSpec<'a>,
+    name: String,
+    /// Null until it is created.
+    json: &'a Value,
+    pub(crate) pods: Vec<&'a PodFacts>,
+}
+
+/// Returns all roles that are enabled.
+pub(crate) fn deployments<'a>(desired: &Desired<'a>) -> impl Iterator<Item = SeenDeployment<'a>> {
+    desired.spec().stateless_in_effect().map(|spec| {
+        let name = desired.names.stateless(spec.role);
+        let json = child(desired, Kind::Deployment, &name).map_or(&Value::Null, |observed| &observed.json);
+        let of_role =
+            |pod: &&PodFacts| pod.labels.get(COMPONENT).is_some_and(|role| role == spec.role.as_str());
+        SeenDeployment { spec, name, json, pods: desired.facts.pods.iter().filter(of_role).collect() }
+    })
+}
+
+/// Returns a role's part of the status, if it is enabled.
+pub(crate) fn status(desired: &Desired, role: Stateless) -> Option<StatelessStatus> {
+    let seen = deployments(desired).find(|seen| seen.spec.role == role)?;
+    Some(StatelessStatus {
+        replicas: seen.number("/spec/replicas"),
+        ready: seen.number("/status/readyReplicas"),
+    })
+}
+
+/// Says whether a child belongs to a role that is not enabled.
+pub(crate) fn is_disabled(desired: &Desired, child: &Value) -> bool {
+    let component = &child["metadata"]["labels"][COMPONENT];
+    desired.spec().stateless().iter().any(|spec| !spec.enabled && component == spec.role.as_str())
+}
+
+impl SeenDeployment<'_> {
+    /// Says how far a rollout has come, if there is one.
+    pub(crate) fn rollout(&self) -> Option<String> {
+        if self.number("/status/observedGeneration") < self.number("/metadata/generation") {
+            return Some(format!("Kubernetes has not yet acted on the change to Deployment {}", self.name));
+        }
+        let (updated, all) = (self.number("/status/updatedReplicas"), self.number("/status/replicas"));
+        (updated < all).then(|| format!("{updated} of {all} pods of Deployment {} are up to date", self.name))
+    }
+
+    /// Returns reason and message if too few pods are ready. Those that an autoscaler adds are not missed.
+    pub(crate) fn shortage(&self) -> Option<(&'static str, String)> {
+        let needed = self.spec.autoscaling.map_or(self.spec.replicas, |autoscaling| autoscaling.min);
+        let ready = self.number("/status/readyReplicas");
+        if ready >= needed {
+            return None;
+        }
+        let trouble =
+            self.pods.iter().find_map(|pod| Some(format!("; {}: {}", pod.name, pod.trouble.as_ref()?)));
+        let reason =
+            if ready == 0 && self.spec.role == Stateless::Proxy { "NoProxy" } else { "MemberNotReady" };
+        Some((
+            reason,
+            format!(
+                "{ready} of {needed} pods of Deployment {} are ready{}",
+                self.name,
+                trouble.unwrap_or_default()
+            ),
+        ))
+    }
+
+    /// Returns why Kubernetes refuses to create its pods, if it does.
+    pub(crate) fn refusal(&self) -> Option<String> {
+        let mut conditions = self.json["status"]["conditions"].as_array()?.iter();
+        let failure = conditions
+            .find(|condition| condition["type"] == "ReplicaFailure" && condition["status"] == "True")?;
+        Some(format!("Deployment {} cannot create its pods: {}", self.name, failure["message"].as_str()?))
+    }
+
+    fn number(&self, path: &str) -> i32 {
+        i32::try_from(self.json.pointer(path).and_then(Value::as_i64).unwrap_or(0)).unwrap_or(i32::MAX)
+    }
+}

@@ -1,0 +1,86 @@
+//! The controller of Deployments. Unlike Kubernetes' own it numbers pods and replaces each in place, because under `gantry up`
+//! the new one needs the old one's port.
+
+use serde_json::{Value, json};
+
+use super::{Kubernetes, Ran};
+use crate::build::pod::template_hash;
+use crate::facts::PodFacts;
+use crate::labels::TEMPLATE_HASH;
+use crate::object::{Kind, ObjectRef};
+
+impl Kubernetes {
+    pub(super) fn run_deployments(&mut self, ran: &mut Ran) {
+        let all = self.objects.iter();
+        let ours = all.filter(|(name, observed)| {
+            name.kind == Kind::Deployment && !observed.foreign && !observed.deleting
+        });
+        let ours: Vec<(ObjectRef, Value)> =
+            ours.map(|(name, observed)| (name.clone(), observed.json.clone())).collect();
+        for (name, json) in ours {
+            let replicas =
+                json["spec"]["replicas"].as_u64().and_then(|count| count.try_into().ok()).unwrap_or(0);
+            self.add_pods(&name.name, &json, replicas, ran);
+            ran.changed |= retire(self.selected_by(&json), &json, replicas);
+            let status = status(&self.selected_by(&json), &json);
+            self.set_status(&name, status, ran);
+        }
+    }
+
+    /// Returns the pods of a Deployment, by number.
+    pub(super) fn selected_by(&mut self, deployment: &Value) -> Vec<&mut PodFacts> {
+        let Some(selector) = deployment["spec"]["selector"]["matchLabels"].as_object() else {
+            return Vec::new();
+        };
+        let matches = |pod: &PodFacts| {
+            selector.iter().all(|(key, value)| pod.labels.get(key).is_some_and(|has| value == has))
+        };
+        let mut pods: Vec<_> = self.pods.values_mut().filter(|pod| matches(pod)).collect();
+        pods.sort_by_key(|pod| pod.name.len());
+        pods
+    }
+
+    fn add_pods(&mut self, deployment: &str, json: &Value, replicas: usize, ran: &mut Ran) {
+        let missing = replicas.saturating_sub(self.selected_by(json).len());
+        let names = (0..replicas).map(|ordinal| format!("{deployment}-{ordinal}"));
+        let free: Vec<String> = names.filter(|name| !self.pods.contains_key(name)).take(missing).collect();
+        for name in free {
+            let (uid, resource_version) = (self.fresh(), self.fresh());
+            self.pods.insert(
+                name.clone(),
+                PodFacts { uid, resource_version, ..PodFacts::of_template(json, &name) },
+            );
+            ran.pods.push(name);
+            ran.changed = true;
+        }
+    }
+}
+
+/// Ends surplus pods, outdated ones that do not serve, and one that does if all others do. Returns whether there were any.
+fn retire(pods: Vec<&mut PodFacts>, deployment: &Value, replicas: usize) -> bool {
+    let all_serve = pods.iter().all(|pod| serves(pod));
+    let mut retired = false;
+    for (place, pod) in pods.into_iter().filter(|pod| !pod.terminating).enumerate() {
+        let can_go = !pod.ready || (all_serve && !retired);
+        pod.terminating = place >= replicas || (can_go && !is_current(pod, deployment));
+        retired |= pod.terminating;
+    }
+    retired
+}
+
+fn status(pods: &[&mut PodFacts], deployment: &Value) -> Value {
+    json!({
+        "observedGeneration": deployment["metadata"]["generation"],
+        "replicas": pods.len(),
+        "updatedReplicas": pods.iter().filter(|pod| is_current(pod, deployment)).count(),
+        "readyReplicas": pods.iter().filter(|pod| serves(pod)).count(),
+    })
+}
+
+fn serves(pod: &PodFacts) -> bool {
+    pod.ready && !pod.terminating
+}
+
+fn is_current(pod: &PodFacts, deployment: &Value) -> bool {
+    pod.annotations.get(TEMPLATE_HASH).map(String::as_str) == template_hash(deployment)
+}

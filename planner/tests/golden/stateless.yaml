@@ -1,0 +1,1881 @@
+apiVersion: v1
+automountServiceAccountToken: false
+kind: ServiceAccount
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 3605028c5854d097
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+  name: mq
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 8dff105638c6fce4
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+  name: mq-internal
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    gantry.rs/intent-hash: ea097ec09f31af5f
+  labels:
+    app.kubernetes.io/component: namesrv
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: namesrv
+  name: mq-namesrv-hl
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  clusterIP: None
+  ports:
+  - name: internal
+    port: 9876
+    protocol: TCP
+    targetPort: 9876
+  publishNotReadyAddresses: true
+  selector:
+    gantry.rs/cluster: mq
+    gantry.rs/component: namesrv
+  type: ClusterIP
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    gantry.rs/intent-hash: c137ce9e6abf3f56
+  labels:
+    app.kubernetes.io/component: namesrv
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: namesrv
+  name: mq-namesrv
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ports:
+  - name: internal
+    port: 9876
+    protocol: TCP
+    targetPort: 9876
+  publishNotReadyAddresses: false
+  selector:
+    gantry.rs/cluster: mq
+    gantry.rs/component: namesrv
+  type: ClusterIP
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 8b9f26bf05bcdafe
+  labels:
+    app.kubernetes.io/component: namesrv
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: namesrv
+  name: mq-namesrv-0
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ports:
+  - name: internal
+    port: 9876
+    protocol: TCP
+    targetPort: 9876
+  publishNotReadyAddresses: false
+  selector:
+    gantry.rs/cluster: mq
+    statefulset.kubernetes.io/pod-name: mq-namesrv-0
+  type: ClusterIP
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    gantry.rs/intent-hash: de46f6f73c010480
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: broker
+  name: mq-broker-hl
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  clusterIP: None
+  ports:
+  - name: ha
+    port: 10912
+    protocol: TCP
+    targetPort: 10912
+  - name: admin
+    port: 5558
+    protocol: TCP
+    targetPort: 5558
+  publishNotReadyAddresses: true
+  selector:
+    gantry.rs/cluster: mq
+    gantry.rs/component: broker
+  type: ClusterIP
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 723e287b1291dc73
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: broker
+    gantry.rs/group: "0"
+  name: mq-broker-0-0
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ports:
+  - name: remoting
+    port: 10911
+    protocol: TCP
+    targetPort: 10911
+  - name: fast
+    port: 10909
+    protocol: TCP
+    targetPort: 10909
+  publishNotReadyAddresses: true
+  selector:
+    gantry.rs/cluster: mq
+    statefulset.kubernetes.io/pod-name: mq-broker-0-0
+  type: ClusterIP
+---
+apiVersion: v1
+data:
+  mq-namesrv-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    bindAddress=0.0.0.0
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    kvConfigPath=/data/kvConfig.json
+    listenPort=9876
+    logFormat=json
+    logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
+    warmUpMillis=10000
+  mq-namesrv-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    bindAddress=0.0.0.0
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    kvConfigPath=/data/kvConfig.json
+    listenPort=9876
+    logFormat=json
+    logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
+    warmUpMillis=10000
+  mq-namesrv-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    bindAddress=0.0.0.0
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    kvConfigPath=/data/kvConfig.json
+    listenPort=9876
+    logFormat=json
+    logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
+    warmUpMillis=10000
+  mq-namesrv-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    bindAddress=0.0.0.0
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    kvConfigPath=/data/kvConfig.json
+    listenPort=9876
+    logFormat=json
+    logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
+    warmUpMillis=10000
+  mq-namesrv-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    bindAddress=0.0.0.0
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    kvConfigPath=/data/kvConfig.json
+    listenPort=9876
+    logFormat=json
+    logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
+    warmUpMillis=10000
+  mq-namesrv-5.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    bindAddress=0.0.0.0
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    kvConfigPath=/data/kvConfig.json
+    listenPort=9876
+    logFormat=json
+    logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
+    warmUpMillis=10000
+  mq-namesrv-6.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    bindAddress=0.0.0.0
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    kvConfigPath=/data/kvConfig.json
+    listenPort=9876
+    logFormat=json
+    logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
+    warmUpMillis=10000
+  mq-namesrv-7.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    bindAddress=0.0.0.0
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    kvConfigPath=/data/kvConfig.json
+    listenPort=9876
+    logFormat=json
+    logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
+    warmUpMillis=10000
+  mq-namesrv-8.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    bindAddress=0.0.0.0
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    kvConfigPath=/data/kvConfig.json
+    listenPort=9876
+    logFormat=json
+    logLevel=info
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-namesrv.properties
+    warmUpMillis=10000
+immutable: true
+kind: ConfigMap
+metadata:
+  annotations:
+    gantry.rs/intent-hash: f3b0f864c37eacd9
+  labels:
+    app.kubernetes.io/component: namesrv
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: namesrv
+  name: mq-namesrv-2afa8993
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+---
+apiVersion: v1
+data:
+  clusterName: mq
+  endpoints: mq-proxy.default.svc:8081
+  namesrvAddr: mq-namesrv-0.default.svc:9876
+  namesrvAddr.ips: 10.96.177.52:9876
+kind: ConfigMap
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 23149ce623f0d5df
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+  name: mq-client
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 9f896755272284c6
+  labels:
+    app.kubernetes.io/component: namesrv
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: namesrv
+  name: mq-namesrv
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ingress:
+  - from:
+    - podSelector:
+        matchLabels:
+          app: shop
+    - podSelector:
+        matchLabels:
+          gantry.rs/cluster: mq
+          gantry.rs/component: broker
+    - podSelector:
+        matchLabels:
+          gantry.rs/cluster: mq
+          gantry.rs/component: namesrv
+    - namespaceSelector:
+        matchLabels:
+          kubernetes.io/metadata.name: gantry-system
+      podSelector:
+        matchLabels:
+          app.kubernetes.io/name: gantry-operator
+    - podSelector:
+        matchLabels:
+          gantry.rs/cluster: mq
+          gantry.rs/component: proxy
+    - podSelector:
+        matchLabels:
+          gantry.rs/cluster: mq
+          gantry.rs/component: console
+    ports:
+    - port: 9876
+      protocol: TCP
+  - ports:
+    - port: 5557
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      gantry.rs/cluster: mq
+      gantry.rs/component: namesrv
+  policyTypes:
+  - Ingress
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 831e6869f8a06e23
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: broker
+    gantry.rs/group: "0"
+  name: mq-broker-0
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ingress:
+  - from:
+    - podSelector:
+        matchLabels:
+          app: shop
+    - podSelector:
+        matchLabels:
+          gantry.rs/cluster: mq
+          gantry.rs/component: broker
+          gantry.rs/group: "0"
+    - namespaceSelector:
+        matchLabels:
+          kubernetes.io/metadata.name: gantry-system
+      podSelector:
+        matchLabels:
+          app.kubernetes.io/name: gantry-operator
+    - podSelector:
+        matchLabels:
+          gantry.rs/cluster: mq
+          gantry.rs/component: proxy
+    - podSelector:
+        matchLabels:
+          gantry.rs/cluster: mq
+          gantry.rs/component: console
+    ports:
+    - port: 10911
+      protocol: TCP
+    - port: 10909
+      protocol: TCP
+    - port: 10910
+      protocol: TCP
+  - from:
+    - podSelector:
+        matchLabels:
+          gantry.rs/cluster: mq
+          gantry.rs/component: broker
+          gantry.rs/group: "0"
+    ports:
+    - port: 10912
+      protocol: TCP
+  - from:
+    - namespaceSelector:
+        matchLabels:
+          kubernetes.io/metadata.name: gantry-system
+      podSelector:
+        matchLabels:
+          app.kubernetes.io/name: gantry-operator
+    ports:
+    - port: 5558
+      protocol: TCP
+  - ports:
+    - port: 5557
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      gantry.rs/cluster: mq
+      gantry.rs/component: broker
+      gantry.rs/group: "0"
+  policyTypes:
+  - Ingress
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  annotations:
+    gantry.rs/intent-hash: e78dd33542344a7f
+  labels:
+    app.kubernetes.io/component: proxy
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: proxy
+  name: mq-proxy
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ingress:
+  - from:
+    - podSelector:
+        matchLabels:
+          app: shop
+    ports:
+    - port: 8081
+      protocol: TCP
+  - ports:
+    - port: 5557
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      gantry.rs/cluster: mq
+      gantry.rs/component: proxy
+  policyTypes:
+  - Ingress
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  annotations:
+    gantry.rs/intent-hash: cc472856877741b8
+  labels:
+    app.kubernetes.io/component: console
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: console
+  name: mq-console
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ingress:
+  - from:
+    - podSelector:
+        matchLabels:
+          app: shop
+    ports:
+    - port: 9875
+      protocol: TCP
+  - ports:
+    - port: 5557
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      gantry.rs/cluster: mq
+      gantry.rs/component: console
+  policyTypes:
+  - Ingress
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 8472d55c56de18a3
+  labels:
+    app.kubernetes.io/component: namesrv
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: namesrv
+  name: mq-namesrv
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  podManagementPolicy: Parallel
+  replicas: 1
+  revisionHistoryLimit: 3
+  selector:
+    matchLabels:
+      gantry.rs/cluster: mq
+      gantry.rs/component: namesrv
+  serviceName: mq-namesrv-hl
+  template:
+    metadata:
+      annotations:
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: data
+        gantry.rs/template-hash: 892692979c266e87
+      labels:
+        app.kubernetes.io/component: namesrv
+        app.kubernetes.io/instance: mq
+        app.kubernetes.io/managed-by: gantry-operator
+        app.kubernetes.io/name: gantry
+        app.kubernetes.io/version: "0.1.0"
+        gantry.rs/cluster: mq
+        gantry.rs/component: namesrv
+    spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  gantry.rs/cluster: mq
+                  gantry.rs/component: namesrv
+              topologyKey: kubernetes.io/hostname
+            weight: 100
+      automountServiceAccountToken: false
+      containers:
+      - args:
+        - run
+        - --config=/etc/gantry/static/$(POD_NAME).properties
+        env:
+        - name: POD_NAME
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.name
+        - name: POD_NAMESPACE
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.namespace
+        - name: POD_UID
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.uid
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: status.podIP
+        - name: NODE_NAME
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: spec.nodeName
+        image: gantry-namesrv:0.1.0
+        imagePullPolicy: IfNotPresent
+        livenessProbe:
+          failureThreshold: 3
+          httpGet:
+            path: /livez
+            port: health
+            scheme: HTTP
+          periodSeconds: 10
+          timeoutSeconds: 1
+        name: namesrv
+        ports:
+        - containerPort: 9876
+          name: mq-internal
+          protocol: TCP
+        - containerPort: 5557
+          name: health
+          protocol: TCP
+        readinessProbe:
+          failureThreshold: 2
+          httpGet:
+            path: /readyz
+            port: health
+            scheme: HTTP
+          periodSeconds: 2
+          timeoutSeconds: 1
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        startupProbe:
+          failureThreshold: 30
+          httpGet:
+            path: /startupz
+            port: health
+            scheme: HTTP
+          periodSeconds: 2
+          timeoutSeconds: 1
+        volumeMounts:
+        - mountPath: /etc/gantry/static
+          name: static
+        - mountPath: /data
+          name: data
+        - mountPath: /etc/gantry/access
+          name: gantry-access
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: mq
+      terminationGracePeriodSeconds: 30
+      topologySpreadConstraints:
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: mq
+            gantry.rs/component: namesrv
+        maxSkew: 1
+        topologyKey: topology.kubernetes.io/zone
+        whenUnsatisfiable: ScheduleAnyway
+      volumes:
+      - configMap:
+          name: mq-namesrv-2afa8993
+        name: static
+      - emptyDir: {}
+        name: data
+      - name: gantry-access
+        secret:
+          secretName: mq-access
+  updateStrategy:
+    type: OnDelete
+---
+apiVersion: v1
+data:
+  mq-broker-0-0.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    adminPort=5558
+    adminTokenFile=/etc/gantry/internal/token
+    bindAddress=0.0.0.0
+    brokerClusterName=mq
+    brokerId=0
+    brokerName=mq-broker-0
+    drainTimeoutMillis=60000
+    haListenPort=10912
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    listenPort=10911
+    logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
+  mq-broker-0-1.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    adminPort=5558
+    adminTokenFile=/etc/gantry/internal/token
+    bindAddress=0.0.0.0
+    brokerClusterName=mq
+    brokerId=1
+    brokerName=mq-broker-0
+    drainTimeoutMillis=60000
+    haListenPort=10912
+    haMasterAddress=mq-broker-0-0.mq-broker-hl.default.svc.cluster.local:10912
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    listenPort=10911
+    logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
+  mq-broker-0-2.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    adminPort=5558
+    adminTokenFile=/etc/gantry/internal/token
+    bindAddress=0.0.0.0
+    brokerClusterName=mq
+    brokerId=2
+    brokerName=mq-broker-0
+    drainTimeoutMillis=60000
+    haListenPort=10912
+    haMasterAddress=mq-broker-0-0.mq-broker-hl.default.svc.cluster.local:10912
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    listenPort=10911
+    logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
+  mq-broker-0-3.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    adminPort=5558
+    adminTokenFile=/etc/gantry/internal/token
+    bindAddress=0.0.0.0
+    brokerClusterName=mq
+    brokerId=3
+    brokerName=mq-broker-0
+    drainTimeoutMillis=60000
+    haListenPort=10912
+    haMasterAddress=mq-broker-0-0.mq-broker-hl.default.svc.cluster.local:10912
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    listenPort=10911
+    logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
+  mq-broker-0-4.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    adminPort=5558
+    adminTokenFile=/etc/gantry/internal/token
+    bindAddress=0.0.0.0
+    brokerClusterName=mq
+    brokerId=4
+    brokerName=mq-broker-0
+    drainTimeoutMillis=60000
+    haListenPort=10912
+    haMasterAddress=mq-broker-0-0.mq-broker-hl.default.svc.cluster.local:10912
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    listenPort=10911
+    logFormat=json
+    secureListenPort=10910
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-broker.properties
+immutable: true
+kind: ConfigMap
+metadata:
+  annotations:
+    gantry.rs/intent-hash: b9eb06bb810ac742
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: broker
+    gantry.rs/group: "0"
+  name: mq-broker-0-6a431f73
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+---
+apiVersion: v1
+data:
+  mq-broker-0-0.properties: |
+    autoCreateSubscriptionGroup=true
+    autoCreateTopicEnable=false
+    brokerIP1=10.96.128.66
+    brokerPermission=6
+    brokerRole=ASYNC_MASTER
+    configRevision=1893456000
+    diskMaxUsedSpaceRatio=75
+    diskSpaceCleanForciblyRatio=85
+    diskSpaceWarningLevelRatio=90
+    fileReservedTime=72
+    flushDiskType=ASYNC_FLUSH
+    flushIntervalCommitLog=500
+    haCatchUpBytesPerSecond=0
+    haMaxTimeSlaveNotCatchup=15000
+    inSyncReplicas=1
+    listeners=internal=10.96.128.66:10911
+    logLevel=info
+    namesrvAddr=mq-namesrv-0.mq-namesrv-hl.default.svc.cluster.local:9876
+    slaveReadEnable=true
+kind: ConfigMap
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 753c1d7e949e76ed
+    gantry.rs/name-servers-since: "2030-01-01T00:00:00Z"
+    gantry.rs/permission-since: "2030-01-01T00:00:00Z"
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: broker
+    gantry.rs/group: "0"
+  name: mq-broker-0-live
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  annotations:
+    gantry.rs/intent-hash: fda9e936b3394b96
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: broker
+    gantry.rs/group: "0"
+  name: mq-broker-0
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  persistentVolumeClaimRetentionPolicy:
+    whenDeleted: Retain
+    whenScaled: Retain
+  podManagementPolicy: Parallel
+  replicas: 1
+  revisionHistoryLimit: 3
+  selector:
+    matchLabels:
+      gantry.rs/cluster: mq
+      gantry.rs/component: broker
+      gantry.rs/group: "0"
+  serviceName: mq-broker-hl
+  template:
+    metadata:
+      annotations:
+        gantry.rs/template-hash: 83b5cd7ba0c03012
+      labels:
+        app.kubernetes.io/component: broker
+        app.kubernetes.io/instance: mq
+        app.kubernetes.io/managed-by: gantry-operator
+        app.kubernetes.io/name: gantry
+        app.kubernetes.io/version: "0.1.0"
+        gantry.rs/cluster: mq
+        gantry.rs/component: broker
+        gantry.rs/group: "0"
+    spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  gantry.rs/cluster: mq
+                  gantry.rs/component: broker
+                  gantry.rs/group: "0"
+              topologyKey: kubernetes.io/hostname
+            weight: 100
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  gantry.rs/cluster: mq
+                  gantry.rs/component: broker
+              topologyKey: kubernetes.io/hostname
+            weight: 50
+      automountServiceAccountToken: false
+      containers:
+      - args:
+        - run
+        - --config=/etc/gantry/static/$(POD_NAME).properties
+        - --live=/etc/gantry/live/$(POD_NAME).properties
+        - --store=/data/store
+        env:
+        - name: POD_NAME
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.name
+        - name: POD_NAMESPACE
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.namespace
+        - name: POD_UID
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.uid
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: status.podIP
+        - name: NODE_NAME
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: spec.nodeName
+        image: gantry-broker:0.1.0
+        imagePullPolicy: IfNotPresent
+        livenessProbe:
+          failureThreshold: 3
+          httpGet:
+            path: /livez
+            port: health
+            scheme: HTTP
+          periodSeconds: 10
+          timeoutSeconds: 1
+        name: broker
+        ports:
+        - containerPort: 10911
+          name: remoting
+          protocol: TCP
+        - containerPort: 10909
+          name: fast
+          protocol: TCP
+        - containerPort: 10912
+          name: ha
+          protocol: TCP
+        - containerPort: 5557
+          name: health
+          protocol: TCP
+        - containerPort: 5558
+          name: admin
+          protocol: TCP
+        - containerPort: 10910
+          name: secure
+          protocol: TCP
+        readinessProbe:
+          failureThreshold: 2
+          httpGet:
+            path: /readyz
+            port: health
+            scheme: HTTP
+          periodSeconds: 2
+          timeoutSeconds: 1
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        startupProbe:
+          failureThreshold: 30
+          httpGet:
+            path: /startupz
+            port: health
+            scheme: HTTP
+          periodSeconds: 2
+          timeoutSeconds: 1
+        volumeMounts:
+        - mountPath: /data
+          name: data
+        - mountPath: /etc/gantry/static
+          name: static
+        - mountPath: /etc/gantry/live
+          name: live
+        - mountPath: /etc/gantry/internal
+          name: internal
+        - mountPath: /etc/gantry/access
+          name: gantry-access
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: mq
+      terminationGracePeriodSeconds: 120
+      topologySpreadConstraints:
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: mq
+            gantry.rs/component: broker
+            gantry.rs/group: "0"
+        maxSkew: 1
+        topologyKey: topology.kubernetes.io/zone
+        whenUnsatisfiable: ScheduleAnyway
+      volumes:
+      - configMap:
+          name: mq-broker-0-6a431f73
+        name: static
+      - configMap:
+          name: mq-broker-0-live
+        name: live
+      - name: internal
+        secret:
+          items:
+          - key: token
+            path: token
+          secretName: mq-internal
+      - name: gantry-access
+        secret:
+          secretName: mq-access
+  updateStrategy:
+    type: OnDelete
+  volumeClaimTemplates:
+  - apiVersion: v1
+    kind: PersistentVolumeClaim
+    metadata:
+      annotations:
+        gantry.rs/cluster-uid: 11111111-2222-3333-4444-555555555555
+      labels:
+        gantry.rs/cluster: mq
+        gantry.rs/component: broker
+        gantry.rs/group: "0"
+      name: data
+    spec:
+      accessModes:
+      - ReadWriteOnce
+      resources:
+        requests:
+          storage: 10Gi
+---
+apiVersion: v1
+data:
+  proxy.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    bindAddress=0.0.0.0
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    listenPort=8081
+    logFormat=json
+    logLevel=info
+    namesrvAddr=mq-namesrv-0.default.svc:9876
+    shutdownDelayMillis=5000
+    shutdownTimeoutMillis=30000
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-proxy.properties
+immutable: true
+kind: ConfigMap
+metadata:
+  annotations:
+    gantry.rs/intent-hash: b5a0a8ff77e4acf3
+  labels:
+    app.kubernetes.io/component: proxy
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: proxy
+  name: mq-proxy-7b665e76
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    gantry.rs/intent-hash: dda180e52278c48d
+  labels:
+    app.kubernetes.io/component: proxy
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: proxy
+  name: mq-proxy
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ports:
+  - name: tcp-grpc
+    port: 8081
+    protocol: TCP
+    targetPort: 8081
+  publishNotReadyAddresses: false
+  selector:
+    gantry.rs/cluster: mq
+    gantry.rs/component: proxy
+  type: LoadBalancer
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 0ed4f95877ff6a03
+  labels:
+    app.kubernetes.io/component: proxy
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: proxy
+  name: mq-proxy
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      gantry.rs/cluster: mq
+      gantry.rs/component: proxy
+  unhealthyPodEvictionPolicy: AlwaysAllow
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  annotations:
+    gantry.rs/intent-hash: fde268d2441cf026
+  labels:
+    app.kubernetes.io/component: proxy
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: proxy
+  name: mq-proxy
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  replicas: 2
+  revisionHistoryLimit: 2
+  selector:
+    matchLabels:
+      gantry.rs/cluster: mq
+      gantry.rs/component: proxy
+  strategy:
+    rollingUpdate:
+      maxSurge: 1
+      maxUnavailable: 0
+    type: RollingUpdate
+  template:
+    metadata:
+      annotations:
+        gantry.rs/template-hash: 2074fee65664bbeb
+      labels:
+        app.kubernetes.io/component: proxy
+        app.kubernetes.io/instance: mq
+        app.kubernetes.io/managed-by: gantry-operator
+        app.kubernetes.io/name: gantry
+        app.kubernetes.io/version: "0.1.0"
+        gantry.rs/cluster: mq
+        gantry.rs/component: proxy
+    spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  gantry.rs/cluster: mq
+                  gantry.rs/component: proxy
+              topologyKey: kubernetes.io/hostname
+            weight: 100
+      automountServiceAccountToken: false
+      containers:
+      - args:
+        - run
+        - --config=/etc/gantry/static/proxy.properties
+        env:
+        - name: POD_NAME
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.name
+        - name: POD_NAMESPACE
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.namespace
+        - name: POD_UID
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.uid
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: status.podIP
+        - name: NODE_NAME
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: spec.nodeName
+        image: gantry-proxy:0.1.0
+        imagePullPolicy: IfNotPresent
+        livenessProbe:
+          failureThreshold: 3
+          httpGet:
+            path: /livez
+            port: health
+            scheme: HTTP
+          periodSeconds: 10
+          timeoutSeconds: 1
+        name: proxy
+        ports:
+        - containerPort: 8081
+          name: tcp-grpc
+          protocol: TCP
+        - containerPort: 5557
+          name: health
+          protocol: TCP
+        readinessProbe:
+          failureThreshold: 2
+          httpGet:
+            path: /readyz
+            port: health
+            scheme: HTTP
+          periodSeconds: 2
+          timeoutSeconds: 1
+        resources:
+          requests:
+            cpu: 500m
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        startupProbe:
+          failureThreshold: 30
+          httpGet:
+            path: /startupz
+            port: health
+            scheme: HTTP
+          periodSeconds: 2
+          timeoutSeconds: 1
+        volumeMounts:
+        - mountPath: /etc/gantry/static
+          name: static
+        - mountPath: /etc/gantry/access
+          name: gantry-access
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: mq
+      terminationGracePeriodSeconds: 45
+      topologySpreadConstraints:
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: mq
+            gantry.rs/component: proxy
+        maxSkew: 1
+        topologyKey: topology.kubernetes.io/zone
+        whenUnsatisfiable: ScheduleAnyway
+      volumes:
+      - configMap:
+          name: mq-proxy-7b665e76
+        name: static
+      - name: gantry-access
+        secret:
+          secretName: mq-access
+---
+apiVersion: autoscaling/v2
+kind: HorizontalPodAutoscaler
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 347e3281fe7a902a
+  labels:
+    app.kubernetes.io/component: proxy
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: proxy
+  name: mq-proxy
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  maxReplicas: 8
+  metrics:
+  - resource:
+      name: cpu
+      target:
+        averageUtilization: 70
+        type: Utilization
+    type: Resource
+  minReplicas: 2
+  scaleTargetRef:
+    apiVersion: apps/v1
+    kind: Deployment
+    name: mq-proxy
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/intent-hash: b6288a90bd52c810
+  labels:
+    app.kubernetes.io/component: console
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: console
+  name: mq-console
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 0430d8c6316d9997
+  labels:
+    app.kubernetes.io/component: console
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: console
+  name: mq-console
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ports:
+  - name: http
+    port: 9875
+    protocol: TCP
+    targetPort: 9875
+  publishNotReadyAddresses: false
+  selector:
+    gantry.rs/cluster: mq
+    gantry.rs/component: console
+  type: ClusterIP
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 475a6caed4f33bbc
+  labels:
+    app.kubernetes.io/component: console
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: console
+  name: mq-console
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  replicas: 1
+  revisionHistoryLimit: 2
+  selector:
+    matchLabels:
+      gantry.rs/cluster: mq
+      gantry.rs/component: console
+  strategy:
+    rollingUpdate:
+      maxSurge: 1
+      maxUnavailable: 0
+    type: RollingUpdate
+  template:
+    metadata:
+      annotations:
+        gantry.rs/template-hash: 2d92a11fb27c8cb3
+      labels:
+        app.kubernetes.io/component: console
+        app.kubernetes.io/instance: mq
+        app.kubernetes.io/managed-by: gantry-operator
+        app.kubernetes.io/name: gantry
+        app.kubernetes.io/version: "0.1.0"
+        gantry.rs/cluster: mq
+        gantry.rs/component: console
+    spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  gantry.rs/cluster: mq
+                  gantry.rs/component: console
+              topologyKey: kubernetes.io/hostname
+            weight: 100
+      automountServiceAccountToken: true
+      containers:
+      - args:
+        - console
+        - -n
+        - mq-namesrv-0.default.svc:9876
+        - --listen=0.0.0.0:9875
+        - --owners-file=/etc/gantry/documents/owners.json
+        - --member-tls=/etc/gantry/access/tls-proxy.properties
+        - --sample
+        - --host=mq-console.default
+        - --host=mq-console.default.svc
+        - --host=mq-console.default.svc.cluster.local
+        - --host=mq-console
+        - --host=mq.example.com
+        - --kubernetes=default/mq
+        - --password-file=/etc/gantry/login/password
+        env:
+        - name: POD_NAME
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.name
+        - name: POD_NAMESPACE
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.namespace
+        - name: POD_UID
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.uid
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: status.podIP
+        - name: NODE_NAME
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: spec.nodeName
+        image: gantry:0.1.0
+        imagePullPolicy: IfNotPresent
+        livenessProbe:
+          failureThreshold: 3
+          httpGet:
+            path: /healthz
+            port: http
+            scheme: HTTP
+          periodSeconds: 10
+          timeoutSeconds: 1
+        name: console
+        ports:
+        - containerPort: 9875
+          name: http
+          protocol: TCP
+        readinessProbe:
+          failureThreshold: 2
+          httpGet:
+            path: /healthz
+            port: http
+            scheme: HTTP
+          periodSeconds: 2
+          timeoutSeconds: 1
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        startupProbe:
+          failureThreshold: 30
+          httpGet:
+            path: /healthz
+            port: http
+            scheme: HTTP
+          periodSeconds: 2
+          timeoutSeconds: 1
+        volumeMounts:
+        - mountPath: /etc/gantry/documents
+          name: documents
+        - mountPath: /etc/gantry/access
+          name: gantry-access
+        - mountPath: /etc/gantry/login
+          name: login
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: gantry-console
+      terminationGracePeriodSeconds: 30
+      topologySpreadConstraints:
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: mq
+            gantry.rs/component: console
+        maxSkew: 1
+        topologyKey: topology.kubernetes.io/zone
+        whenUnsatisfiable: ScheduleAnyway
+      volumes:
+      - configMap:
+          name: mq-documents
+          optional: true
+        name: documents
+      - name: gantry-access
+        secret:
+          secretName: mq-access
+      - name: login
+        secret:
+          items:
+          - key: password
+            path: password
+          secretName: mq-console
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  annotations:
+    gantry.rs/intent-hash: cc34638ad07c10c0
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+  name: mq
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  groups:
+  - name: gantry
+    rules:
+    - alert: GantryMemberNotReady
+      annotations:
+        description: "`gantry explain mq` says why its pod does not run. A pod on a node that is lost comes back when the node does, or when you delete the node from Kubernetes."
+        runbook: docs/troubleshooting.md#membernotready
+        summary: "{{ $labels.pod }} is not ready; see kubectl gantry explain"
+      expr: >-
+        kube_pod_status_ready{namespace="default",pod=~"mq-namesrv-[0-9]+|mq-broker-[0-9]+-[0-9]+",condition="true"} == 0
+      for: 5m
+      labels:
+        severity: warning
+    - alert: GantryMessagesRefused
+      annotations:
+        description: >-
+          Raise `brokers.storage.size`, or keep messages for less time
+          (`brokers.storage.fileReservedTime`); both need no restart of producers.
+        runbook: docs/troubleshooting.md#storagepressure
+        summary: the disk of {{ $labels.pod }} is so full that it refuses messages
+      expr: >-
+        gantry_broker_writes_refused{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+"} == 1
+      for: 1m
+      labels:
+        severity: critical
+    - alert: GantryDiskNearlyFull
+      annotations:
+        description: >-
+          Raise `brokers.storage.size`, or keep messages for less time
+          (`brokers.storage.fileReservedTime`); both need no restart of producers.
+        runbook: docs/troubleshooting.md#storagepressure
+        summary: "the disk of {{ $labels.pod }} is {{ $value }} percent full: its oldest messages go before their time"
+      expr: >-
+        max_over_time(gantry_broker_disk_used_percent{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+"}[15m]) >= 85
+      for: 0s
+      labels:
+        severity: warning
+    - alert: GantrySlaveOutOfSync
+      annotations:
+        description: "Wait: it catches up by itself, `gantry status mq` shows how far it is. If it never does, its disk or network is slower than what producers send, or `brokers.replication.catchUpBytesPerSecond` holds it back."
+        runbook: docs/troubleshooting.md#replicaoutofsync
+        summary: "{{ $labels.pod }} does not have all of its master's messages; see kubectl gantry status"
+      expr: >-
+        gantry_broker_slave_connected{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+"} == 0 or gantry_broker_slave_lag_seconds{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+"} > 60
+      for: 15m
+      labels:
+        severity: warning
+    - alert: GantryDeadLetters
+      annotations:
+        description: "`gantry dead-letters show GROUP` lists them, `gantry message show ID` has all of one; the logs of the consumers say why they failed. When that is mended, `gantry dead-letters resend GROUP` sends them again."
+        runbook: docs/troubleshooting.md#deadletters
+        summary: >-
+          consumers of {{ $labels.group }} gave up on messages; see gantry dead-letters
+          show {{ $labels.group }}
+      expr: >-
+        sum by (group)
+        (delta(gantry_broker_dead_letters{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+"}[15m]) and on (pod)
+        gantry_broker_followers{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+"}) > 0
+      for: 0s
+      labels:
+        severity: warning
+    - alert: GantryConsumersFail
+      annotations:
+        description: "`gantry group describe GROUP` shows who consumes; the logs of these clients say why they fail. When it is mended, messages that wait come by themselves, and `gantry dead-letters resend GROUP` sends those again that were given up."
+        runbook: docs/troubleshooting.md#consumersfail
+        summary: >-
+          consumers of {{ $labels.group }} fail on nearly everything; see gantry group
+          describe {{ $labels.group }}
+      expr: >-
+        sum by (group)
+        (increase(gantry_broker_failed_messages_total{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+"}[5m])) > 10 and sum by (group)
+        (increase(gantry_broker_failed_messages_total{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+"}[5m])) > 0.9 * sum by (group) (increase(gantry_broker_consumed_messages_total{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+"}[5m]))
+      for: 10m
+      labels:
+        severity: critical
+    - alert: GantryTransactionsUndecided
+      annotations:
+        description: "`gantry transaction list` shows the messages and their groups. Start a producer of the group: it is asked within half a minute. What was given up is kept in the topic `TRANS_CHECK_MAX_TIME_TOPIC`, and nobody gets it."
+        runbook: docs/troubleshooting.md#transactionsundecided
+        summary: >-
+          nobody decides about transactions at {{ $labels.pod }}; see gantry transaction
+          list
+      expr: >-
+        gantry_broker_oldest_transaction_seconds{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+"} > 600 or increase(gantry_broker_transactions_given_up_total{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+"}[15m]) > 0
+      for: 0s
+      labels:
+        severity: warning
+    - alert: GantryDelayedMessagesLate
+      annotations:
+        description: "If the broker's disk takes nothing, its log says `delayed messages are late` and why. Without such a line more are due than it can write: most often retries of a group that fails on everything, which `gantry group describe GROUP` shows."
+        runbook: docs/troubleshooting.md#delayedmessageslate
+        summary: >-
+          delayed messages and retries of {{ $labels.pod }} come {{ $value |
+          humanizeDuration }} late
+      expr: >-
+        gantry_broker_delayed_late_seconds{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+"} > 60
+      for: 5m
+      labels:
+        severity: warning
+    - alert: GantryNoNameServer
+      annotations:
+        description: "`gantry explain mq` says why their pods do not run."
+        runbook: docs/troubleshooting.md#nonameserver
+        summary: "no name server of default/mq is ready: clients find no routes"
+      expr: >-
+        (sum(kube_pod_status_ready{namespace="default",pod=~"mq-namesrv-[0-9]+",condition="true"}) or vector(0)) == 0
+      for: 1m
+      labels:
+        severity: critical
+    - alert: GantryNoProxy
+      annotations:
+        description: "`gantry explain mq` says why the pods do not run. A new proxy is ready once a name server has answered it."
+        runbook: docs/troubleshooting.md#noproxy
+        summary: "no proxy is ready: gRPC clients can neither send nor receive"
+      expr: >-
+        (sum(kube_pod_status_ready{namespace="default",pod=~"mq-proxy-[a-z0-9]+-[a-z0-9]{5}",condition="true"}) or vector(0)) == 0
+      for: 1m
+      labels:
+        severity: critical
+    - alert: GantryProxyRequestsFail
+      annotations:
+        description: >-
+          See the label `code` of `gantry_proxy_requests_total`. For 42900, add proxies
+          or raise the limit in `proxy.config`. For 50000 and above, check the brokers with
+          `gantry status mq`.
+        runbook: docs/troubleshooting.md#proxyrequestsfail
+        summary: "{{ $labels.pod }} fails or refuses more than 5 percent of its calls"
+      expr: >-
+        sum by (pod)
+        (rate(gantry_proxy_requests_total{namespace="default",pod=~"mq-proxy-[a-z0-9]+-[a-z0-9]{5}",code=~"42900|5...."}[5m])) > 0.05 * sum by (pod)
+        (rate(gantry_proxy_requests_total{namespace="default",pod=~"mq-proxy-[a-z0-9]+-[a-z0-9]{5}"}[5m]))
+      for: 10m
+      labels:
+        severity: warning
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  annotations:
+    gantry.rs/contents: "{\"delivered\":0,\"innerUser\":null,\"member\":null,\"posture\":{\"acl\":null,\"clientAuth\":\"None\",\"defaultPolicy\":\"Deny\",\"internal\":\"Disabled\",\"listeners\":{}},\"revision\":1893456000,\"server\":null,\"superUser\":null,\"switching\":false}"
+    gantry.rs/intent-hash: b2d4a528728176bf
+  labels:
+    app.kubernetes.io/component: cluster
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+  name: mq-access
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+type: Opaque

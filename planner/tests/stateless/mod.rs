@@ -1,0 +1,87 @@
+//! Proxies and the console come, change and go without touching a broker.
+
+use planner::facts::{Facts, OperatorSettings};
+use planner::object::{Kind, ObjectRef};
+use planner::plan;
+use planner::rehearse::{rehearse, settled};
+use planner::report::Report;
+use serde_json::{Value, json};
+
+use super::{assert_is_ready, change, manifest, now, restarts};
+
+fn with(more: &[(&'static str, Value)]) -> Vec<(&'static str, Value)> {
+    let proxy = json!({ "enabled": true, "resources": { "requests": { "cpu": "1" } } });
+    [&[("proxy", proxy), ("console.enabled", json!(true))], more].concat()
+}
+
+fn running(more: &[(&'static str, Value)]) -> Facts {
+    settled(&manifest(&with(more)), &OperatorSettings::default(), now())
+}
+
+fn proxies(facts: &mut Facts) -> &mut Value {
+    &mut facts.objects.get_mut(&ObjectRef::new(Kind::Deployment, "mq-proxy")).unwrap().json
+}
+
+#[test]
+fn they_come_without_a_restart_and_go_without_a_trace() {
+    let enabled = change(&[], &with(&[]));
+    assert_is_ready(&enabled, 8);
+    assert_eq!(restarts(&enabled), [""; 0]);
+    assert_eq!(enabled.after.cluster.status.endpoints.proxy.as_deref(), Some("mq-proxy.default.svc:8081"));
+    assert!(
+        enabled.after.objects[&ObjectRef::new(Kind::Secret, "mq-console")].json["data"]["password"]
+            .is_string()
+    );
+    let disabled = rehearse(&manifest(&[]), &enabled.after, now());
+    assert_is_ready(&disabled, 5);
+    let names = |facts: Facts| facts.objects.into_keys().collect::<Vec<_>>();
+    assert_eq!(names(disabled.after), names(change(&[], &[]).after));
+}
+
+#[test]
+fn a_plan_says_that_proxies_restart_and_how_many_there_will_be() {
+    let facts = running(&[]);
+    let edited = manifest(&with(&[("proxy.config.maxConnections", json!(9)), ("proxy.replicas", json!(3))]));
+    let rehearsal = rehearse(&edited, &facts, now());
+    assert_is_ready(&rehearsal, 9);
+    let report = Report::of(&facts, &rehearsal, Vec::new(), Vec::new());
+    assert_eq!(report.restarts.iter().map(|restart| &restart.pod).collect::<Vec<_>>(), ["mq-proxy-*"]);
+    assert_eq!(report.steps, ["Deployment mq-proxy goes to 3 pods"]);
+}
+
+#[test]
+fn an_autoscaler_takes_over_the_pods_there_are_and_is_not_fought() {
+    let autoscaling = ("proxy.autoscaling", json!({ "min": 2, "max": 9 }));
+    let scaled = manifest(&with(std::slice::from_ref(&autoscaling)));
+    let mut facts = rehearse(&scaled, &running(&[("proxy.replicas", json!(5))]), now()).after;
+    assert_eq!(proxies(&mut facts)["spec"]["replicas"], 5);
+    proxies(&mut facts)["spec"]["replicas"] = json!(7);
+    assert_eq!(plan(&scaled, &facts, now()).steps, []);
+    let stopped = rehearse(&manifest(&with(&[autoscaling, ("stopped", json!(true))])), &facts, now()).after;
+    assert_eq!(stopped.pods, []);
+    assert_is_ready(&rehearse(&scaled, &stopped, now()), 8);
+}
+
+#[test]
+fn conditions_say_what_is_wrong_with_proxies() {
+    let refused = json!([{ "type": "ReplicaFailure", "status": "True", "message": "exceeded quota" }]);
+    let healthy = running(&[]);
+    for (field, value, kind, reason, message) in [
+        ("readyReplicas", json!(1), "Ready", "Degraded", "1 of 2 pods of Deployment mq-proxy are ready"),
+        ("readyReplicas", Value::Null, "Degraded", "NoProxy", "0 of 2 pods of Deployment mq-proxy are ready"),
+        ("replicas", json!(3), "Ready", "RollingOut", "2 of 3 pods of Deployment mq-proxy are up to date"),
+        (
+            "conditions",
+            refused,
+            "Stuck",
+            "NoPod",
+            "Deployment mq-proxy cannot create its pods: exceeded quota",
+        ),
+    ] {
+        let mut facts = healthy.clone();
+        proxies(&mut facts)["status"][field] = value;
+        let conditions = plan(&manifest(&with(&[])), &facts, now()).status.conditions;
+        let said = conditions.iter().find(|condition| condition.kind == kind).unwrap();
+        assert_eq!((said.reason.as_str(), said.message.as_str()), (reason, message));
+    }
+}
