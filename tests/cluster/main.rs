@@ -5,6 +5,7 @@ mod drains;
 mod examples;
 mod messages;
 mod restarts;
+mod sdks;
 mod two_masters;
 mod user;
 
