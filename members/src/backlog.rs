@@ -83,10 +83,11 @@ async fn add_unlisted_queues(
     found: &mut Found,
 ) -> Result<(), RequestError> {
     let levels = config.get("messageDelayLevel").map_or(0, |levels| levels.split_whitespace().count() as i32);
-    let topics = replica::topics(master).await?.topic_config_table;
+    let mut topics = replica::topics(master).await?.topic_config_table;
+    topics.retain(|name, _| is_for_consumers(name) && found.topics.contains_key(name));
     let listed = topics.iter().map(|(name, topic)| (name.as_str(), topic.read_queue_nums));
     let own = [(names::SCHEDULE_TOPIC, levels), (names::HALF_TOPIC, 1), (names::TIMER_TOPIC, 1)];
-    for (topic, count) in listed.filter(|(name, _)| is_for_consumers(name)).chain(own) {
+    for (topic, count) in listed.chain(own) {
         let queues = &mut found.topics.entry(topic.to_owned()).or_default().queues;
         for id in queues.len() as i32..count {
             let queue = Queue { topic, id };

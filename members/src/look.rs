@@ -10,6 +10,7 @@ use protocol::bodies::heartbeat::MessageModel;
 use protocol::bodies::route::{QueueData, TopicRouteData};
 use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::codes::ResponseCode;
+use protocol::names::BENCHMARK_TOPIC;
 
 use crate::held::{Bounds, Connected, Found, Kind, Topic, kind};
 use crate::{Draining, Master};
@@ -92,7 +93,10 @@ pub(crate) async fn look_at(master: Client, others: Vec<Client>) -> Result<Found
         found.connected.entry(group.clone()).or_default().push(there);
     }
     let configs = replica::topics(&master).await?.topic_config_table.into_values();
-    let counted = configs.filter(|config| kind(&config.topic_name) != Kind::Notes);
+    // It has 1,024 queues, and a Java broker opens each one that it is asked about.
+    let is_spare = |topic: &str| topic == BENCHMARK_TOPIC && !found.readers.contains_key(topic);
+    let counted =
+        configs.filter(|config| kind(&config.topic_name) != Kind::Notes && !is_spare(&config.topic_name));
     found.topics = each(counted.map(|config| topic(&master, config))).await?.into_iter().collect();
     Ok(found)
 }
