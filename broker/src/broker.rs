@@ -545,7 +545,15 @@ impl Broker {
     }
 
     fn on_changes(&self, changes: &[Change]) {
-        const TOLD: [&str; 4] = ["brokerPermission", "namesrvAddr", "brokerIP1", "listeners"];
+        const TOLD: [&str; 7] = [
+            "brokerPermission",
+            "namesrvAddr",
+            "externalNamesrvAddr",
+            "externalListener",
+            "externalPermission",
+            "brokerIP1",
+            "listeners",
+        ];
         for change in changes {
             info!(key = change.key, before = change.before, now = change.now, "setting changed");
         }
