@@ -223,7 +223,8 @@ async fn read_group(connections: &Connections, known: &BrokerData) -> anyhow::Re
     }
     let mut own = survey::system_topics(&master).await?;
     // A trace topic of another name is an ordinary topic for Gantry.
-    own.retain(|topic| topic == TRACE_TOPIC || topic != group.setting("msgTraceTopicName"));
+    own.remove(group.setting("msgTraceTopicName"));
+    own.insert(TRACE_TOPIC.to_owned());
     remove_internals(&mut group, &own);
     for (name, _) in group.topics.iter().filter(|(_, topic)| !perm::is_writeable(topic.perm)) {
         if survey::queues(&master, name).await?.values().all(|queue| queue.max_offset == 0) {
