@@ -82,7 +82,7 @@ public class Application {
         consume("push", "one");
         consume("push", "two");
         consume("orderly", "one");
-        DefaultMQPushConsumer broadcast = consume("broadcast", "two"), nightly = consume("nightly", "one");
+        DefaultMQPushConsumer broadcast = consume("broadcast", "two"), nightly = consume("nightly", "three");
         if (Boolean.parseBoolean(a[4])) consume("pop", "one");
         TransactionMQProducer producer = producer();
         // The broadcasting consumer starts at the end of each queue, so sending waits for it.
@@ -97,7 +97,7 @@ public class Application {
                 case "resume ordered": ordered.running.release(SENDERS); break;
                 case "mark": groups.values().forEach(Group::mark); break;
                 case "stop nightly": nightly.shutdown(); break;
-                case "start nightly": nightly = consume("nightly", "one"); break;
+                case "start nightly": nightly = consume("nightly", "three"); break;
                 case "stall broadcast": stalled = true; break;
                 case "resume broadcast": stalled = false; break;
                 case "report": break;
