@@ -47,7 +47,8 @@ pub async fn get_user(
 /// Returns all users. Those from a Gantry broker's files have no password here.
 pub async fn list_users(client: &Client, timeout: Duration) -> Result<Vec<UserInfo>, RequestError> {
     let asked = Asked { client, code: RequestCode::LIST_USER, timeout };
-    read(asked, &[("filter", "")]).await.map(Option::unwrap_or_default)
+    // No filter rather than an empty one: Java rejects the signature of a request with an empty field.
+    read(asked, &[]).await.map(Option::unwrap_or_default)
 }
 
 /// Adds entries to a user's rights; each replaces the one for its resource.
@@ -105,7 +106,7 @@ pub async fn get_acl(
 /// Returns the rights of all users who have any.
 pub async fn list_acls(client: &Client, timeout: Duration) -> Result<Vec<AclInfo>, RequestError> {
     let asked = Asked { client, code: RequestCode::LIST_ACL, timeout };
-    read(asked, &[("subjectFilter", "")]).await.map(Option::unwrap_or_default)
+    read(asked, &[]).await.map(Option::unwrap_or_default)
 }
 
 /// Returns a Gantry master's users as it stores them, for its slaves.
