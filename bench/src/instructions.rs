@@ -55,7 +55,7 @@ fn count(place: &Place, sends: u64) -> Result<u64> {
         Messages { topic: TOPIC.to_owned(), queues: QUEUES, body: 1024, header: Serialization::Binary };
     let shape = Shape { connections: 1, window: WINDOW, writes: Writes::Coalesced, pace: Pace::Window };
     let sender = |i| Sender::new(&messages, i);
-    let outcome = load::run(server.address, shape, Goal::Requests(sends), sender, || Ok(()))?;
+    let outcome = load::run(server.target.clone(), shape, Goal::Requests(sends), sender, || Ok(()))?;
     if let Some(refusal) = outcome.first_error {
         bail!("{} of {sends} sends were refused, the first with {refusal}", outcome.errors);
     }

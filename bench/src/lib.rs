@@ -11,6 +11,7 @@
 //! | [`servers`]      | servers as processes: pinned, ready, stopped, their files removed          |
 //! | [`catchup`]      | what sends notice while a slave catches up; only reported                  |
 //! | [`topics`]       | what 10,000 topics and 1,000 groups cost a send and a start                |
+//! | [`access`]       | what TLS and rights cost, and how soon changes of them take effect         |
 //! | [`instructions`] | user instructions per send, by callgrind: the only figure that gates       |
 //! | [`limits`]       | what this machine can do at most                                           |
 //! | [`report`]       | tables for people, JSON for scripts, the check against stored bars         |
@@ -19,6 +20,7 @@
 //! Nothing here is linked into a server, and no server is linked here: both sides run as processes.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+pub mod access;
 pub mod catchup;
 pub mod cpu;
 pub mod instructions;
@@ -72,6 +74,9 @@ pub fn run(options: &Options) -> Result<()> {
     }
     if names.contains(&Name::Topics) {
         report.add_topics(topics::measure(&place, options).context("measure many topics")?);
+    }
+    if names.contains(&Name::Access) {
+        report.add_access(access::measure(&place, options).context("measure TLS and rights")?);
     }
     if names.contains(&Name::Instructions) {
         report.add_instructions(instructions::measure(&place)?);

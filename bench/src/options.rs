@@ -9,6 +9,7 @@ use protocol::header::Serialization;
 
 use crate::catchup::CatchUpOptions;
 use crate::mock::Ack;
+use crate::servers::Protection;
 
 /// Measure a broker beside a mock that does only the unavoidable.
 ///
@@ -42,6 +43,8 @@ pub struct Options {
     /// Let the load write every frame on its own, as Java's client does
     #[arg(long)]
     pub per_frame: bool,
+    #[command(flatten)]
+    pub protection: Protection,
     /// Folder for the servers' files, on the disk to be measured; emptied after each run
     #[arg(long, value_name = "DIR", default_value = "target/bench-data")]
     pub data: PathBuf,
@@ -82,6 +85,8 @@ pub enum Name {
     Catchup,
     /// What very many topics and groups cost a send and a start
     Topics,
+    /// What TLS and rights cost, and how soon changes of them take effect
+    Access,
     /// User instructions per send, counted by callgrind
     Instructions,
     /// What this machine can do at most
@@ -149,7 +154,10 @@ impl Options {
 
     /// Returns whether the load is the one that bars are set for.
     pub fn has_standard_load(&self) -> bool {
-        self.body == 1024 && self.header == HeaderEncoding::Binary && !self.per_frame
+        self.body == 1024
+            && self.header == HeaderEncoding::Binary
+            && !self.per_frame
+            && self.protection == Protection::default()
     }
 }
 

@@ -89,8 +89,9 @@ pub fn measure(scenario: &Scenario, place: &Place, options: &Options) -> Result<
     Ok(good)
 }
 
-fn run(side: Side, scenario: &Scenario, place: &Place, options: &Options) -> Result<Run> {
-    let server = Server::start(side, scenario.ack, place)?;
+pub(crate) fn run(side: Side, scenario: &Scenario, place: &Place, options: &Options) -> Result<Run> {
+    let server =
+        Server::start(side, scenario.ack, &Place { protection: scenario.protection, ..place.clone() })?;
     let goal = Goal::Time { warm_up: options.warm_up(), measured: options.measured() };
     let pids = server.pids();
     let mut readings = Vec::new();
@@ -101,12 +102,12 @@ fn run(side: Side, scenario: &Scenario, place: &Place, options: &Options) -> Res
     let outcome = match scenario.kind {
         Kind::Send => {
             let messages = messages(scenario);
-            load::run(server.address, scenario.shape, goal, |i| Sender::new(&messages, i), &mut read)?
+            load::run(server.target.clone(), scenario.shape, goal, |i| Sender::new(&messages, i), &mut read)?
         }
         Kind::Pull => {
             fill(&server, scenario)?;
             let puller = |_| Puller::new(TOPIC, scenario.header, scenario.shape.window);
-            load::run(server.address, scenario.shape, goal, puller, &mut read)?
+            load::run(server.target.clone(), scenario.shape, goal, puller, &mut read)?
         }
     };
     let [begin, end] = &readings[..] else { bail!("the load did not say when it began and ended") };
@@ -118,7 +119,7 @@ fn run(side: Side, scenario: &Scenario, place: &Place, options: &Options) -> Res
     Ok(result)
 }
 
-fn messages(scenario: &Scenario) -> Messages {
+pub(crate) fn messages(scenario: &Scenario) -> Messages {
     Messages { topic: TOPIC.to_owned(), queues: QUEUES, body: scenario.body, header: scenario.header }
 }
 
@@ -126,7 +127,7 @@ fn fill(server: &Server, scenario: &Scenario) -> Result<()> {
     let messages = messages(scenario);
     let shape = Shape { connections: 1, window: 64, writes: Writes::Coalesced, pace: Pace::Window };
     let goal = Goal::Requests(PULLED_MESSAGES);
-    let outcome = load::run(server.address, shape, goal, |i| Sender::new(&messages, i), || Ok(()))?;
+    let outcome = load::run(server.target.clone(), shape, goal, |i| Sender::new(&messages, i), || Ok(()))?;
     match outcome.first_error {
         None => Ok(()),
         Some(refusal) => bail!("send the messages to be pulled: {refusal}"),

@@ -9,6 +9,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use anyhow::{Context, Result, bail};
 use serde::{Deserialize, Serialize};
 
+use crate::access::Access;
 use crate::catchup::CatchUp;
 use crate::instructions::Instructions;
 use crate::limits::Limit;
@@ -30,6 +31,7 @@ pub struct Report {
     scenarios: Vec<Measured>,
     catch_ups: Vec<CatchUp>,
     topics: Option<ManyTopics>,
+    access: Option<Access>,
     instructions: Option<Instructions>,
     limits: Vec<Limit>,
 }
@@ -91,6 +93,7 @@ impl Report {
             scenarios: Vec::new(),
             catch_ups: Vec::new(),
             topics: None,
+            access: None,
             instructions: None,
             limits: Vec::new(),
         }
@@ -158,6 +161,12 @@ impl Report {
         self.topics = Some(topics);
     }
 
+    /// Adds and prints what TLS and rights cost.
+    pub fn add_access(&mut self, access: Access) {
+        access.print();
+        self.access = Some(access);
+    }
+
     /// Adds and prints how slaves caught up.
     pub fn add_catch_ups(&mut self, catch_ups: Vec<CatchUp>) {
         println!("{:<26}{:>8}{:>9}{:>9}{:>9}{:>10}", "", "msg/s", "p50us", "p99us", "p99.9us", "max us");
@@ -215,10 +224,10 @@ impl Report {
     }
 }
 
-const HEADINGS: &str = "            msg/s    p50us    p99us  p99.9us  cpu us/msg  replica's  switches/msg  rss MiB  \
+pub(crate) const HEADINGS: &str = "            msg/s    p50us    p99us  p99.9us  cpu us/msg  replica's  switches/msg  rss MiB  \
                         disk B/msg  errors  foreign";
 
-fn row(name: &str, runs: &[&Run]) -> String {
+pub(crate) fn row(name: &str, runs: &[&Run]) -> String {
     let replica: Vec<f64> = runs.iter().filter_map(|run| run.replica_cpu_us).collect();
     let replica = if replica.is_empty() { "-".to_owned() } else { format!("{:.2}", median(replica)) };
     let middle = |value: fn(&Run) -> f64| median(runs.iter().map(|run| value(run)).collect());
@@ -295,7 +304,7 @@ fn counted(pairs: &[Pair]) -> Vec<&Pair> {
 }
 
 // Of an even number the lower of the two in the middle.
-fn median(mut values: Vec<f64>) -> f64 {
+pub(crate) fn median(mut values: Vec<f64>) -> f64 {
     values.sort_by(f64::total_cmp);
     values.get(values.len().saturating_sub(1) / 2).copied().unwrap_or(f64::NAN)
 }

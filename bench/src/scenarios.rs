@@ -5,6 +5,7 @@ use protocol::header::Serialization;
 use crate::load::{Pace, Shape, Writes};
 use crate::mock::Ack;
 use crate::options::{Name, Options};
+use crate::servers::Protection;
 
 /// Queues of the topic that is loaded.
 pub const QUEUES: usize = 8;
@@ -28,6 +29,8 @@ pub struct Scenario {
     pub body: usize,
     /// How the load writes its headers.
     pub header: Serialization,
+    /// Whether Gantry uses TLS and rights; the mock never does.
+    pub protection: Protection,
     /// What Gantry has to reach; `None` where figures are only reported.
     pub bar: Option<Bar>,
 }
@@ -100,6 +103,7 @@ impl Scenario {
             ack: row.ack,
             body: options.body as usize,
             header: options.header.into(),
+            protection: options.protection,
             bar: row.bar.filter(|_| options.has_standard_load()),
         };
         ROWS.iter().filter(|row| names.contains(&row.name)).map(scenario).collect()
@@ -124,9 +128,11 @@ impl Scenario {
             Writes::Coalesced => "coalesced",
             Writes::PerFrame => "per-frame",
         };
+        let tls = if self.protection.tls { " tls" } else { "" };
+        let signed = if self.protection.user { " signed" } else { "" };
         format!(
             "{}: {what} body={} inflight={} conns={} flush={flush} repl={replication} header={header} \
-             writes={writes}",
+             writes={writes}{tls}{signed}",
             self.id, self.body, self.shape.window, self.shape.connections
         )
     }

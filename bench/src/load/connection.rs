@@ -1,16 +1,15 @@
 //! One connection of a load: keeps its window full, writes and reads in bulk, takes the time of each
 //! request.
 
-use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail};
-use protocol::frame::{self, Decoded, FrameView};
+use protocol::frame::{self, CommandHead, Decoded, FrameView};
+use protocol::signature::{self, Credentials};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use super::pace::Schedule;
-use super::{Outcome, Phase, Shape, Workload, Writes};
+use super::{Outcome, Phase, Shape, Stream, Target, Workload, Writes};
 
 const READ_SIZE: usize = 256 * 1024;
 
@@ -49,7 +48,8 @@ impl Call {
 
 /// A connection that is ready to work.
 pub struct Connection<W> {
-    stream: TcpStream,
+    stream: Stream,
+    user: Option<Credentials>,
     workload: W,
     writes: Writes,
     schedule: Schedule,
@@ -61,13 +61,10 @@ pub struct Connection<W> {
 
 impl<W: Workload> Connection<W> {
     /// Connects; `limit` is the number of requests after which it ends of itself.
-    pub fn open(address: SocketAddr, shape: Shape, limit: u64, workload: W) -> Result<Self> {
-        let stream = TcpStream::connect(address).with_context(|| format!("connect to {address}"))?;
-        stream.set_nodelay(true)?;
-        stream.set_read_timeout(Some(SILENCE_LIMIT))?;
-        stream.set_write_timeout(Some(SILENCE_LIMIT))?;
+    pub fn open(target: &Target, shape: Shape, limit: u64, workload: W) -> Result<Self> {
         Ok(Self {
-            stream,
+            stream: target.connect(SILENCE_LIMIT)?,
+            user: target.user.clone(),
             workload,
             writes: shape.writes,
             schedule: Schedule::new(shape.pace, Instant::now()),
@@ -116,7 +113,11 @@ impl<W: Workload> Connection<W> {
         {
             self.free.pop();
             self.left -= 1;
+            let start = out.len();
             self.workload.request(call, out);
+            if let Some(user) = &self.user {
+                sign(&out.split_off(start), user, out)?;
+            }
             self.sent_at[call.0] = Some(due);
             if self.writes == Writes::PerFrame {
                 self.stream.write_all(out).context("write a request")?;
@@ -136,8 +137,8 @@ impl<W: Workload> Connection<W> {
         };
         let left = due.saturating_duration_since(Instant::now());
         let left = Timespec::try_from(left).context("wait until a request is due")?;
-        let mut readable = [PollFd::new(&self.stream, PollFlags::IN)];
-        Ok(poll(&mut readable, Some(&left)).context("wait for answers")? == 0)
+        let mut readable = [PollFd::new(&self.stream.tcp, PollFlags::IN)];
+        Ok(!self.stream.has_input() && poll(&mut readable, Some(&left)).context("wait for answers")? == 0)
     }
 
     fn take_answers(&mut self, input: &[u8], measured: bool) -> Result<usize> {
@@ -175,6 +176,15 @@ impl<W: Workload> Connection<W> {
         }
         Ok(())
     }
+}
+
+fn sign(request: &[u8], user: &Credentials, out: &mut Vec<u8>) -> Result<()> {
+    let Decoded::Frame(FrameView { header, body, .. }, _) = frame::decode(request) else {
+        bail!("the load made a malformed request")
+    };
+    let head = CommandHead::request(header.serialization, header.code, header.opaque);
+    signature::encode(out, &head, &header.ext, body, user);
+    Ok(())
 }
 
 #[cfg(test)]

@@ -6,8 +6,8 @@ mod connection;
 mod pace;
 mod pull;
 mod send;
+mod target;
 
-use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::{Duration, Instant};
 
@@ -18,6 +18,7 @@ pub use connection::{Call, Connection};
 pub use pace::Pace;
 pub use pull::Puller;
 pub use send::{Messages, Sender};
+pub use target::{Stream, Target};
 
 /// How the frames of a load reach the socket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -116,7 +117,7 @@ impl Phase {
 /// # Errors
 /// A connection failed; servers must serve a load to its end.
 pub fn run<W: Workload>(
-    address: SocketAddr,
+    target: impl Into<Target>,
     shape: Shape,
     goal: Goal,
     workload: impl Fn(usize) -> W,
@@ -126,9 +127,10 @@ pub fn run<W: Workload>(
         Goal::Time { .. } => (WARM_UP, u64::MAX),
         Goal::Requests(count) => (MEASURE, count),
     };
+    let target = target.into();
     let phase = Phase(AtomicU8::new(first_phase));
     let connections = (0..shape.connections)
-        .map(|i| Connection::open(address, shape, limit, workload(i)))
+        .map(|i| Connection::open(&target, shape, limit, workload(i)))
         .collect::<Result<Vec<_>>>()?;
     std::thread::scope(|scope| {
         let phase = &phase;

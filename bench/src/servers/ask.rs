@@ -1,17 +1,19 @@
 //! One request to a server and its answer, apart from any load.
 
-use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 
 use anyhow::{Context, Result, bail};
 use protocol::bodies::kv_table::KvTable;
 use protocol::codes::{RequestCode, ResponseCode};
-use protocol::frame::{self, CommandHead, Decoded};
+use protocol::frame::{self, CommandHead, Decoded, OwnedFrame};
 use protocol::header::Serialization;
 use protocol::json::JsonBody;
 use protocol::requests::{CreateTopic, EncodeExt, NoFields};
+use protocol::signature::{self, Credentials};
 
 use super::process::START_LIMIT;
+use super::protection::administrator;
+use crate::load::{Stream, Target};
 use crate::scenarios::{QUEUES, TOPIC};
 
 /// Creates the topic that is loaded.
@@ -44,22 +46,40 @@ pub fn log_end(address: SocketAddr) -> Result<u64> {
     end.parse().with_context(|| format!("read where the log ends from {end:?}"))
 }
 
-/// Returns the body of the answer.
-fn ask(address: SocketAddr, code: RequestCode, fields: &impl EncodeExt, body: &[u8]) -> Result<Vec<u8>> {
-    let mut out = Vec::new();
-    frame::encode(&mut out, &CommandHead::request(Serialization::Json, code.0, 1), fields, body);
-    let mut stream = TcpStream::connect(address).with_context(|| format!("connect to {address}"))?;
-    stream.set_read_timeout(Some(START_LIMIT))?;
+/// Returns the body of the answer. Signed, which a server without rights ignores.
+pub(super) fn ask(
+    address: SocketAddr,
+    code: RequestCode,
+    fields: &impl EncodeExt,
+    body: &[u8],
+) -> Result<Vec<u8>> {
+    let mut stream = Target::from(address).connect(START_LIMIT)?;
+    let answer = exchange(&mut stream, Some(&administrator()), code, fields, body)?;
+    let answer = answer.view();
+    if answer.header.code != ResponseCode::SUCCESS.0 {
+        bail!("refused with {}: {:?}", answer.header.code, answer.header.remark);
+    }
+    Ok(answer.body.to_vec())
+}
+
+/// Returns the answer to one request, whatever it is.
+pub fn exchange(
+    stream: &mut Stream,
+    user: Option<&Credentials>,
+    code: RequestCode,
+    fields: &impl EncodeExt,
+    body: &[u8],
+) -> Result<OwnedFrame> {
+    let (mut out, head) = (Vec::new(), CommandHead::request(Serialization::Json, code.0, 1));
+    match user {
+        Some(user) => signature::encode(&mut out, &head, fields, body, user),
+        None => frame::encode(&mut out, &head, fields, body),
+    }
     stream.write_all(&out)?;
     let mut input = Vec::new();
     loop {
         match frame::decode(&input) {
-            Decoded::Frame(answer, _) if answer.header.code == ResponseCode::SUCCESS.0 => {
-                return Ok(answer.body.to_vec());
-            }
-            Decoded::Frame(answer, _) => {
-                bail!("refused with {}: {:?}", answer.header.code, answer.header.remark)
-            }
+            Decoded::Frame(answer, _) => return Ok(OwnedFrame::of(&answer)),
             Decoded::Malformed(error) => return Err(error).context("malformed answer"),
             Decoded::NeedMore(_) => {}
         }

@@ -24,7 +24,9 @@ pub fn start(ack: Ack, place: &Place, command: Command) -> Result<Server> {
     }
     let address = group.master_address();
     create_topic(address)?;
-    Ok(Server { address, members, name_server: Some(group.name_server), _directory: group.directory })
+    let target = place.protection.admit_load(address, &group.directory.0)?;
+    let replica = (ack == Ack::Replicated).then(|| group.slave_address());
+    Ok(Server { target, replica, members, name_server: Some(group.name_server), directory: group.directory })
 }
 
 /// A name server, and the files and ports of a broker group whose members start when they are asked to.
@@ -43,6 +45,7 @@ impl<'a> Group<'a> {
     /// Starts the name server.
     pub fn start(place: &'a Place) -> Result<Self> {
         let directory = Directory(place.fresh_directory("gantry")?);
+        place.protection.write_files(&directory.0)?;
         let ports = FreePorts::find()?;
         let settings = vec![
             ("listenPort", ports.name_server.to_string()),
@@ -140,6 +143,7 @@ impl Member {
         mut command: Command,
     ) -> Result<Process> {
         let file = |ending: &str| -> PathBuf { directory.0.join(format!("{}.{ending}", self.name)) };
+        settings.extend(place.protection.settings(&directory.0));
         settings.push(("bindAddress", "127.0.0.1".to_owned()));
         settings.push(("logLevel", "warn".to_owned()));
         let text: String = settings.iter().map(|(key, value)| format!("{key}={value}\n")).collect();

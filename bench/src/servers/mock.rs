@@ -24,8 +24,8 @@ pub fn start(ack: Ack, place: &Place) -> Result<Server> {
         members.push(replica);
     }
     let port = ports.first().context("the mock does not say its port")?;
-    let address = (Ipv4Addr::LOCALHOST, *port).into();
-    Ok(Server { address, members, name_server: None, _directory: directory })
+    let address = std::net::SocketAddr::from((Ipv4Addr::LOCALHOST, *port));
+    Ok(Server { target: address.into(), replica: None, members, name_server: None, directory })
 }
 
 // Returns the ports it says it listens on, too.

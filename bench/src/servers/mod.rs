@@ -6,6 +6,7 @@ mod gantry;
 mod mock;
 mod ports;
 mod process;
+mod protection;
 
 use std::fs;
 use std::net::SocketAddr;
@@ -15,10 +16,12 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result};
 
 use crate::cpu;
+use crate::load::Target;
 use crate::mock::Ack;
-pub use ask::{create_topic, log_end, put};
+pub use ask::{create_topic, exchange, log_end, put};
 pub use gantry::Group;
 pub use process::Process;
+pub use protection::{Protection, set_rights};
 
 /// Where servers run and what starts them.
 #[derive(Clone, Debug)]
@@ -31,6 +34,8 @@ pub struct Place {
     pub server_cpu: usize,
     /// The load's CPU, the same one if there is no other.
     pub load_cpu: usize,
+    /// Whether Gantry's servers use TLS and rights.
+    pub protection: Protection,
 }
 
 impl Place {
@@ -42,6 +47,7 @@ impl Place {
             data: data.canonicalize().with_context(|| format!("find the folder {}", data.display()))?,
             server_cpu: 0,
             load_cpu: cpu::count() - 1,
+            protection: Protection::default(),
         })
     }
 
@@ -76,12 +82,14 @@ pub enum Side {
 
 /// A running server, with a replica if that is asked for, and an empty topic.
 pub struct Server {
-    /// Where it serves clients.
-    pub address: SocketAddr,
+    /// How a load reaches it.
+    pub target: Target,
+    /// Where Gantry's replica serves clients.
+    pub replica: Option<SocketAddr>,
     // The one that serves clients first; stopped in this order.
     members: Vec<Process>,
     name_server: Option<Process>,
-    _directory: Directory,
+    directory: Directory,
 }
 
 impl Server {
@@ -101,6 +109,11 @@ impl Server {
     /// Returns the processes that are measured: the one that serves clients, then its replica if it has one.
     pub fn pids(&self) -> Vec<u32> {
         self.members.iter().map(Process::pid).collect()
+    }
+
+    /// Replaces the files of its certificate; returns a target that believes only the new one.
+    pub fn replace_certificate(&self) -> Result<Target> {
+        Ok(Target { tls: Some(protection::replace_certificate(&self.directory.0)?), ..self.target.clone() })
     }
 
     /// Stops it cleanly and removes its files; returns what the broker's log says.

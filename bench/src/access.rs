@@ -1,0 +1,171 @@
+//! What TLS and rights cost, and how soon changes of certificates and rights take effect.
+
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, anyhow, ensure};
+use protocol::bodies::acl::DENY;
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::requests::Fields;
+use serde::Serialize;
+
+use crate::load::{self, Goal, Pace, Sender, Shape, Stream, Target};
+use crate::mock::Ack;
+use crate::options::{Name, Options};
+use crate::pairs::{self, Run};
+use crate::procfs;
+use crate::report::{HEADINGS, median, row};
+use crate::scenarios::{Scenario, TOPIC};
+use crate::servers::{Place, Protection, Server, Side, exchange, set_rights};
+
+const TLS: Protection = Protection { tls: true, user: false };
+const RIGHTS: Protection = Protection { tls: false, user: true };
+/// Within the usual limit of 1,024 open files.
+const IDLE_CONNECTIONS: usize = 900;
+/// Sends per second while the certificate is replaced.
+const RATE: u32 = 5_000;
+const PATIENCE: Duration = Duration::from_secs(30);
+
+/// All figures.
+#[derive(Debug, Serialize)]
+pub struct Access {
+    rounds: Vec<Round>,
+    idle_connection_kib: f64,
+    renewal: Renewal,
+    withdrawal: Withdrawal,
+}
+
+/// Three runs of `b-64`, one after the other.
+#[derive(Debug, Serialize)]
+struct Round {
+    plain: Run,
+    tls: Run,
+    rights: Run,
+}
+
+#[derive(Debug, Serialize)]
+struct Renewal {
+    sends: u64,
+    failed_sends: u64,
+    seconds: f64,
+}
+
+#[derive(Debug, Serialize)]
+struct Withdrawal {
+    master_refuses_next_request: bool,
+    slave_seconds: f64,
+}
+
+/// Measures all of it, with as many rounds as pairs are asked for.
+pub fn measure(place: &Place, options: &Options) -> Result<Access> {
+    let sends =
+        Scenario { protection: Protection::default(), ..Scenario::chosen(&[Name::B], options).remove(0) };
+    println!("\naccess, with {}", sends.describe());
+    let run =
+        |protection| pairs::run(Side::Gantry, &Scenario { protection, ..sends.clone() }, place, options);
+    let round = |_| Ok(Round { plain: run(Protection::default())?, tls: run(TLS)?, rights: run(RIGHTS)? });
+    let rounds = (0..options.pairs).map(round).collect::<Result<_>>()?;
+    let start = |ack, protection| Server::start(Side::Gantry, ack, &Place { protection, ..place.clone() });
+
+    let server = start(Ack::Written, TLS)?;
+    let idle_connection_kib = idle_connection_kib(&server).context("hold idle connections")?;
+    let renewal = renew(&server, &sends).context("replace the certificate")?;
+    server.stop()?;
+    let server = start(Ack::Replicated, RIGHTS)?;
+    let withdrawal = withdraw(&server).context("withdraw a right")?;
+    server.stop()?;
+    Ok(Access { rounds, idle_connection_kib, renewal, withdrawal })
+}
+
+impl Access {
+    /// Prints the figures beside their bars.
+    pub fn print(&self) {
+        let runs = |of: fn(&Round) -> &Run| self.rounds.iter().map(of).collect::<Vec<_>>();
+        let middle = |of: fn(&Round) -> f64| median(self.rounds.iter().map(of).collect());
+        println!("{HEADINGS}");
+        println!("{}", row("plain", &runs(|round| &round.plain)));
+        println!("{}", row("tls", &runs(|round| &round.tls)));
+        println!("{}", row("rights", &runs(|round| &round.rights)));
+        let served = f64::from(!self.withdrawal.master_refuses_next_request);
+        for (what, value, bar) in [
+            (
+                "rights: more CPU per send, us",
+                middle(|round| round.rights.cpu_us - round.plain.cpu_us),
+                "<= 1",
+            ),
+            ("TLS: more CPU per send, us", middle(|round| round.tls.cpu_us - round.plain.cpu_us), "<= 1.5"),
+            (
+                "TLS: share of plain throughput",
+                middle(|round| round.tls.per_second / round.plain.per_second),
+                ">= 0.6",
+            ),
+            ("TLS: idle connection, KiB", self.idle_connection_kib, "<= 24"),
+            ("new certificate: failed sends", self.renewal.failed_sends as f64, "0"),
+            ("new certificate: in use after, s", self.renewal.seconds, "<= 5"),
+            ("right withdrawn: still served by the master", served, "0"),
+            ("right withdrawn: refused by the slave after, s", self.withdrawal.slave_seconds, "<= 1"),
+        ] {
+            println!("{what:<48}{value:>9.3}  bar {bar}");
+        }
+    }
+}
+
+/// Makes a request of a send's size that needs a right and stores nothing; says whether it was let in.
+fn is_admitted(stream: &mut Stream, target: &Target) -> Result<bool> {
+    let fields = Fields(&[("topic", TOPIC), ("queueId", "0")]);
+    let answer = exchange(stream, target.user.as_ref(), RequestCode::GET_MAX_OFFSET, &fields, &[0; 1024])?;
+    Ok(answer.view().header.code != ResponseCode::NO_PERMISSION.0)
+}
+
+fn idle_connection_kib(server: &Server) -> Result<f64> {
+    let resident = || procfs::resident(server.pids()[0]).map(|(now, _)| now as f64);
+    let open = |_| {
+        let mut stream = server.target.connect(PATIENCE)?;
+        is_admitted(&mut stream, &server.target).map(|_| stream)
+    };
+    // The first one also pages in the code.
+    let (_first, before) = (open(0)?, resident()?);
+    let _idle = (0..IDLE_CONNECTIONS).map(open).collect::<Result<Vec<_>>>()?;
+    Ok((resident()? - before) / 1024.0 / IDLE_CONNECTIONS as f64)
+}
+
+fn renew(server: &Server, sends: &Scenario) -> Result<Renewal> {
+    let (messages, shape) = (pairs::messages(sends), Shape { pace: Pace::PerSecond(RATE), ..sends.shape });
+    let goal = Goal::Time { warm_up: Duration::from_secs(1), measured: Duration::from_secs(5) };
+    let replace = || {
+        let target = server.replace_certificate()?;
+        seconds_until(|| Ok(target.connect(PATIENCE).is_ok()))
+    };
+    thread::scope(|scope| {
+        let mut replacing = None;
+        let begin = || {
+            replacing.get_or_insert_with(|| scope.spawn(replace));
+            Ok(())
+        };
+        let outcome = load::run(server.target.clone(), shape, goal, |i| Sender::new(&messages, i), begin)?;
+        let seconds =
+            replacing.context("the load never began")?.join().map_err(|_| anyhow!("a thread panicked"))??;
+        Ok(Renewal { sends: outcome.messages, failed_sends: outcome.errors, seconds })
+    })
+}
+
+fn withdraw(server: &Server) -> Result<Withdrawal> {
+    let master = &server.target;
+    let slave = Target { address: server.replica.context("there is no slave")?, ..master.clone() };
+    let (mut to_master, mut to_slave) = (master.connect(PATIENCE)?, slave.connect(PATIENCE)?);
+    seconds_until(|| Ok(is_admitted(&mut to_master, master)? && is_admitted(&mut to_slave, &slave)?))?;
+    set_rights(master.address, DENY)?;
+    let answered = Instant::now();
+    let master_refuses_next_request = !is_admitted(&mut to_master, master)?;
+    seconds_until(|| Ok(!is_admitted(&mut to_slave, &slave)?))?;
+    Ok(Withdrawal { master_refuses_next_request, slave_seconds: answered.elapsed().as_secs_f64() })
+}
+
+fn seconds_until(mut holds: impl FnMut() -> Result<bool>) -> Result<f64> {
+    let begun = Instant::now();
+    while !holds()? {
+        ensure!(begun.elapsed() < PATIENCE, "no effect within {PATIENCE:?}");
+        thread::sleep(Duration::from_millis(10));
+    }
+    Ok(begun.elapsed().as_secs_f64())
+}

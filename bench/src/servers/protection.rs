@@ -1,0 +1,129 @@
+//! Certificates, users and rights of servers that are measured with them. All of it goes with the servers' folder.
+
+use std::fs;
+use std::net::SocketAddr;
+use std::path::Path;
+
+use anyhow::{Context, Result};
+use protocol::bodies::acl::{self, AclInfo, EntryInfo, PolicyInfo, UserInfo};
+use protocol::codes::RequestCode;
+use protocol::json::JsonBody;
+use protocol::requests::Fields;
+use protocol::signature::Credentials;
+use tls::testing::Authority;
+use tls::{Authorities, ClientSide, MEMBER_NAME, Trust};
+
+use super::ask::ask;
+use crate::load::Target;
+use crate::scenarios::TOPIC;
+
+/// What Gantry is measured with.
+#[derive(clap::Args, Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Protection {
+    /// For a to e: encrypt Gantry's connections, to the load and to its replica
+    #[arg(long)]
+    pub tls: bool,
+    /// For a to e: enforce rights, and sign each request as an ordinary user
+    #[arg(long)]
+    pub user: bool,
+}
+
+/// Who prepares a measurement. The servers listen on loopback only.
+pub(super) fn administrator() -> Credentials {
+    Credentials::new("bench-admin", "bench-admin-secret")
+}
+
+fn user() -> Credentials {
+    Credentials::new("bench", "bench-secret")
+}
+
+impl Protection {
+    /// Writes the files that [`Protection::settings`] names.
+    pub(super) fn write_files(self, folder: &Path) -> Result<()> {
+        if self.tls {
+            issue(folder, "member", MEMBER_NAME)?;
+            issue(folder, "server", "127.0.0.1")?;
+        }
+        if self.user {
+            let Credentials { user, secret } = administrator();
+            fs::write(folder.join("super-users"), format!("{user}:{}", secret.expose()))?;
+            fs::write(folder.join("inner-users"), "bench-inner:bench-inner-secret")?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn settings(self, folder: &Path) -> Vec<(&'static str, String)> {
+        let path = |name: &str| folder.join(name).display().to_string();
+        let mut settings = Vec::new();
+        if self.tls {
+            settings.extend([
+                ("tls.server.mode", "permissive".to_owned()),
+                ("tls.server.certPath", path("server.crt")),
+                ("tls.server.keyPath", path("server.key")),
+                ("tls.internal.mode", "enforcing".to_owned()),
+                ("tls.internal.certPath", path("member.crt")),
+                ("tls.internal.keyPath", path("member.key")),
+                ("tls.internal.trustCertPath", path("member-ca.crt")),
+            ]);
+        }
+        if self.user {
+            settings.extend([
+                ("aclMode", "enforce".to_owned()),
+                ("superUserFile", path("super-users")),
+                ("innerUserFile", path("inner-users")),
+            ]);
+        }
+        settings
+    }
+
+    /// Creates the load's user at a master, and returns how the load reaches it.
+    pub(super) fn admit_load(self, address: SocketAddr, folder: &Path) -> Result<Target> {
+        if self.user {
+            let Credentials { user: username, secret } = user();
+            let user = UserInfo { username, password: Some(secret), ..UserInfo::default() };
+            ask(address, RequestCode::CREATE_USER, &Fields(&[("username", &user.username)]), &user.encode())
+                .context("create the load's user")?;
+            set_rights(address, acl::ALLOW)?;
+        }
+        Ok(Target { address, tls: self.tls.then(|| client(folder)).transpose()?, user: self.user.then(user) })
+    }
+}
+
+/// Allows or denies the load's user what it does.
+pub fn set_rights(master: SocketAddr, decision: &str) -> Result<()> {
+    let entry = |resource| EntryInfo {
+        resource,
+        actions: vec!["Pub".to_owned(), "Sub".to_owned()],
+        decision: decision.to_owned(),
+        ..EntryInfo::default()
+    };
+    let entries = [format!("Topic:{TOPIC}"), "Group:*".to_owned()].map(entry).into();
+    let rights = AclInfo {
+        subject: acl::subject(&user().user),
+        policies: vec![PolicyInfo { entries, policy_type: None }],
+    };
+    ask(master, RequestCode::UPDATE_ACL, &Fields(&[("subject", &rights.subject)]), &rights.encode())
+        .context("set the load's rights")
+        .map(drop)
+}
+
+/// Replaces the servers' certificate, and returns a client that believes only the new one.
+pub(super) fn replace_certificate(folder: &Path) -> Result<ClientSide> {
+    issue(folder, "server", "127.0.0.1")?;
+    client(folder)
+}
+
+fn issue(folder: &Path, stem: &str, name: &str) -> Result<()> {
+    let authority = Authority::new("gantry bench");
+    let issued = authority.issue(&[name]);
+    for (ending, text) in [("-ca.crt", authority.pem()), (".crt", issued.certificate), (".key", issued.key)] {
+        let path = folder.join(format!("{stem}{ending}"));
+        fs::write(&path, text).with_context(|| format!("write {}", path.display()))?;
+    }
+    Ok(())
+}
+
+fn client(folder: &Path) -> Result<ClientSide> {
+    let authorities = Authorities::from_pem(&fs::read(folder.join("server-ca.crt"))?)?;
+    Ok(ClientSide::new(Trust::Only(authorities), None, None)?)
+}
