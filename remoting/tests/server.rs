@@ -1,6 +1,7 @@
 //! Servers over real sockets: frames, answers, one-way requests, panics, stopping.
 #![allow(clippy::unwrap_used)]
 
+mod encrypted;
 mod support;
 
 use std::sync::atomic::Ordering::SeqCst;

@@ -36,6 +36,7 @@ pub struct Cluster {
     /// Name in the manifest; members are `<name>-namesrv-<n>` and `<name>-broker-<group>-<n>`.
     name: String,
     gantry: Child,
+    arguments: Vec<String>,
     folder: TempDir,
     slot: Slot,
     small_disk: bool,
@@ -51,7 +52,7 @@ impl Cluster {
     /// # Panics
     /// When it does not; with what it printed.
     pub fn start(name: &str, options: &Options<'_>) -> Cluster {
-        Cluster::launch(&options.manifest(name), options.small_disk, None)
+        Cluster::launch(&options.manifest(name), options.small_disk, None, &[])
     }
 
     /// Starts the cluster of a manifest and waits until every member serves.
@@ -59,7 +60,12 @@ impl Cluster {
     /// # Panics
     /// When it does not; with what it printed.
     pub fn of(manifest: &str) -> Cluster {
-        Cluster::launch(manifest, None, None)
+        Cluster::launch(manifest, None, None, &[])
+    }
+
+    /// As [`Cluster::of`], with further arguments for `gantry up`.
+    pub fn with_arguments(manifest: &str, arguments: &[String]) -> Cluster {
+        Cluster::launch(manifest, None, None, arguments)
     }
 
     /// Starts the cluster of a manifest on what an archive of its folder `data` holds.
@@ -67,10 +73,10 @@ impl Cluster {
     /// # Panics
     /// When it does not start; with what it printed.
     pub fn on(manifest: &str, archive: &Path) -> Cluster {
-        Cluster::launch(manifest, None, Some(archive))
+        Cluster::launch(manifest, None, Some(archive), &[])
     }
 
-    fn launch(text: &str, small_disk: Option<u32>, archive: Option<&Path>) -> Cluster {
+    fn launch(text: &str, small_disk: Option<u32>, archive: Option<&Path>, arguments: &[String]) -> Cluster {
         let effective = manifest::resolve(&manifest::load(text).expect("a valid manifest"));
         let members = planner::names::members(&effective);
         let folder = tempfile::Builder::new().prefix("gantry-test-").tempdir().expect("a temporary folder");
@@ -83,10 +89,11 @@ impl Cluster {
             assert!(unpacked.is_ok_and(|status| status.success()), "tar unpacks {}", archive.display());
         }
         let slot = Slot::take();
-        let gantry = command::up(&manifest, &data, slot.offset, small_disk);
+        let gantry = command::up_with(&manifest, &data, slot.offset, small_disk, arguments);
         let (small_disk, replicas) = (small_disk.is_some(), effective.brokers.replicas_per_group);
-        let (name, printed) = (effective.name, Arc::default());
-        let mut cluster = Cluster { name, gantry, folder, slot, small_disk, replicas, members, printed };
+        let (name, arguments, printed) = (effective.name, arguments.to_vec(), Arc::default());
+        let mut cluster =
+            Cluster { name, gantry, arguments, folder, slot, small_disk, replicas, members, printed };
         cluster.listen();
         cluster.wait_all_ready();
         cluster
@@ -98,7 +105,7 @@ impl Cluster {
     /// When it does not become ready.
     pub fn start_again(&mut self) {
         let (manifest, data) = (self.folder.path().join("cluster.yaml"), self.folder.path().join("data"));
-        self.gantry = command::up(&manifest, &data, self.slot.offset, None);
+        self.gantry = command::up_with(&manifest, &data, self.slot.offset, None, &self.arguments);
         self.listen();
         self.wait_all_ready();
     }

@@ -45,10 +45,22 @@ pub fn program(name: &str) -> PathBuf {
 
 /// Starts `gantry up`; with `small_disk`, the data lies on a disk of its own with so many MiB.
 pub fn up(manifest: &Path, data: &Path, offset: u16, small_disk: Option<u32>) -> Child {
+    up_with(manifest, data, offset, small_disk, &[])
+}
+
+/// As [`up`], with further arguments.
+pub fn up_with(
+    manifest: &Path,
+    data: &Path,
+    offset: u16,
+    small_disk: Option<u32>,
+    arguments: &[String],
+) -> Child {
     let mut command = start_on(small_disk.map(|size| (data, size)));
     command
         .args(["up".as_ref(), manifest.as_os_str(), "--data".as_ref(), data.as_os_str()])
         .args(["--port-offset", &offset.to_string()])
+        .args(arguments)
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())

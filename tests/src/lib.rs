@@ -15,6 +15,7 @@
 //! | `migrate` | a Java cluster is replaced under load, and no client notices |
 //! | `released` | what released versions understood and stored |
 //! | `clients` | the official Java clients, unmodified |
+//! | `security` | TLS and rights keep out whom they should, and change under load without a failed send |
 //! | `languages` | clients of other languages, unmodified |
 //! | `e2e` | images, charts and operator on a real Kubernetes, where it can run |
 //!

@@ -3,6 +3,8 @@
 
 mod certificates;
 mod settings;
+#[cfg(test)]
+mod tests;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -35,20 +37,12 @@ pub struct StartError(String);
 /// # Errors
 /// `tls.config.file` is missing or wrong.
 pub fn start(config: &Config, metrics: &Metrics) -> Result<Tls, StartError> {
-    let (settings, problems) = load(config).map_err(StartError)?;
-    let (tls, report) = (Tls::default(), Arc::<Mutex<Report>>::default());
-    register(metrics, &tls, &report);
+    let watch = Watch::new(config)?;
+    let tls = watch.tls.clone();
+    register(metrics, &tls, &watch.report);
     if *config == Config::default() {
         return Ok(tls);
     }
-    let mut watch = Watch {
-        config: config.clone(),
-        settings,
-        certificates: Certificates::default(),
-        tls: tls.clone(),
-        report,
-    };
-    watch.look_at_certificates(Findings { changed: true, problems });
     let watching = thread::Builder::new().name("tls-files".to_owned()).spawn(|| watch.run());
     watching.map(|_| tls).map_err(|e| StartError(format!("start the thread that rereads certificates: {e}")))
 }
@@ -88,6 +82,14 @@ struct Watch {
 }
 
 impl Watch {
+    fn new(config: &Config) -> Result<Watch, StartError> {
+        let (settings, problems) = load(config).map_err(StartError)?;
+        let (certificates, tls, report) = Default::default();
+        let mut watch = Watch { config: config.clone(), settings, certificates, tls, report };
+        watch.look_at_certificates(Findings { changed: *config != Config::default(), problems });
+        Ok(watch)
+    }
+
     fn run(mut self) {
         while self.tls.is_shared() {
             thread::sleep(LOOK_EVERY);

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use protocol::frame::{self, CommandHead, Decoded, FrameView};
 use protocol::header::Serialization;
 use protocol::requests::NoFields;
-use remoting::{Limits, Mailbox, Peer, Service, Session, Stats, serve};
+use remoting::{Limits, Mailbox, Peer, Service, Session, Stats, serve_tls};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
@@ -56,7 +56,7 @@ pub async fn until(what: &str, condition: impl Fn() -> bool) {
 pub struct Seen {
     /// Mailboxes in the order of the connections.
     pub mailboxes: Mutex<Vec<Arc<Mailbox>>>,
-    /// Who the peers are, in the same order; a connection whose client changes is there twice.
+    /// Who the peers are, in the same order.
     pub peers: Mutex<Vec<std::net::SocketAddr>>,
     /// Frames handled.
     pub frames: AtomicUsize,
@@ -168,12 +168,16 @@ pub struct Server {
 
 impl Server {
     pub async fn start(limits: Limits) -> Server {
+        Server::start_with(tls::Acceptor::default(), limits).await
+    }
+
+    pub async fn start_with(acceptor: tls::Acceptor, limits: Limits) -> Server {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let addr = listener.local_addr().unwrap();
         let (stop, stopped) = watch::channel(false);
         let (seen, stats) = (Arc::<Seen>::default(), Arc::<Stats>::default());
         let service = Arc::new(ScriptService(seen.clone()));
-        let task = tokio::spawn(serve(listener, service, limits, stats.clone(), stopped));
+        let task = tokio::spawn(serve_tls(listener, acceptor, service, limits, stats.clone(), stopped));
         Server { addr, seen, stats, stop, task }
     }
 

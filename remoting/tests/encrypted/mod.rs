@@ -1,0 +1,283 @@
+//! TLS at a server's door: who gets in, and that bytes arrive whole however they are cut.
+
+use std::sync::atomic::Ordering::SeqCst;
+use std::time::Duration;
+
+use protocol::codes::RequestCode;
+use protocol::requests::NoFields;
+use remoting::{Client, ClientOptions, Limits};
+use tls::testing::Authority;
+use tls::{
+    Authorities, ClientAuth, ClientSide, Connector, Identity, Kind, MEMBER_NAME, MemberSides, Mode, Policy,
+    Port, Reason, ServerSide, Tls, Trust,
+};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+
+use crate::support::*;
+use Mode::{Disabled, Enforcing, Permissive};
+
+fn identity(authority: &Authority, name: &str) -> Identity {
+    let issued = authority.issue(&[name]);
+    Identity::from_pem(issued.certificate.as_bytes(), issued.key.as_bytes()).unwrap()
+}
+
+fn trusted(authority: &Authority) -> Authorities {
+    Authorities::from_pem(authority.pem().as_bytes()).unwrap()
+}
+
+/// A client that believes anybody, so that every refusal is the server's.
+fn lax(own: Option<Identity>, name: Option<&str>) -> Connector {
+    ClientSide::new(Trust::Anybody, own.as_ref(), name).unwrap().into()
+}
+
+struct Rig {
+    company: Authority,
+    cluster: Authority,
+    tls: Tls,
+    server: Server,
+}
+
+impl Rig {
+    async fn start(port: Port, mode: Mode, internal: Mode) -> Rig {
+        let tls = Tls::default();
+        let server = Server::start_with(tls.acceptor(port), Limits::default()).await;
+        let rig = Rig { company: Authority::new("company"), cluster: Authority::new("cluster"), tls, server };
+        rig.tls.set(rig.policy(mode, internal));
+        rig
+    }
+
+    fn policy(&self, mode: Mode, internal: Mode) -> Policy {
+        Policy {
+            mode,
+            internal,
+            listener_modes: [("outside".to_owned(), Enforcing)].into(),
+            server: Some(ServerSide::new(&identity(&self.company, "mq.test"), ClientAuth::None)),
+            members: Some(MemberSides::new(&identity(&self.cluster, MEMBER_NAME), &trusted(&self.cluster))),
+            ..Policy::default()
+        }
+    }
+
+    fn member(&self, internal: Mode) -> Tls {
+        Tls::new(self.policy(Disabled, internal))
+    }
+
+    async fn served(&self, tls: Connector) -> Option<Client> {
+        served(&self.server.addr.to_string(), tls).await
+    }
+}
+
+/// Returns a connection on which a request was answered.
+async fn served(addr: &str, tls: Connector) -> Option<Client> {
+    let options = ClientOptions { tls, connect_timeout: DEADLINE, ..ClientOptions::default() };
+    let client = Client::connect(addr, options).await.ok()?;
+    echoes(&client, 100).await.then_some(client)
+}
+
+fn pattern(size: usize) -> Vec<u8> {
+    let mut bytes = Vec::from_iter(0..251).repeat(size / 251 + 1);
+    bytes.truncate(size);
+    bytes
+}
+
+async fn echoes(client: &Client, size: usize) -> bool {
+    let body = pattern(size);
+    client
+        .call(RequestCode(ECHO), &NoFields, &body, DEADLINE)
+        .await
+        .is_ok_and(|answer| answer.body[..] == body)
+}
+
+#[tokio::test]
+async fn each_port_serves_whom_its_modes_say() {
+    let listener = |name: &str| Port::Listener(name.to_owned());
+    // Served: plain, a TLS client, a member.
+    for (port, mode, internal, want) in [
+        (Port::Main, Disabled, Disabled, [true, false, false]),
+        (Port::Main, Permissive, Disabled, [true, true, false]),
+        (Port::Main, Enforcing, Disabled, [false, true, false]),
+        (Port::Main, Disabled, Enforcing, [true, false, true]),
+        (Port::Main, Enforcing, Permissive, [false, true, true]),
+        (listener("outside"), Disabled, Disabled, [false, true, false]),
+        (listener("other"), Permissive, Disabled, [true, true, false]),
+        (Port::Secure, Disabled, Disabled, [false, true, false]),
+        (Port::Controller, Permissive, Permissive, [true, true, true]),
+        (Port::Controller, Permissive, Enforcing, [false, false, true]),
+        (Port::Members, Enforcing, Permissive, [true, false, true]),
+        (Port::Members, Permissive, Enforcing, [false, false, true]),
+    ] {
+        let rig = Rig::start(port.clone(), mode, internal).await;
+        let mut got = Vec::new();
+        for tls in [Connector::default(), lax(None, None), rig.member(Enforcing).connector()] {
+            got.push(rig.served(tls).await.is_some());
+        }
+        assert_eq!(got, want, "{port:?} {mode:?} {internal:?}");
+        assert_eq!(rig.server.seen.frames.load(SeqCst), want.iter().filter(|served| **served).count());
+    }
+}
+
+#[tokio::test]
+async fn a_member_is_who_has_the_members_name_from_the_clusters_authority() {
+    let rig = Rig::start(Port::Main, Permissive, Permissive).await;
+    for (own, want) in [
+        (None, false),
+        (Some(identity(&rig.company, MEMBER_NAME)), false),
+        (Some(identity(&rig.cluster, "somebody.test")), false),
+        (Some(identity(&rig.cluster, MEMBER_NAME)), true),
+    ] {
+        assert_eq!(rig.served(lax(own, Some(MEMBER_NAME))).await.is_some(), want);
+    }
+}
+
+#[tokio::test]
+async fn a_client_verifies_authority_validity_and_the_name_it_was_given() {
+    let rig = Rig::start(Port::Main, Permissive, Disabled).await;
+    let believes = async |authority: &Authority, name| {
+        rig.served(Connector::client(authority.pem().as_bytes(), None, name).unwrap()).await.is_some()
+    };
+    assert!(believes(&rig.company, None).await && believes(&rig.company, Some("mq.test")).await);
+    assert!(!believes(&rig.company, Some("other.test")).await);
+    assert!(!believes(&Authority::new("company"), None).await);
+    let old = rig.company.issue_for(&["mq.test"], 2000..2001);
+    let old = Identity::from_pem(old.certificate.as_bytes(), old.key.as_bytes()).unwrap();
+    rig.tls.set(Policy {
+        server: Some(ServerSide::new(&old, ClientAuth::None)),
+        ..rig.policy(Permissive, Disabled)
+    });
+    assert!(!believes(&rig.company, None).await);
+}
+
+#[tokio::test]
+async fn certificates_of_clients_are_verified_whether_optional_or_required() {
+    let rig = Rig::start(Port::Main, Enforcing, Disabled).await;
+    let company = trusted(&rig.company);
+    for (clients, without) in
+        [(ClientAuth::Optional(&company), true), (ClientAuth::Required(&company), false)]
+    {
+        let server = Some(ServerSide::new(&identity(&rig.company, "mq.test"), clients));
+        rig.tls.set(Policy { server, ..rig.policy(Enforcing, Disabled) });
+        for (issuer, want) in [(None, without), (Some(&rig.company), true), (Some(&rig.cluster), false)] {
+            let own = issuer.map(|issuer| identity(issuer, "shop.test"));
+            assert_eq!(rig.served(lax(own, None)).await.is_some(), want);
+        }
+    }
+}
+
+#[tokio::test]
+async fn enforcing_closes_plain_connections_and_keeps_the_others() {
+    let rig = Rig::start(Port::Main, Permissive, Disabled).await;
+    let plain = rig.served(Connector::default()).await.unwrap();
+    let encrypted = rig.served(lax(None, None)).await.unwrap();
+    rig.tls.set(rig.policy(Enforcing, Disabled));
+    soon("the plain one is closed", plain.lost()).await;
+    assert!(echoes(&encrypted, 1).await);
+    assert_eq!([false, true].map(|tls| rig.tls.connections(false, tls)), [0, 1]);
+}
+
+#[tokio::test]
+async fn a_permissive_member_falls_back_and_learns_when_its_peer_is_ready() {
+    let rig = Rig::start(Port::Main, Disabled, Disabled).await;
+    let member = rig.member(Permissive);
+    let old = rig.served(member.connector()).await.unwrap();
+    assert_eq!((old.kind(), old.is_outdated()), (Kind::Plain, false));
+    rig.tls.set(rig.policy(Disabled, Permissive));
+    soon("the link is outdated", old.outdated()).await;
+    assert_eq!(rig.served(member.connector()).await.unwrap().kind(), Kind::Member);
+    assert!(echoes(&old, 1).await);
+    member.set(Policy { members: None, ..rig.policy(Disabled, Enforcing) });
+    assert!(rig.served(member.connector()).await.is_none(), "without its files it must not fall back");
+}
+
+#[tokio::test]
+async fn frames_arrive_whole_at_the_edges_of_records_and_buffers() {
+    let rig = Rig::start(Port::Main, Enforcing, Disabled).await;
+    let client = rig.served(lax(None, None)).await.unwrap();
+    let edges = [16 << 10, 64 << 10].into_iter().flat_map(|edge| edge - 40..edge);
+    for size in edges.clone() {
+        assert!(echoes(&client, size).await, "{size}");
+    }
+    // All at once, and more than sockets hold.
+    let start = |size| (size, client.start_call(RequestCode(ECHO), &NoFields, &pattern(size), DEADLINE));
+    for (size, call) in edges.chain([12 << 20, 0]).map(start).collect::<Vec<_>>() {
+        assert!(call.await.unwrap().body[..] == pattern(size), "{size}");
+    }
+}
+
+/// Replication writes, never flushes, and reads its peer's reports a few bytes at a time.
+#[tokio::test]
+async fn what_a_full_socket_left_behind_is_sent_while_the_writer_only_reads() {
+    let rig = Rig::start(Port::Members, Disabled, Enforcing).await;
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (addr, connector) = (listener.local_addr().unwrap().to_string(), rig.tls.connector());
+    let accept = async { rig.tls.acceptor(Port::Members).accept(listener.accept().await.unwrap().0).await };
+    let (mut near, mut far) = tokio::try_join!(connector.connect(&addr), accept).unwrap();
+    let (chunk, mut written) = (pattern(60_000), Vec::new());
+    while let Ok(taken) = tokio::time::timeout(Duration::from_millis(100), near.write(&chunk)).await {
+        written.extend_from_slice(&chunk[..taken.unwrap()]);
+    }
+    let mut read = vec![0; written.len()];
+    let answer = async {
+        far.read_exact(&mut read).await?;
+        far.write_all(&[1, 2]).await
+    };
+    let (first, ()) = soon("all arrives", async { tokio::try_join!(near.read_u8(), answer) }).await.unwrap();
+    assert_eq!((first, soon("the rest", near.read_u8()).await.unwrap()), (1, 2));
+    assert!(read == written);
+}
+
+async fn drip(mut from: impl AsyncRead + Unpin, mut to: impl AsyncWrite + Unpin) {
+    while let Ok(byte) = from.read_u8().await
+        && to.write_u8(byte).await.is_ok()
+    {
+        tokio::task::yield_now().await;
+    }
+}
+
+#[tokio::test]
+async fn a_handshake_may_follow_a_proxy_header_and_come_byte_by_byte() {
+    let rig = Rig::start(Port::Main, Enforcing, Disabled).await;
+    let balancer = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (addr, server) = (balancer.local_addr().unwrap().to_string(), rig.server.addr);
+    tokio::spawn(async move {
+        let ends = [balancer.accept().await.unwrap().0, TcpStream::connect(server).await.unwrap()];
+        ends.iter().for_each(|end| end.set_nodelay(true).unwrap());
+        let [(from_client, to_client), (from_server, to_server)] = ends.map(TcpStream::into_split);
+        let header = b"PROXY TCP4 203.0.113.7 10.0.0.2 4711 10911\r\n".as_slice();
+        tokio::join!(drip(header.chain(from_client), to_server), drip(from_server, to_client));
+    });
+    assert!(served(&addr, lax(None, None)).await.is_some());
+    assert_eq!(*rig.server.seen.peers.lock(), ["203.0.113.7:4711".parse().unwrap()]);
+}
+
+#[tokio::test]
+async fn a_handshake_that_is_cut_damaged_endless_or_stalled_ends_its_own_connection() {
+    let rig = Rig::start(Port::Main, Enforcing, Disabled).await;
+    let healthy = rig.served(lax(None, None)).await.unwrap();
+    let mut hello = Vec::new();
+    ClientSide::new(Trust::Anybody, None, None)
+        .unwrap()
+        .begin("mq.test:1")
+        .unwrap()
+        .write_tls(&mut hello)
+        .unwrap();
+    let is_closed = async |bytes: &[u8], hangs_up: bool| {
+        let mut stream = rig.server.connect().await.stream;
+        if stream.write_all(bytes).await.is_ok() && hangs_up {
+            let _ = stream.shutdown().await;
+        }
+        let _ = soon("the server closes", stream.read_to_end(&mut Vec::new())).await;
+    };
+    for at in 1..hello.len() {
+        is_closed(&hello[..at], true).await;
+        is_closed(&[&hello[..at], &[!hello[at]], &hello[at + 1..]].concat(), true).await;
+    }
+    // Two records of a hello that claims 60,000 bytes.
+    let record = [&[0x16, 3, 1, 0x40, 0, 1, 0, 0xea, 0x60][..], &[0; 0x4000 - 4]].concat();
+    is_closed(&record.repeat(2), false).await;
+    assert_eq!(rig.tls.refused(Reason::Handshake), 2 * hello.len() as u64 - 1);
+    rig.tls.set(Policy { handshake_timeout: Duration::from_millis(50), ..rig.policy(Enforcing, Disabled) });
+    is_closed(&hello, false).await;
+    assert_eq!(rig.tls.refused(Reason::Timeout), 1);
+    assert!(echoes(&healthy, 1).await);
+    assert_eq!(rig.server.stats.connections.load(SeqCst), 1);
+}
