@@ -80,7 +80,7 @@ async fn a_connection_beyond_the_limit_is_closed_and_a_free_place_is_given_again
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_peer_that_never_pauses_does_not_keep_the_server_from_stopping() {
-    let server = Server::start(Limits::default()).await;
+    let server = Server::start(Limits { read_buffer: 1024, ..Limits::default() }).await;
     let flood = flood(server.addr, WORK);
     until("the flood runs", || server.seen.frames.load(SeqCst) > 100).await;
     server.ask_to_stop();
