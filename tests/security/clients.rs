@@ -13,7 +13,7 @@ use tests::setting::setting;
 
 const USER: &str = "acceptance-admin";
 const PASSWORD: &str = "acceptance-secret";
-/// Group `acl` against a cluster without rights, where each of its checks must fail.
+/// Group `acl` against a cluster that keeps rights but enforces none, where each of its checks must fail.
 const OPEN: &str = "open";
 
 const GROUPS: [&str; 7] = ["tls-disabled", "tls-permissive", "tls-enforcing", "mtls", "both", "acl", OPEN];
@@ -65,7 +65,7 @@ fn passes(folder: &Path, [group, client, only]: [&str; 3]) -> bool {
     });
     // Refusals are warnings, and are what these checks ask for.
     let complaints = cluster.complaints().join("\n");
-    let passed = passed && !complaints.contains("ERROR");
+    let passed = passed && !complaints.contains(r#""level":"ERROR""#);
     if !passed {
         eprintln!("the servers complained:\n{complaints}");
     }
@@ -92,7 +92,7 @@ fn manifest(group: &str) -> String {
         "mtls" => (alone, tls("Required", "Required")),
         "both" => (alone, tls("Required", "None") + acl),
         "acl" => (pair, acl.to_owned()),
-        OPEN => (pair, String::new()),
+        OPEN => (pair, acl.replace("true,", "true, enforcement: Report,")),
         _ => panic!("SECURITY_GROUPS={group}: allowed is all, or some of {}", GROUPS.join(",")),
     };
     options.manifest("security") + &access
