@@ -48,7 +48,8 @@ pub fn metric(port: u16, name: &str, labels: &str) -> Option<f64> {
     sum(&get(port, "/metrics")?, name, labels)
 }
 
-fn sum(text: &str, name: &str, labels: &str) -> Option<f64> {
+/// As [`metric`], of a page that was fetched otherwise.
+pub fn sum(text: &str, name: &str, labels: &str) -> Option<f64> {
     let lines = text.lines().filter(|line| line.starts_with(name) && line.contains(labels));
     let ours = lines.filter(|line| matches!(line.as_bytes().get(name.len()), Some(b'{' | b' ')));
     let values: Vec<f64> = ours.filter_map(|line| line.rsplit(' ').next()?.parse().ok()).collect();

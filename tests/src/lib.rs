@@ -28,7 +28,7 @@
 //!   background, [`sizes`] of what they send; [`consumer`], [`reader`]: what was read; [`waiting`]: messages that wait for
 //!   their time or a verdict, and their judge
 //! - [`migration`]: a Java cluster with applications, and the stages that replace it
-//! - [`replies`]: both sides of request-reply
+//! - [`replies`]: both sides of request-reply; [`takeover`]: what waits on a Java master
 //! - [`healthy`]: a client that must be served whatever others do
 //! - [`random`]: one seed for everything; [`mutate`]: breaks good bytes; [`requests`]: good bytes to break
 //! - [`wait`]: for a condition, never for a time; [`setting`]: how often and how much
@@ -59,6 +59,7 @@ pub mod requests;
 pub mod server;
 pub mod setting;
 pub mod sizes;
+pub mod takeover;
 pub mod talk;
 pub mod wait;
 pub mod waiting;

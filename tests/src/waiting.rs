@@ -290,3 +290,29 @@ pub fn now_ms() -> i64 {
 fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(|e| e.into_inner())
 }
+
+/// Returns the fields of a pop.
+pub fn pop<'a>(
+    topic: &'a str,
+    group: &'a str,
+    invisible_ms: &'a str,
+    poll_ms: &'a str,
+) -> [(&'a str, &'a str); 6] {
+    [
+        ("topic", topic),
+        ("consumerGroup", group),
+        ("queueId", "-1"),
+        ("maxMsgNums", "16"),
+        ("invisibleTime", invisible_ms),
+        ("pollTime", poll_ms),
+    ]
+}
+
+/// Tells threads to stop, also when a test panics.
+pub struct StopAtEnd<'a>(pub &'a AtomicBool);
+
+impl Drop for StopAtEnd<'_> {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}

@@ -8,7 +8,7 @@ use tests::group::{Group, Setup};
 use tests::random::Random;
 use tests::setting::setting;
 use tests::wait::{until, until_ok};
-use tests::waiting::{self, Waiting};
+use tests::waiting::{self, StopAtEnd, Waiting};
 
 use crate::LIMIT;
 
@@ -58,10 +58,3 @@ fn kill_while_all_waits(setup: &Setup<'_>) {
     assert!(waiting.acknowledged() as u64 >= 50 * kills);
 }
 
-pub struct StopAtEnd<'a>(pub &'a AtomicBool);
-
-impl Drop for StopAtEnd<'_> {
-    fn drop(&mut self) {
-        self.0.store(true, Ordering::Relaxed);
-    }
-}

@@ -2,6 +2,7 @@
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
+use tests::waiting::pop;
 use tests::group::{Group, Setup};
 use tests::server::Server;
 use tests::setting::setting;
@@ -10,7 +11,6 @@ use tests::wait::until;
 
 use crate::LIMIT;
 use crate::many::pour;
-use crate::pop_kills::pop;
 
 const GROUPS: u64 = 10;
 

@@ -18,10 +18,9 @@ use tests::random::Random;
 use tests::setting::setting;
 use tests::talk::Talk;
 use tests::wait::{until, until_ok};
-use tests::waiting::{message, now_ms};
+use tests::waiting::{StopAtEnd, message, now_ms, pop};
 
 use crate::LIMIT;
-use crate::kills::StopAtEnd;
 
 const MAY_REPEAT_MS: i64 = 5_000;
 
@@ -191,22 +190,6 @@ fn send(talk: &mut Talk, id: u64) -> Result<i64> {
     } else {
         Err(Error::other(answer.remark))
     }
-}
-
-pub fn pop<'a>(
-    topic: &'a str,
-    group: &'a str,
-    invisible_ms: &'a str,
-    poll_ms: &'a str,
-) -> [(&'a str, &'a str); 6] {
-    [
-        ("topic", topic),
-        ("consumerGroup", group),
-        ("queueId", "-1"),
-        ("maxMsgNums", "16"),
-        ("invisibleTime", invisible_ms),
-        ("pollTime", poll_ms),
-    ]
 }
 
 /// Says whether it was accepted.

@@ -1,0 +1,175 @@
+//! Messages of every kind that wait on a Java master, and the check that each comes once from the broker that replaces it.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::message::{Decoded, decode};
+use protocol::names::HALF_TOPIC;
+use protocol::requests::Fields;
+
+use crate::ledger::bound;
+use crate::talk::{Answer, Talk};
+use crate::wait::{until, until_ok};
+use crate::waiting::{StopAtEnd, end, is_committed, keep_answering, now_ms, physical, pop, put, read};
+
+/// Settings of both brokers.
+pub const CONFIG: &[(&str, &str)] = &[
+    ("mappedFileSizeCommitLog", "16777216"),
+    ("messageDelayLevel", "1s 2s 3s 4s 5s 6s 8s 10s 12s 14s 16s 18s 20s 22s 24s 26s 28s 30s"),
+    ("transactionTimeOut", "1000"),
+    ("transactionCheckInterval", "1000"),
+    ("transactionCheckMax", "1000"),
+];
+/// Java rolls its timers after seconds instead of days, and writes one pop after the other to the same queue.
+pub const JAVA: &[(&str, &str)] = &[("timerRollWindowSlot", "4"), ("reviveQueueNum", "1")];
+const HALF: &str = "TRAN_MSG\x01true\x02PGROUP\x01Paying\x02";
+const HOUR_MS: i64 = 3_600_000;
+const LIMIT: Duration = Duration::from_secs(120);
+
+/// What was sent to the Java master of the group `broker-a`.
+pub struct Pending {
+    due: BTreeMap<u64, i64>,
+    held: Popped,
+}
+
+impl Pending {
+    /// Sends and pops. Calls `follow`, and returns when the master is in the middle of delivering.
+    pub fn on(master: &str, follow: impl FnOnce()) -> Pending {
+        let mut java = Talk::connect(master).expect("the master listens");
+        let pending = Pending { due: send_what_waits(&mut java), held: pop_some(&mut java) };
+        follow();
+    until("Java to revive a message", LIMIT, || (retries(&mut java) > 0).then_some(()));
+    until("Java to store its open half messages again", LIMIT, || {
+        bound(&mut java, RequestCode::GET_MAX_OFFSET, HALF_TOPIC, 0).ok().filter(|halves| *halves > 20)
+    });
+    // Java lists verdicts seconds later.
+    for id in 200..204 {
+        let half = send(&mut java, "Late", id, HALF);
+        end(&mut java, half.field("queueOffset"), &physical(&half), id).expect("the master runs");
+    }
+pending
+    }
+
+    /// Waits for all of it at the new master, whose metrics `read_metric` returns.
+    pub fn judge(&self, addr: &str, read_metric: impl Fn(&str) -> Option<f64>) {
+        let (Pending { due, held }, stop) = (self, AtomicBool::new(false));
+    let waits = |metric: &str, wanted: f64| {
+        until_ok(metric, LIMIT, || {
+            let found = read_metric(metric).unwrap_or(0.0);
+            if found == wanted { Ok(()) } else { Err(format!("{found}, not {wanted}")) }
+        });
+    };
+    std::thread::scope(|scope| {
+        let _stop = StopAtEnd(&stop);
+        scope.spawn(|| keep_answering(addr, &stop));
+        until("the last open transaction to be committed", LIMIT, || {
+            read(&mut Talk::connect(addr).ok()?, "Late").ok()?.remove(&210)
+        });
+        waits("gantry_broker_open_transactions", 0.0);
+    });
+    let mut talk = Talk::connect(addr).expect("the master listens");
+    waits("gantry_broker_timer_messages", 1.0);
+    let came = until_ok("all messages", LIMIT, || {
+        let came = read(&mut talk, "Late").map_err(|e| e.to_string())?;
+        due.keys()
+            .find(|id| !came.contains_key(id))
+            .map_or(Ok(came.clone()), |id| Err(format!("{id} is missing")))
+    });
+    for (id, times) in came {
+        assert!(
+            times.len() == 1 && due.get(&id).is_some_and(|due| times[0] >= *due),
+            "{id} came at {times:?}"
+        );
+    }
+    waits("gantry_broker_pop_inflight_messages", 1.0);
+    held.ack(&mut talk);
+    waits("gantry_broker_pop_inflight_messages", 0.0);
+    let mut popped: Vec<u64> = (0..3).flat_map(|_| pop_once(&mut talk, HOUR_MS).1).collect();
+    popped.sort_unstable();
+    assert_eq!(popped, [1, 2, 16]);
+}}
+
+/// Returns the earliest time of each message that is to come.
+fn send_what_waits(java: &mut Talk) -> BTreeMap<u64, i64> {
+    let mut due = BTreeMap::new();
+    for (level, delay) in (1..).zip(CONFIG[1].1.split(' ')) {
+        let delay_ms = 1_000 * delay.trim_end_matches('s').parse::<i64>().expect("seconds");
+        due.insert(level, now_ms() + delay_ms);
+        send(java, "Late", level, &format!("DELAY\x01{level}\x02"));
+    }
+    for id in 100..160 {
+        let at = now_ms() + 1_000 + (id as i64 - 100) * 500;
+        // Java rounds down to the second.
+        due.insert(id, at - 1_000);
+        send(java, "Late", id, &format!("TIMER_DELIVER_MS\x01{at}\x02"));
+    }
+    send(java, "Late", 199, &format!("TIMER_DELAY_MS\x01{HOUR_MS}\x02"));
+    (204..212).for_each(|id| drop(send(java, "Late", id, HALF)));
+    due.extend((200..212).filter(|id| is_committed(*id)).map(|id| (id, 0)));
+    due
+}
+
+/// Pops four messages. The first is acknowledged, the second expires on Java and the third later. Returns the pop of the
+/// fourth, which its consumer holds. A fifth is not popped.
+fn pop_some(java: &mut Talk) -> Popped {
+    let [first, _, _, held] =
+        [(0, HOUR_MS), (1, 2_000), (2, 25_000), (3, HOUR_MS)].map(|(id, invisible_ms)| {
+            send(java, "Work", id, "");
+            until("a message to pop", LIMIT, || {
+                let (time, ids) = pop_once(java, invisible_ms);
+                ids.contains(&id).then_some(Popped { offset: id, time, invisible_ms })
+            })
+        });
+    first.ack(java);
+    send(java, "Work", 16, "");
+    held
+}
+
+struct Popped {
+    offset: u64,
+    time: i64,
+    invisible_ms: i64,
+}
+
+impl Popped {
+    fn ack(&self, talk: &mut Talk) {
+        let Popped { offset, time, invisible_ms } = self;
+        let (handle, offset) =
+            (format!("{offset} {time} {invisible_ms} 0 0 broker-a 0 {offset}"), offset.to_string());
+        let fields = [
+            ("topic", "Work"),
+            ("consumerGroup", "G"),
+            ("queueId", "0"),
+            ("offset", &offset),
+            ("extraInfo", &handle),
+        ];
+        let answer = talk.call(RequestCode::ACK_MESSAGE, &Fields(&fields), b"").expect("an answer");
+        assert_eq!(answer.code, ResponseCode::SUCCESS, "{}", answer.remark);
+    }
+}
+
+fn send(talk: &mut Talk, topic: &str, id: u64, properties: &str) -> Answer {
+    let answer = put(talk, topic, id, &format!("{properties}UNIQ_KEY\x01{id:032X}\x02")).expect("an answer");
+    assert_eq!(answer.code, ResponseCode::SUCCESS, "{}", answer.remark);
+    answer
+}
+
+/// Returns the pop time and the ids.
+fn pop_once(talk: &mut Talk, invisible_ms: i64) -> (i64, Vec<u64>) {
+    let [invisible_ms, now] = [invisible_ms, now_ms()].map(|ms| ms.to_string());
+    let fields =
+        [&pop("Work", "G", &invisible_ms, "300")[..], &[("bornTime", &now), ("initMode", "0")]].concat();
+    let answer = talk.call(RequestCode::POP_MESSAGE, &Fields(&fields), b"").expect("an answer");
+    let (mut rest, mut ids) = (&answer.body[..], Vec::new());
+    while let Decoded::Record(record) = decode(rest, rest.len()) {
+        ids.push(u64::from_be_bytes(record.body.try_into().expect("an id")));
+        rest = &rest[record.total_size..];
+    }
+    (if ids.is_empty() { 0 } else { answer.number("popTime") }, ids)
+}
+
+fn retries(talk: &mut Talk) -> i64 {
+    bound(talk, RequestCode::GET_MAX_OFFSET, "%RETRY%G_Work", 0).expect("an answer")
+}
