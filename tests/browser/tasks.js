@@ -182,7 +182,8 @@ async function trade(api, shop) {
 
 async function onGantry() {
   const events = await up({ groups: 2, replicasPerGroup: 2 });
-  const { api, viewer, shop } = await dailyTasks(await startConsole(NAME_SERVER));
+  const link = events.find(({ event }) => event === 'cluster_ready').console;
+  const { api, viewer, shop } = await dailyTasks({ link, origin: new URL(link).origin });
   if (process.env.MANUAL) await trade(api, shop);
   await step('every page is complete, accessible, fits three widths and answers JSON', async () => {
     for (const [name, path] of await pages(api, shop)) {
