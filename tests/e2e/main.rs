@@ -27,6 +27,7 @@ mod refusals;
 mod rolling;
 mod rules;
 mod scaling;
+mod takeover;
 mod tools;
 mod volumes;
 mod words;
@@ -68,6 +69,7 @@ const SCENARIOS: &[Scenario] = &[
     Scenario { name: "tools", round: 3, run: tools::tools },
     Scenario { name: "failover", round: 6, run: failover::failover },
     Scenario { name: "migrate", round: 9, run: migrate::migrate },
+    Scenario { name: "takeover", round: 9, run: takeover::takeover },
     Scenario { name: "documents", round: 10, run: documents::documents },
     Scenario { name: "kills", round: 4, run: kills::kills },
     Scenario { name: "operators", round: 5, run: operators::two },
@@ -75,7 +77,7 @@ const SCENARIOS: &[Scenario] = &[
 ];
 
 /// Too long for every run: `E2E` has to name them.
-const ON_REQUEST: &[&str] = &["migrate"];
+const ON_REQUEST: &[&str] = &["migrate", "takeover"];
 
 /// What became of one.
 struct Outcome {

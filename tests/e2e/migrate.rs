@@ -7,7 +7,7 @@ use crate::kube::Kube;
 use crate::tools;
 
 /// This host, as nodes and pods reach it (tests/kube/control.sh).
-const HOST: &str = "10.197.0.254";
+pub const HOST: &str = "10.197.0.254";
 
 /// All stages with their ways back, each killed once; no pod restarts for any of them.
 pub fn migrate(kube: &Kube, namespace: &str) -> String {

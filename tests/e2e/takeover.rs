@@ -17,11 +17,16 @@ pub fn takeover(kube: &Kube, namespace: &str) -> String {
     let old = OldCluster::single_at(HOST, &settings(word, &[CONFIG, JAVA].concat()));
     let (java, names) = (old.brokers().remove(0), old.name_server());
     let slave = include_str!("../../deploy/takeover/slave.yaml")
-        .replace("old-namesrv:9876", &(names.clone() + &settings(|key, value| format!("\n    {key}={value}"), CONFIG)))
+        .replace(
+            "old-namesrv:9876",
+            &(names.clone() + &settings(|key, value| format!("\n    {key}={value}"), CONFIG)),
+        )
         .replace("image: ", &format!("image: {PREFIX}"));
     kube.apply(namespace, &slave);
     let pods = format!("/api/v1/namespaces/{namespace}/pods");
-    until("the slave is ready", LONG, || kube.get(&format!("{pods}/takeover-0")).filter(is_ready).ok_or(String::new()));
+    until("the slave is ready", LONG, || {
+        kube.get(&format!("{pods}/takeover-0")).filter(is_ready).ok_or(String::new())
+    });
     let metric = |pod: &str, name: &str| {
         tests::http::sum(&kube.ctl(&format!("get --raw {pods}/{pod}:5557/proxy/metrics")), name, "")
     };
@@ -36,10 +41,15 @@ pub fn takeover(kube: &Kube, namespace: &str) -> String {
   - { name: internal, type: PodService, port: 10911 }
   - { name: node, type: NodePort, port: 20911, nodePort: { addressType: InternalIP } }
 ";
-    let external = format!("nameServers: {{ external: [\"{names}\"], externalAccess: ReadWrite, externalListener: node, ");
+    let external = format!(
+        "nameServers: {{ external: [\"{names}\"], externalAccess: ReadWrite, externalListener: node, "
+    );
     let manifest = Manifest { groups: 1, storage: "size: 10Gi", more, ..Manifest::named("shop") }
         .text()
-        .replace("mappedFileSizeCommitLog: 64MiB", &settings(|key, value| format!("{key}: \"{value}\", "), CONFIG))
+        .replace(
+            "mappedFileSizeCommitLog: 64MiB",
+            &settings(|key, value| format!("{key}: \"{value}\", "), CONFIG),
+        )
         .replace("nameServers: { ", &external);
     let cluster = Cluster::apply(kube, namespace, &manifest);
     cluster.wait_ready(LONG);

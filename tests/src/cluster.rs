@@ -261,7 +261,7 @@ impl Cluster {
             let log = self.log(&name);
             log.lines().map(|line| format!("{name}: {line}")).collect::<Vec<_>>()
         });
-        lines.filter(|line| line.contains("WARN") || line.contains("ERROR")).collect()
+        lines.filter(|line| crate::server::is_complaint(line)).collect()
     }
 
     /// Stops the cluster as a user does, and returns whether it ended by itself with success.

@@ -219,7 +219,7 @@ impl Server {
             return Vec::new();
         }
         let log = self.log();
-        let lines = log.lines().filter(|line| line.contains("WARN") || line.contains("ERROR"));
+        let lines = log.lines().filter(|line| is_complaint(line));
         lines.map(|line| format!("{}: {line}", self.name)).collect()
     }
 
@@ -257,4 +257,9 @@ impl Drop for Server {
         }
         self.kill();
     }
+}
+
+/// Says whether a log line is a warning or an error. Audit lines name codes such as `SYSTEM_ERROR`, which are no levels.
+pub(crate) fn is_complaint(line: &str) -> bool {
+    line.contains("WARN") || line.replace("_ERROR", "").contains("ERROR")
 }

@@ -40,56 +40,57 @@ impl Pending {
         let mut java = Talk::connect(master).expect("the master listens");
         let pending = Pending { due: send_what_waits(&mut java), held: pop_some(&mut java) };
         follow();
-    until("Java to revive a message", LIMIT, || (retries(&mut java) > 0).then_some(()));
-    until("Java to store its open half messages again", LIMIT, || {
-        bound(&mut java, RequestCode::GET_MAX_OFFSET, HALF_TOPIC, 0).ok().filter(|halves| *halves > 20)
-    });
-    // Java lists verdicts seconds later.
-    for id in 200..204 {
-        let half = send(&mut java, "Late", id, HALF);
-        end(&mut java, half.field("queueOffset"), &physical(&half), id).expect("the master runs");
-    }
-pending
+        until("Java to revive a message", LIMIT, || (retries(&mut java) > 0).then_some(()));
+        until("Java to store its open half messages again", LIMIT, || {
+            bound(&mut java, RequestCode::GET_MAX_OFFSET, HALF_TOPIC, 0).ok().filter(|halves| *halves > 20)
+        });
+        // Java lists verdicts seconds later.
+        for id in 200..204 {
+            let half = send(&mut java, "Late", id, HALF);
+            end(&mut java, half.field("queueOffset"), &physical(&half), id).expect("the master runs");
+        }
+        pending
     }
 
     /// Waits for all of it at the new master, whose metrics `read_metric` returns.
     pub fn judge(&self, addr: &str, read_metric: impl Fn(&str) -> Option<f64>) {
         let (Pending { due, held }, stop) = (self, AtomicBool::new(false));
-    let waits = |metric: &str, wanted: f64| {
-        until_ok(metric, LIMIT, || {
-            let found = read_metric(metric).unwrap_or(0.0);
-            if found == wanted { Ok(()) } else { Err(format!("{found}, not {wanted}")) }
+        let waits = |metric: &str, wanted: f64| {
+            until_ok(metric, LIMIT, || {
+                let found = read_metric(metric).unwrap_or(0.0);
+                if found == wanted { Ok(()) } else { Err(format!("{found}, not {wanted}")) }
+            });
+        };
+        std::thread::scope(|scope| {
+            let _stop = StopAtEnd(&stop);
+            scope.spawn(|| keep_answering(addr, &stop));
+            until("the last open transaction to be committed", LIMIT, || {
+                read(&mut Talk::connect(addr).ok()?, "Late").ok()?.remove(&210)
+            });
+            waits("gantry_broker_open_transactions", 0.0);
         });
-    };
-    std::thread::scope(|scope| {
-        let _stop = StopAtEnd(&stop);
-        scope.spawn(|| keep_answering(addr, &stop));
-        until("the last open transaction to be committed", LIMIT, || {
-            read(&mut Talk::connect(addr).ok()?, "Late").ok()?.remove(&210)
+        let mut talk = Talk::connect(addr).expect("the master listens");
+        waits("gantry_broker_timer_messages", 1.0);
+        let came = until_ok("all messages", LIMIT, || {
+            let came = read(&mut talk, "Late").map_err(|e| e.to_string())?;
+            due.keys()
+                .find(|id| !came.contains_key(id))
+                .map_or(Ok(came.clone()), |id| Err(format!("{id} is missing")))
         });
-        waits("gantry_broker_open_transactions", 0.0);
-    });
-    let mut talk = Talk::connect(addr).expect("the master listens");
-    waits("gantry_broker_timer_messages", 1.0);
-    let came = until_ok("all messages", LIMIT, || {
-        let came = read(&mut talk, "Late").map_err(|e| e.to_string())?;
-        due.keys()
-            .find(|id| !came.contains_key(id))
-            .map_or(Ok(came.clone()), |id| Err(format!("{id} is missing")))
-    });
-    for (id, times) in came {
-        assert!(
-            times.len() == 1 && due.get(&id).is_some_and(|due| times[0] >= *due),
-            "{id} came at {times:?}"
-        );
+        for (id, times) in came {
+            assert!(
+                times.len() == 1 && due.get(&id).is_some_and(|due| times[0] >= *due),
+                "{id} came at {times:?}"
+            );
+        }
+        waits("gantry_broker_pop_inflight_messages", 1.0);
+        held.ack(&mut talk);
+        waits("gantry_broker_pop_inflight_messages", 0.0);
+        let mut popped: Vec<u64> = (0..3).flat_map(|_| pop_once(&mut talk, HOUR_MS).1).collect();
+        popped.sort_unstable();
+        assert_eq!(popped, [1, 2, 16]);
     }
-    waits("gantry_broker_pop_inflight_messages", 1.0);
-    held.ack(&mut talk);
-    waits("gantry_broker_pop_inflight_messages", 0.0);
-    let mut popped: Vec<u64> = (0..3).flat_map(|_| pop_once(&mut talk, HOUR_MS).1).collect();
-    popped.sort_unstable();
-    assert_eq!(popped, [1, 2, 16]);
-}}
+}
 
 /// Returns the earliest time of each message that is to come.
 fn send_what_waits(java: &mut Talk) -> BTreeMap<u64, i64> {

@@ -57,4 +57,3 @@ fn kill_while_all_waits(setup: &Setup<'_>) {
     println!("{kills} kills, {} messages acknowledged in each way", waiting.acknowledged());
     assert!(waiting.acknowledged() as u64 >= 50 * kills);
 }
-

@@ -2,12 +2,12 @@
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
-use tests::waiting::pop;
 use tests::group::{Group, Setup};
 use tests::server::Server;
 use tests::setting::setting;
 use tests::talk::Talk;
 use tests::wait::until;
+use tests::waiting::pop;
 
 use crate::LIMIT;
 use crate::many::pour;

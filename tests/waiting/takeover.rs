@@ -19,7 +19,7 @@ fn everything_that_waits_on_a_java_master_comes_once_after_a_takeover() {
     let config = [CONFIG, &[("brokerName", "broker-a"), ("brokerClusterName", "shop")]].concat();
     let setup = Setup { master: Maker::Java, config: &config, master_config: JAVA, ..Setup::default() };
     let group = Group::without_slaves(&setup);
-let pending = Pending::on(&group.master.addr(), || group.slave().start_and_wait());
+    let pending = Pending::on(&group.master.addr(), || group.slave().start_and_wait());
     let store = group.slave().store();
     let position = until("a position", LIMIT, || {
         fs::read_to_string(store.join(POSITION)).ok().filter(|text| text.contains("Work@G"))
@@ -54,8 +54,8 @@ fn promote(group: &Group) -> Cluster {
 }
 
 fn judge(cluster: &Cluster, pending: &Pending) {
-let master = cluster.broker_member(0);
+    let master = cluster.broker_member(0);
     println!("{}", cluster.log(&master).lines().find(|line| line.contains("took over")).expect("a takeover"));
-pending.judge(&cluster.broker(0), |name| tests::http::metric(cluster.health_port(&master), name, ""));
-cluster.assert_logs_identical();
+    pending.judge(&cluster.broker(0), |name| tests::http::metric(cluster.health_port(&master), name, ""));
+    cluster.assert_logs_identical();
 }

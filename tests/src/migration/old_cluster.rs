@@ -45,7 +45,12 @@ impl OldCluster {
 
     /// Starts a single master of version 5.3 instead, with more settings: `key=value key=value`.
     pub fn single(more: &str) -> OldCluster {
-        OldCluster::launch(("single-async", 1), "5.3", "127.0.0.1", more)
+        OldCluster::single_at("127.0.0.1", more)
+    }
+
+    /// The same at another address of this host.
+    pub fn single_at(host: &str, more: &str) -> OldCluster {
+        OldCluster::launch(("single-async", 1), "5.3", host, more)
     }
 
     fn launch((profile, brokers): (&str, usize), version: &str, host: &str, more: &str) -> OldCluster {
@@ -127,12 +132,12 @@ impl OldCluster {
     }
 
     pub(super) fn kill_brokers(&self) {
-        for broker in ["broker0", "broker1", "broker2", "broker3"] {
-            assert!(
-                self.script(&["kill", broker]).status().is_ok_and(|status| status.success()),
-                "{broker} ran"
-            );
-        }
+        ["broker0", "broker1", "broker2", "broker3"].into_iter().for_each(|broker| self.kill(broker));
+    }
+
+    /// Kills one broker.
+    pub fn kill(&self, broker: &str) {
+        assert!(self.script(&["kill", broker]).status().is_ok_and(|status| status.success()), "{broker} ran");
     }
 
     fn call_masters(&self, code: RequestCode, fields: &[(&str, &str)], body: &str) -> [Vec<u8>; 2] {
