@@ -344,6 +344,7 @@ mod tests {
                 "commitLog",
                 "issuer",
                 "overrides",
+                "passwordSecretRef",
                 "resources",
                 "scheduling",
                 "superUserSecretRef",

@@ -174,7 +174,7 @@ public class Application {
                 return now;
             }
         });
-        if (name.equals("broadcast")) consumer.setMessageModel(consumer.getMessageModel().valueOf("BROADCASTING"));
+        if (name.equals("broadcast")) consumer.setMessageModel(Enum.valueOf(consumer.getMessageModel().getDeclaringClass(), "BROADCASTING"));
         if (name.equals("pop")) {
             call(consumer, "setClientRebalance", false);
             call(consumer, "setPopInvisibleTime", 5_000L);
