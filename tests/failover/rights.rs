@@ -65,7 +65,8 @@ fn every_request_at_every_port_is_refused_without_permission_and_changes_nothing
     }
     assert_eq!(rig.state(), before);
     for server in rig.servers() {
-        assert!(server.metric("gantry_refused_requests_total", "signature") > Some(200.0), "{}", server.name);
+        let counted = server.metric("gantry_refused_requests_total", "signature");
+        assert!(counted >= Some((samples.len() - PUBLIC.len()) as f64), "{}: {counted:?}", server.name);
         let lines = until("an audit line", LIMIT, || {
             Some(
                 server
