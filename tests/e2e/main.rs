@@ -53,8 +53,8 @@ const AT_ONCE: usize = 4;
 
 const SCENARIOS: &[Scenario] = &[
     Scenario { name: "ready", round: 1, run: examples::ready },
-    Scenario { name: "access", round: 2, run: access::access },
-    Scenario { name: "proxy", round: 2, run: proxy::proxy },
+    Scenario { name: "access", round: 7, run: access::access },
+    Scenario { name: "proxy", round: 8, run: proxy::proxy },
     Scenario { name: "children", round: 2, run: children::children },
     Scenario { name: "rules", round: 2, run: rules::rules },
     Scenario { name: "examples", round: 3, run: examples::checks },
