@@ -144,7 +144,7 @@ fn delete(home: &Team<'_>) {
 fn many(home: &Team<'_>) -> Duration {
     let topics: Vec<String> =
         (0..TOPICS).map(|index| home.document("Topic", &format!("many-{index:04}"), json!({}))).collect();
-    let (begin, create) = (Instant::now(), &format!("create -n {} -f -", home.namespace));
+    let (begin, create) = (Instant::now(), &format!("create --validate=false -n {} -f -", home.namespace));
     // One kubectl sends one request at a time.
     std::thread::scope(|scope| {
         for part in topics.chunks(TOPICS / 4) {
