@@ -20,10 +20,9 @@ use tracing::{debug, warn};
 use crate::cluster::PATIENCE;
 use crate::cluster::metadata::Topic;
 use crate::cluster::server::{Failure, Server};
-use crate::refusal::{Refusal, success};
+use crate::refusal::{Code, Refusal, success};
 use crate::sessions::Profile;
 use crate::state::Proxy;
-use crate::v2::Code;
 
 /// The time between two rounds, at least and at most.
 const SOONEST: Duration = Duration::from_millis(500);

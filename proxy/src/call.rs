@@ -13,11 +13,10 @@ use tokio::time::Instant;
 use crate::budget::Permit;
 use crate::cluster::Cluster;
 use crate::grpc::{self, ReadError, Reader};
-use crate::refusal::{Refusal, require};
+use crate::refusal::{Code, Refusal, require};
 use crate::rights::Signature;
 use crate::server::Connection;
 use crate::state::Proxy;
-use crate::v2::Code;
 
 /// The time of a call that names none, or more.
 const LONGEST: Duration = Duration::from_secs(70);

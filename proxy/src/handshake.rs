@@ -3,12 +3,10 @@
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
-use std::time::Duration;
 
 use daemon::tls::{Acceptor, Kind, Mode, Port, Tls};
-use protocol::proxy_header::{self, ProxyHeader};
-use remoting::Networks;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
+use frontend::origin::{Balancers, Origin};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::pki_types::PrivatePkcs8KeyDer;
@@ -17,8 +15,6 @@ use tokio_rustls::rustls::{ServerConfig, crypto};
 use crate::Config;
 
 const TLS_HANDSHAKE: u8 = 0x16;
-/// Bytes of a PROXY header with all its extensions.
-const MAX_PROXY_HEADER: usize = 4096;
 
 pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
@@ -27,9 +23,7 @@ pub struct Handshake {
     pub acceptor: Acceptor,
     /// Most SDKs use TLS unless told otherwise, and accept any certificate. This serves them while TLS is not configured.
     self_signed: TlsAcceptor,
-    balancers: Networks,
-    /// By default any private address may send a PROXY header, which is too many for rights to go by it.
-    trusts_balancers: bool,
+    balancers: Balancers,
 }
 
 pub struct Accepted {
@@ -55,22 +49,13 @@ impl Handshake {
         Ok(Handshake {
             acceptor: tls.acceptor(Port::Main).with_alpn(&[b"h2"]),
             self_signed: Arc::new(server).into(),
-            balancers: config.proxy_protocol_from.clone(),
-            trusts_balancers: config.proxy_protocol_from != Networks::private(),
+            balancers: Balancers::new(&config.proxy_protocol_from),
         })
     }
 
     /// Waits for the client; the caller bounds the time.
     pub async fn accept(&self, mut socket: TcpStream) -> io::Result<Accepted> {
-        socket.set_nodelay(true)?;
-        let peer = socket.peer_addr()?;
-        let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
-        let addr = match self.balancers.contain(peer.ip()) {
-            true => take_proxy_header(&mut socket).await?.unwrap_or(peer),
-            false => peer,
-        };
-        let source = if self.trusts_balancers { addr.ip() } else { peer.ip() };
-        let first = peek(&socket, &mut [0]).await?[0];
+        let Origin { addr, source, first } = self.balancers.origin(&mut socket).await?;
         if first == TLS_HANDSHAKE && self.acceptor.mode() == Mode::Disabled {
             // It proves nothing, so it has to go with the plain ones when TLS is enforced.
             return Ok(Accepted {
@@ -82,31 +67,5 @@ impl Handshake {
         }
         let socket = self.acceptor.admit(socket, first).await.map_err(io::Error::other)?;
         Ok(Accepted { kind: socket.kind(), stream: Box::new(socket), addr, source })
-    }
-}
-
-/// Only peeks until it is sure: HTTP/2 begins with `PR` too.
-async fn take_proxy_header(socket: &mut TcpStream) -> io::Result<Option<SocketAddr>> {
-    let mut front = vec![0; MAX_PROXY_HEADER];
-    loop {
-        match proxy_header::decode(peek(socket, &mut front).await?) {
-            ProxyHeader::None => return Ok(None),
-            ProxyHeader::Of { client, used } => {
-                return socket.read_exact(&mut front[..used]).await.map(|_| client);
-            }
-            ProxyHeader::NeedMore(..=MAX_PROXY_HEADER) => {
-                tokio::time::sleep(Duration::from_millis(100)).await
-            }
-            ProxyHeader::NeedMore(bytes) => {
-                return Err(io::Error::other(format!("PROXY header of {bytes} bytes")));
-            }
-        }
-    }
-}
-
-async fn peek<'b>(socket: &TcpStream, buffer: &'b mut [u8]) -> io::Result<&'b [u8]> {
-    match socket.peek(buffer).await? {
-        0 => Err(io::ErrorKind::UnexpectedEof.into()),
-        bytes => Ok(&buffer[..bytes]),
     }
 }

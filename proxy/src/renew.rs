@@ -13,9 +13,9 @@ use tokio::time::{Instant, sleep};
 use crate::call::Call;
 use crate::cluster::PATIENCE;
 use crate::lease::Lease;
+use crate::refusal::Code;
 use crate::server::Connection;
 use crate::state::Proxy;
-use crate::v2::Code;
 
 /// Renewals in progress.
 const AT_ONCE: usize = 1024;

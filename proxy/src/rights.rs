@@ -2,47 +2,12 @@
 
 use std::sync::Arc;
 
-use access::{Account, Actions, Mode, Need, Refused};
-use daemon::access::Access;
-use protocol::bodies::acl::{AclInfo, UserInfo, subject};
-use protocol::codes::RequestCode;
-use protocol::json::JsonBody;
-use protocol::requests::Fields;
-use tokio::time::Instant;
+use access::{Account, Actions, Need, Refused};
+use frontend::users::MAX_USER_NAME;
 
-use crate::Config;
 use crate::call::Call;
-use crate::cluster::cache::Cache;
-use crate::cluster::server::Request;
-use crate::cluster::{Cluster, PATIENCE, first_success};
-use crate::refusal::Refusal;
-use crate::state::Proxy;
+use crate::refusal::{Code, Refusal};
 use crate::time::now_ms;
-use crate::v2::Code;
-
-const MAX_USER_NAME: usize = 256;
-
-/// A user as the brokers have it; `None` if they have none of that name with a password.
-type Stored = Option<(UserInfo, Option<AclInfo>)>;
-
-pub struct Rights {
-    access: Arc<Access>,
-    users: Cache<Stored>,
-}
-
-impl Rights {
-    pub fn new(config: &Config, access: Arc<Access>) -> Rights {
-        Rights { access, users: Cache::new(config) }
-    }
-
-    pub fn are_on(&self) -> bool {
-        self.access.gate.is_on()
-    }
-
-    pub fn are_enforced(&self) -> bool {
-        self.access.gate.mode() == Mode::Enforce
-    }
-}
 
 /// `MQv2-HMAC-SHA1 Credential=NAME, SignedHeaders=x-mq-date-time, Signature=HEX`, and what it signs.
 #[derive(Debug, PartialEq)]
@@ -74,12 +39,8 @@ impl Call {
             return self.judge(Err(Refused::unsigned()));
         };
         let rights = &self.proxy().rights;
-        let fetched =
-            rights.users.get(user, |old| Box::pin(fetch(self.proxy().clone(), user.clone(), old))).await;
-        match fetched {
-            Err(refusal) if rights.are_enforced() => Err(refusal),
-            _ => self.judge(rights.access.gate.authenticate(user, date.as_bytes(), mac, now_ms())),
-        }
+        rights.load(self.cluster(), user).await?;
+        self.judge(rights.access.gate.authenticate(user, date.as_bytes(), mac, now_ms()))
     }
 
     pub fn may(&self, need: Need<'_>) -> Result<(), Refusal> {
@@ -109,62 +70,6 @@ impl Call {
             verdict => Ok(verdict.ok()),
         }
     }
-}
-
-/// Fetches a user and puts it in force.
-async fn fetch(proxy: Arc<Proxy>, name: String, old: Option<Arc<Stored>>) -> Result<Stored, Refusal> {
-    let (brokers, gate) = (proxy.cluster.broker_names(), &proxy.rights.access.gate);
-    let stored =
-        match first_success(brokers.iter().map(|broker| fetch_from(&proxy.cluster, broker, &name)).collect())
-            .await
-        {
-            Err(refusal) if refusal.code == Code::NotFound => None,
-            Err(refusal) => {
-                return Err(Refusal {
-                    message: format!("the proxy cannot read users: {}", refusal.message),
-                    ..refusal
-                });
-            }
-            Ok(found) => Some(found),
-        };
-    if old.as_deref() != Some(&stored) {
-        match stored.as_ref().map(|(user, acl)| Account::from_wire(user, acl.as_ref())) {
-            Some(Ok(account)) => gate.put_account(account),
-            Some(Err(invalid)) => {
-                tracing::warn!(
-                    user = name,
-                    "user is locked out, its rights cannot be read: {}",
-                    invalid.remark
-                );
-                gate.remove_account(&name);
-            }
-            None => gate.remove_account(&name),
-        }
-    }
-    Ok(stored)
-}
-
-/// A broker group that has just joined may lack users, so that counts as a failure and the next one is asked.
-async fn fetch_from(
-    cluster: &Cluster,
-    broker: &str,
-    name: &str,
-) -> Result<(UserInfo, Option<AclInfo>), Refusal> {
-    let user: Option<UserInfo> = ask(cluster, broker, RequestCode::GET_USER, ("username", name)).await?;
-    let user =
-        user.filter(|user| user.password.is_some()).ok_or_else(|| Refusal::new(Code::NotFound, name))?;
-    Ok((user, ask(cluster, broker, RequestCode::GET_ACL, ("subject", &subject(name))).await?))
-}
-
-async fn ask<T: JsonBody>(
-    cluster: &Cluster,
-    broker: &str,
-    code: RequestCode,
-    field: (&str, &str),
-) -> Result<Option<T>, Refusal> {
-    let body =
-        cluster.insist(broker, Request::new(code, &Fields(&[field])), Instant::now() + PATIENCE).await?.body;
-    (!body.is_empty()).then(|| T::decode(&body).map_err(Refusal::internal)).transpose()
 }
 
 #[cfg(test)]

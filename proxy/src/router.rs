@@ -11,10 +11,9 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::call::{Call, MAX_REQUEST};
 use crate::grpc::{self, Body, Reader};
-use crate::refusal::{Refusal, ok};
+use crate::refusal::{Code, Refusal, ok};
 use crate::server::Connection;
 use crate::service::{ack, heartbeat, lite, recall, receive, route, send, telemetry, transaction};
-use crate::v2::Code;
 
 /// A call that waits for a broker ends by itself at its deadline, and with a better reason.
 const SLACK: Duration = Duration::from_millis(50);

@@ -12,9 +12,8 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::call::Call;
-use crate::refusal::{Refusal, require};
+use crate::refusal::{Code, Refusal, require};
 use crate::service::telemetry::Stream;
-use crate::v2::Code;
 
 /// How long a client is remembered that has no stream and sends no heartbeats.
 const LINGER: Duration = Duration::from_secs(30);

@@ -5,13 +5,14 @@ use std::sync::{Arc, Weak};
 use daemon::access::Access;
 use daemon::signals::Shutdown;
 use daemon::tls::Tls;
+use frontend::cluster::cache::Caching;
+use frontend::users::Rights;
 use remoting::{ClientOptions, OnRequest};
 
 use crate::budget::Budget;
 use crate::cluster::Cluster;
 use crate::metrics::Counters;
 use crate::renew::Renewals;
-use crate::rights::Rights;
 use crate::sessions::Sessions;
 use crate::{Config, relay};
 
@@ -45,9 +46,10 @@ impl Proxy {
                 signer: access.signer(),
                 ..ClientOptions::default()
             };
+            let caching = Caching { refresh: config.metadata_refresh, capacity: config.max_cached_names };
             Proxy {
-                cluster: Arc::new(Cluster::new(&config, options)),
-                rights: Rights::new(&config, access),
+                cluster: Arc::new(Cluster::new(&config.name_servers, caching, options)),
+                rights: Rights::new(caching, access),
                 sessions: Sessions::default(),
                 renewals: Renewals::default(),
                 counters: Counters::new(),

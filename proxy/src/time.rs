@@ -1,13 +1,7 @@
 //! Milliseconds, as brokers count, to and from the time types of protobuf. Values out of range saturate.
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
+pub use frontend::now_ms;
 use prost_types::{Duration, Timestamp};
-
-/// Returns the milliseconds since 1970.
-pub fn now_ms() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64)
-}
 
 /// Converts milliseconds since 1970. Java's client throws on a year above 9999.
 pub fn timestamp(ms: i64) -> Timestamp {

@@ -1,7 +1,8 @@
 //! A stored record as the SDKs read it.
 
 use bytes::Bytes;
-use protocol::message::{self, Decoded, Record, SYS_COMPRESSED};
+use frontend::receipt::record_at;
+use protocol::message::{Record, SYS_COMPRESSED};
 use protocol::properties::{self, names};
 
 use super::{BORN_HOST, BORN_TIMESTAMP, TRACE_CONTEXT, is_reserved, md5, type_of};
@@ -18,12 +19,8 @@ pub struct Stored<'a> {
 impl<'a> Stored<'a> {
     /// Reads the record at a position of a broker's answer.
     pub fn at(body: &'a Bytes, position: usize) -> Result<Stored<'a>, Refusal> {
-        match message::decode(&body[position..], body.len()) {
-            Decoded::Record(record) => {
-                Ok(Stored { record, bytes: body.slice(position..position + record.total_size) })
-            }
-            _ => Err(Refusal::internal(format_args!("the broker sent no record at byte {position}"))),
-        }
+        let record = record_at(body, position)?;
+        Ok(Stored { record, bytes: body.slice(position..position + record.total_size) })
     }
 
     /// Translates it as a message of `topic`, which differs from the record's for a retry.

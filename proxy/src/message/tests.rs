@@ -5,8 +5,9 @@ use super::inbound::Inbound;
 use super::md5;
 use super::outbound::Stored;
 use crate::config::tests::defaults;
+use crate::refusal::Code;
 use crate::time::timestamp;
-use crate::v2::{Code, Digest, DigestType, Encoding, Message, MessageType, Resource, SystemProperties};
+use crate::v2::{Digest, DigestType, Encoding, Message, MessageType, Resource, SystemProperties};
 
 const ABC: &str = "900150983CD24FB0D6963F7D28E17F72";
 

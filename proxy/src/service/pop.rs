@@ -22,9 +22,9 @@ use crate::lease::Lease;
 use crate::message::outbound::Stored;
 use crate::names::Filter;
 use crate::receipt::Receipt;
-use crate::refusal::Refusal;
+use crate::refusal::{Code, Refusal};
 use crate::time::now_ms;
-use crate::v2::{Code, Message};
+use crate::v2::Message;
 
 /// A new group starts near the end, as with Java's proxy.
 const INIT_MODE_MAX: i32 = 1;

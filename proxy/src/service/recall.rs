@@ -6,6 +6,7 @@ use protocol::timer::RecallHandle;
 
 use crate::call::Call;
 use crate::cluster::server::Request;
+use crate::message::check_type;
 use crate::names;
 use crate::refusal::Refusal;
 use crate::v2::{MessageType, RecallMessageRequest, RecallMessageResponse};
@@ -14,7 +15,7 @@ pub async fn recall(call: &Call, request: RecallMessageRequest) -> Result<Recall
     let topic = names::topic(&request.topic)?;
     call.may_publish(topic)?;
     if call.proxy().config.check_message_type {
-        call.cluster().topic(topic).await?.check_type(topic, MessageType::Delay)?;
+        check_type(&*call.cluster().topic(topic).await?, topic, MessageType::Delay)?;
     }
     let handle = RecallHandle::decode(&request.recall_handle)
         .filter(|handle| handle.topic == topic && request.recall_handle.len() <= 4096);

@@ -14,11 +14,11 @@ use crate::call::{Call, MAX_REQUEST};
 use crate::grpc::{Body, Reader};
 use crate::metrics::Rpc;
 use crate::names::{self, Filter};
-use crate::refusal::{Refusal, ok, require};
+use crate::refusal::{Code, Refusal, ok, require};
 use crate::router::in_time;
 use crate::time::{duration_ms, now_ms, timestamp};
 use crate::v2::receive_message_response::Content;
-use crate::v2::{Code, Message, ReceiveMessageRequest, ReceiveMessageResponse};
+use crate::v2::{Message, ReceiveMessageRequest, ReceiveMessageResponse};
 
 const MAX_INVISIBLE_MS: i64 = 12 * 3_600_000;
 /// Left of a call's time for the broker's answer.

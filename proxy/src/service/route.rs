@@ -8,6 +8,7 @@ use protocol::bodies::topic_config::perm;
 
 use crate::call::Call;
 use crate::cluster::metadata::{Topic, is_readable};
+use crate::message::accepted_type;
 use crate::names;
 use crate::refusal::{Refusal, require};
 use crate::v2::MessageType::{Delay, Fifo, Normal, Transaction};
@@ -68,7 +69,7 @@ fn queues(
         IllegalAccessPoint,
         "topic and endpoints have {echoed} bytes, the limit is {MAX_ECHOED}"
     );
-    let types = topic.kind.map_or(vec![Normal, Fifo, Delay, Transaction], |kind| vec![kind]);
+    let types = accepted_type(topic).map_or(vec![Normal, Fifo, Delay, Transaction], |kind| vec![kind]);
     Ok(move |broker: &QueueData, id| {
         let reads = perm::is_readable(broker.perm) && id < broker.read_queue_nums;
         let permission = match (reads, perm::is_writeable(broker.perm) && id < broker.write_queue_nums) {

@@ -10,14 +10,14 @@ use protocol::pop::MAX_MESSAGES;
 use super::lite;
 use crate::call::Call;
 use crate::names::{self, Filter, MAX_LITE_TOPIC};
-use crate::refusal::{Refusal, require};
+use crate::refusal::{Code, Refusal, require};
 use crate::sessions::{MAX_TOPICS, Profile};
 use crate::time::{duration, now_ms};
 use crate::v2::retry_policy::Strategy;
 use crate::v2::settings::PubSub;
 use crate::v2::{
-    ClientType, Code, CustomizedBackoff, ExponentialBackoff, Language, Metric, RetryPolicy, Settings,
-    Subscription, Ua,
+    ClientType, CustomizedBackoff, ExponentialBackoff, Language, Metric, RetryPolicy, Settings, Subscription,
+    Ua,
 };
 
 /// Checks and completes settings.

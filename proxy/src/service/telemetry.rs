@@ -17,9 +17,9 @@ use crate::call::{Call, MAX_REQUEST};
 use crate::cluster::PATIENCE;
 use crate::grpc::{self, Body, Reader};
 use crate::metrics::Rpc;
-use crate::refusal::{Refusal, ok};
+use crate::refusal::{Code, Refusal, ok};
 use crate::v2::telemetry_command::Command;
-use crate::v2::{Code, TelemetryCommand, ThreadStackTrace, VerifyMessageResult};
+use crate::v2::{TelemetryCommand, ThreadStackTrace, VerifyMessageResult};
 
 /// Commands that a client has not read; brokers check transactions in bursts.
 const MAX_UNREAD: usize = 16_384;

@@ -10,15 +10,21 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
-use crate::Config;
-use crate::refusal::Refusal;
-use crate::v2::Code;
+use crate::refusal::{Code, Refusal};
 
 /// How long callers wait for the successor of a value that was not used for a while.
 const STALE_WAIT: Duration = Duration::from_millis(500);
 
 type Fetched<V> = Result<Arc<V>, Refusal>;
 type Entries<V> = Mutex<HashMap<String, Entry<V>>>;
+
+#[derive(Clone, Copy)]
+pub struct Caching {
+    /// `metadataRefreshMillis`
+    pub refresh: Duration,
+    /// `maxCachedNames`
+    pub capacity: usize,
+}
 
 pub struct Cache<V> {
     entries: Arc<Entries<V>>,
@@ -36,8 +42,8 @@ struct Entry<V> {
 type Fetch<V> = (Instant, watch::Receiver<Option<Fetched<V>>>);
 
 impl<V: Send + Sync + 'static> Cache<V> {
-    pub fn new(config: &Config) -> Cache<V> {
-        Cache { entries: Arc::default(), refresh: config.metadata_refresh, capacity: config.max_cached_names }
+    pub fn new(Caching { refresh, capacity }: Caching) -> Cache<V> {
+        Cache { entries: Arc::default(), refresh, capacity }
     }
 
     /// Returns the value. `fetch` gets the old one and must end by itself; its refusals below 50000 remove the value.
@@ -72,7 +78,7 @@ impl<V: Send + Sync + 'static> Cache<V> {
         };
         let fetched = async {
             let result = result.wait_for(Option::is_some).await.ok().and_then(|result| result.clone());
-            result.unwrap_or_else(|| Err(Refusal::internal("the proxy is stopping")))
+            result.unwrap_or_else(|| Err(Refusal::internal("the server is stopping")))
         };
         match stale {
             Some(stale) => Box::pin(timeout_at(begun + STALE_WAIT, fetched)).await.unwrap_or(Ok(stale)),
@@ -121,7 +127,8 @@ mod tests {
     use tokio::time::sleep;
 
     use super::*;
-    use crate::config::tests::defaults;
+
+    const CACHING: Caching = Caching { refresh: Duration::from_secs(5), capacity: 2 };
 
     async fn get(cache: &Cache<u8>, name: &str, answer: Result<u8, Code>) -> Result<u8, Code> {
         let fetch = async move {
@@ -133,7 +140,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn callers_share_a_fetch_and_do_not_wait_for_a_refresh() {
-        let cache = Cache::new(&defaults());
+        let cache = Cache::new(CACHING);
         assert_eq!(tokio::join!(get(&cache, "a", Ok(1)), get(&cache, "a", Ok(2))), (Ok(1), Ok(1)));
         sleep(cache.refresh).await;
         assert_eq!(get(&cache, "a", Ok(3)).await, Ok(1));
@@ -143,7 +150,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_value_outlasts_an_outage_but_not_its_deletion() {
-        let (cache, gone) = (Cache::new(&defaults()), Err(Code::TopicNotFound));
+        let (cache, gone) = (Cache::new(CACHING), Err(Code::TopicNotFound));
         for (answer, seen) in [(Ok(1), Ok(1)), (Err(Code::ProxyTimeout), Ok(1)), (gone, gone), (Ok(2), Ok(2))]
         {
             assert_eq!(get(&cache, "a", answer).await, seen);
@@ -153,7 +160,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_oldest_makes_room() {
-        let cache = Cache::new(&Config { max_cached_names: 2, ..defaults() });
+        let cache = Cache::new(CACHING);
         for (name, answer, seen) in [("a", 1, 1), ("b", 1, 1), ("c", 1, 1), ("b", 2, 1), ("a", 2, 2)] {
             assert_eq!(get(&cache, name, Ok(answer)).await, Ok(seen));
         }

@@ -3,10 +3,20 @@
 
 use std::fmt;
 
-use protocol::message::Record;
+use protocol::message::{self, Decoded, Record};
 use protocol::pop::{Handle, Source};
 use protocol::properties::{self, names};
 use protocol::requests::PopMessageReply;
+
+use crate::refusal::Refusal;
+
+/// Reads the record at a position of a broker's answer.
+pub fn record_at(body: &[u8], position: usize) -> Result<Record<'_>, Refusal> {
+    match message::decode(&body[position..], body.len()) {
+        Decoded::Record(record) => Ok(record),
+        _ => Err(Refusal::internal(format_args!("the broker sent no record at byte {position}"))),
+    }
+}
 
 /// A broker's handle and the record's position in the log, written as Java's proxy does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

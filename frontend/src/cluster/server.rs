@@ -12,8 +12,7 @@ use remoting::{CallError, Client, ClientOptions, Response};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::refusal::Refusal;
-use crate::v2::Code;
+use crate::refusal::{Code, Refusal};
 
 /// Half of what a broker holds per connection.
 const POPS_PER_CONNECTION: usize = 8192;

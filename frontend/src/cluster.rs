@@ -1,4 +1,4 @@
-//! The cluster as the proxy sees it: who the masters are, and calls to them that outlast a failover.
+//! The cluster as a front end sees it: who the masters are, and calls to them that outlast a failover.
 //!
 //! - `server`: the connections to one address; `cache`: answers that are kept; `metadata`: topics and groups
 
@@ -26,10 +26,8 @@ use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
-use crate::Config;
-use crate::refusal::{Refusal, success};
-use crate::v2::Code;
-use cache::Cache;
+use crate::refusal::{Code, Refusal, success};
+use cache::{Cache, Caching};
 use metadata::Topic;
 use server::{Failure, Request, Server};
 
@@ -62,15 +60,15 @@ struct Master {
 }
 
 impl Cluster {
-    pub fn new(config: &Config, options: ClientOptions) -> Cluster {
+    pub fn new(name_servers: &[String], caching: Caching, options: ClientOptions) -> Cluster {
         Cluster {
-            name_servers: config.name_servers.iter().map(|addr| Server::new(addr, &options)).collect(),
+            name_servers: name_servers.iter().map(|addr| Server::new(addr, &options)).collect(),
             options,
             masters: RwLock::default(),
             changes: watch::Sender::new(false),
             doubted: Notify::new(),
-            topics: Cache::new(config),
-            groups: Cache::new(config),
+            topics: Cache::new(caching),
+            groups: Cache::new(caching),
             retries: AtomicU64::new(0),
         }
     }

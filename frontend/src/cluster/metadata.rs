@@ -15,14 +15,13 @@ use tokio::time::Instant;
 
 use super::server::Request;
 use super::{Cluster, PATIENCE, first_success};
-use crate::refusal::{Refusal, require};
-use crate::v2::{Code, MessageType};
+use crate::refusal::{Code, Refusal};
 
 pub struct Topic {
     /// In the order of their names, also those without a master.
     pub brokers: Vec<QueueData>,
-    /// Its `message.type`; `None` is MIXED.
-    pub kind: Option<MessageType>,
+    /// Its `message.type`, or empty.
+    pub kind: String,
     /// Index in `brokers` and id of each queue that takes messages.
     writable: Vec<(usize, i32)>,
     sends: AtomicUsize,
@@ -30,7 +29,7 @@ pub struct Topic {
 }
 
 impl Topic {
-    fn new(mut brokers: Vec<QueueData>, kind: Option<MessageType>, turn: usize) -> Topic {
+    fn new(mut brokers: Vec<QueueData>, kind: String, turn: usize) -> Topic {
         brokers.sort_by(|a, b| a.broker_name.cmp(&b.broker_name));
         let open = brokers.iter().enumerate().filter(|(_, broker)| perm::is_writeable(broker.perm));
         let writable =
@@ -59,16 +58,6 @@ impl Topic {
 
     pub fn is_on(&self, broker: &str) -> bool {
         self.brokers.iter().any(|known| known.broker_name == broker)
-    }
-
-    pub fn check_type(&self, name: &str, kind: MessageType) -> Result<(), Refusal> {
-        let (own, given) = (self.kind.unwrap_or(kind).as_str_name(), kind.as_str_name());
-        require!(
-            own == given,
-            MessagePropertyConflictWithType,
-            "topic {name} has message.type={own} and takes no {given} messages"
-        );
-        Ok(())
     }
 
     fn named(&self, (broker, id): &(usize, i32)) -> (&str, i32) {
@@ -148,11 +137,8 @@ impl Cluster {
             .ask_any::<TopicConfig>(&brokers, Request::new(RequestCode::GET_TOPIC_CONFIG, &fields))
             .await
         {
-            Ok(config) => match config.attributes.get("message.type").map_or("", String::as_str) {
-                "MIXED" => None,
-                other => MessageType::from_str_name(other).or(Some(MessageType::Normal)),
-            },
-            Err(refusal) => old.as_ref().ok_or(refusal)?.kind,
+            Ok(mut config) => config.attributes.remove("message.type").unwrap_or_default(),
+            Err(refusal) => old.as_ref().ok_or(refusal)?.kind.clone(),
         };
         Ok(Topic::new(route.queue_datas, kind, old.map_or(0, |old| old.sends.load(Relaxed) + 1)))
     }

@@ -8,10 +8,8 @@ use tokio::time::Instant;
 
 use crate::cluster::server::Request;
 use crate::cluster::{Cluster, PATIENCE};
-use crate::message::outbound::Stored;
-use crate::receipt::Receipt;
-use crate::refusal::{Refusal, require};
-use crate::v2::Code;
+use crate::receipt::{Receipt, record_at};
+use crate::refusal::{Code, Refusal, require};
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Lease {
@@ -93,7 +91,7 @@ impl Lease {
             .insist(handle.broker_name, Request::new(RequestCode::VIEW_MESSAGE_BY_ID, &fields), deadline)
             .await?
             .body;
-        let record = Stored::at(&body, 0)?.record;
+        let record = record_at(&body, 0)?;
         let is_in_place =
             (record.queue_id as u32, record.queue_offset as u64) == (handle.queue_id, handle.queue_offset);
         require!(

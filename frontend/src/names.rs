@@ -1,0 +1,48 @@
+//! The topics, groups and properties that a client may name. Pure.
+
+use protocol::names::{self, AUTO_CREATE_TOPIC, BENCHMARK_TOPIC, MAX_GROUP, NOT_SENDABLE, TRACE_TOPIC};
+
+use crate::refusal::{Refusal, require};
+
+const ALLOWED: &str = "letters, digits or characters of %|-_";
+
+pub fn topic_name(name: &str) -> Result<&str, Refusal> {
+    let longest = names::longest_topic(name);
+    require!(is_legal(name, longest), IllegalTopic, "topic \"{name:.300}\" must be 1 to {longest} {ALLOWED}");
+    let is_system = name.starts_with("rmq_sys_")
+        || NOT_SENDABLE.contains(&name)
+        || [AUTO_CREATE_TOPIC, BENCHMARK_TOPIC, TRACE_TOPIC].contains(&name);
+    require!(!is_system, IllegalTopic, "cannot access system topic {name}");
+    Ok(name)
+}
+
+pub fn group_name(name: &str) -> Result<&str, Refusal> {
+    require!(
+        is_legal(name, MAX_GROUP),
+        IllegalConsumerGroup,
+        "group \"{name:.300}\" must be 1 to {MAX_GROUP} {ALLOWED}"
+    );
+    require!(!name.starts_with("CID_RMQ_SYS_"), IllegalConsumerGroup, "cannot use system group {name}");
+    Ok(name)
+}
+
+pub fn is_legal(name: &str, longest: usize) -> bool {
+    (1..=longest).contains(&name.len()) && names::illegal_character(name).is_none()
+}
+
+/// Says whether producers may not set a property and consumers do not see it.
+#[rustfmt::skip]
+pub fn is_reserved(name: &str) -> bool {
+    matches!(name,
+        "1ST_POP_TIME" | "ARRIVE_TIME" | "BORN_TIMESTAMP" | "BUYER_ID" | "CLUSTER" | "CONSUME_START_TIME"
+        | "CORRECTION_FLAG" | "CORRELATION_ID" | "DELAY" | "DLQ_ORIGIN_MESSAGE_ID" | "DLQ_ORIGIN_TOPIC" | "DUP_INFO"
+        | "EXTEND_UNIQ_INFO" | "INNER_MULTI_DISPATCH" | "INNER_MULTI_QUEUE_OFFSET" | "INSTANCE_ID" | "KEYS" | "MAX_OFFSET"
+        | "MAX_RECONSUME_TIMES" | "MIN_OFFSET" | "MQ2_FLAG" | "MSG_REGION" | "MSG_TYPE" | "ORIGIN_GROUP"
+        | "ORIGIN_MESSAGE_ID" | "PGROUP" | "POP_CK" | "POP_CK_OFFSET" | "PUSH_REPLY_TIME" | "REAL_QID" | "REAL_TOPIC"
+        | "RECONSUME_TIME" | "REPLY_TO_CLIENT" | "RETRY_TOPIC" | "TAGS" | "TIMER_DELAY_LEVEL" | "TIMER_DELAY_MS"
+        | "TIMER_DELAY_SEC" | "TIMER_DELIVER_MS" | "TIMER_DEL_UNIQKEY" | "TIMER_DEQUEUE_MS" | "TIMER_ENQUEUE_MS"
+        | "TIMER_MARK" | "TIMER_OUT_MS" | "TIMER_ROLL_TIMES" | "TRACE_ON" | "TRANSFER_FLAG" | "TRAN_MSG"
+        | "TRAN_PREPARED_QUEUE_OFFSET" | "TTL" | "UNIQ_KEY" | "WAIT" | "_SYS_MSG_PRIORITY_" | "__BORNHOST" | "__CRC32#"
+        | "__LITE_TOPIC"
+    )
+}

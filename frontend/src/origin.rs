@@ -1,0 +1,73 @@
+//! Where a new connection comes from: its peer, or the client that a load balancer's PROXY header names.
+
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use protocol::proxy_header::{self, ProxyHeader};
+use remoting::Networks;
+use tokio::io::AsyncReadExt;
+use tokio::net::TcpStream;
+
+/// Bytes of a PROXY header with all its extensions.
+const MAX_PROXY_HEADER: usize = 4096;
+
+pub struct Balancers {
+    networks: Networks,
+    /// By default any private address may send a PROXY header, which is too many for rights to go by it.
+    are_trusted: bool,
+}
+
+pub struct Origin {
+    pub addr: SocketAddr,
+    /// The address that rights go by.
+    pub source: IpAddr,
+    /// The client's first byte, still unread.
+    pub first: u8,
+}
+
+impl Balancers {
+    pub fn new(networks: &Networks) -> Balancers {
+        Balancers { networks: networks.clone(), are_trusted: *networks != Networks::private() }
+    }
+
+    /// Waits for the client; the caller bounds the time.
+    pub async fn origin(&self, socket: &mut TcpStream) -> io::Result<Origin> {
+        socket.set_nodelay(true)?;
+        let peer = socket.peer_addr()?;
+        let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
+        let addr = match self.networks.contain(peer.ip()) {
+            true => take_proxy_header(socket).await?.unwrap_or(peer),
+            false => peer,
+        };
+        let source = if self.are_trusted { addr.ip() } else { peer.ip() };
+        let first = peek(socket, &mut [0]).await?[0];
+        Ok(Origin { addr, source, first })
+    }
+}
+
+/// Only peeks until it is sure: HTTP/2 begins with `PR` too.
+async fn take_proxy_header(socket: &mut TcpStream) -> io::Result<Option<SocketAddr>> {
+    let mut front = vec![0; MAX_PROXY_HEADER];
+    loop {
+        match proxy_header::decode(peek(socket, &mut front).await?) {
+            ProxyHeader::None => return Ok(None),
+            ProxyHeader::Of { client, used } => {
+                return socket.read_exact(&mut front[..used]).await.map(|_| client);
+            }
+            ProxyHeader::NeedMore(..=MAX_PROXY_HEADER) => {
+                tokio::time::sleep(Duration::from_millis(100)).await
+            }
+            ProxyHeader::NeedMore(bytes) => {
+                return Err(io::Error::other(format!("PROXY header of {bytes} bytes")));
+            }
+        }
+    }
+}
+
+async fn peek<'b>(socket: &TcpStream, buffer: &'b mut [u8]) -> io::Result<&'b [u8]> {
+    match socket.peek(buffer).await? {
+        0 => Err(io::ErrorKind::UnexpectedEof.into()),
+        bytes => Ok(&buffer[..bytes]),
+    }
+}

@@ -1,0 +1,114 @@
+//! What a client is told instead of an answer, and the code for each code of a broker. Pure.
+
+use std::fmt::Display;
+
+use protocol::codes::ResponseCode;
+use remoting::Response;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Refusal {
+    pub code: Code,
+    pub message: String,
+}
+
+impl Refusal {
+    pub fn new(code: Code, message: impl Display) -> Refusal {
+        Refusal { code, message: message.to_string() }
+    }
+
+    pub fn internal(message: impl Display) -> Refusal {
+        Refusal::new(Code::InternalServerError, message)
+    }
+
+    /// A bound is reached; clients back off and try again.
+    pub fn over(setting: &str, limit: usize) -> Refusal {
+        let message = format!("this server is at its limit of {limit} ({setting}); raise it or add replicas");
+        Refusal::new(Code::TooManyRequests, message)
+    }
+
+    /// Passes on what a server refused.
+    pub fn of(response: &Response) -> Refusal {
+        let code = match response.code {
+            ResponseCode::SYSTEM_BUSY | ResponseCode::POLLING_FULL | ResponseCode::FLOW_CONTROL => {
+                Code::TooManyRequests
+            }
+            ResponseCode::REQUEST_CODE_NOT_SUPPORTED => Code::NotImplemented,
+            ResponseCode::FLUSH_DISK_TIMEOUT => Code::MasterPersistenceTimeout,
+            ResponseCode::FLUSH_SLAVE_TIMEOUT => Code::SlavePersistenceTimeout,
+            ResponseCode::SLAVE_NOT_AVAILABLE => Code::HaNotAvailable,
+            ResponseCode::NO_PERMISSION => Code::Forbidden,
+            ResponseCode::TOPIC_NOT_EXIST => Code::TopicNotFound,
+            ResponseCode::SUBSCRIPTION_GROUP_NOT_EXIST => Code::ConsumerGroupNotFound,
+            ResponseCode::NO_MESSAGE => Code::InvalidReceiptHandle,
+            ResponseCode::LMQ_QUOTA_EXCEEDED => Code::LiteTopicQuotaExceeded,
+            ResponseCode::LITE_SUBSCRIPTION_QUOTA_EXCEEDED => Code::LiteSubscriptionQuotaExceeded,
+            _ => Code::InternalServerError,
+        };
+        Refusal::new(
+            code,
+            format_args!("{}: {}", response.code, response.remark.as_deref().unwrap_or("no remark")),
+        )
+    }
+}
+
+/// Refuses unless a condition holds; the message is formatted only then.
+#[macro_export]
+macro_rules! require {
+    ($holds:expr, $code:ident, $($message:tt)+) => {
+        if !$holds {
+            return Err($crate::refusal::Refusal::new($crate::refusal::Code::$code, format_args!($($message)+)));
+        }
+    };
+}
+pub use require;
+
+/// Keeps only a server's success.
+pub fn success(response: Response) -> Result<Response, Refusal> {
+    if response.code == ResponseCode::SUCCESS { Ok(response) } else { Err(Refusal::of(&response)) }
+}
+
+/// The status codes of RocketMQ 5's API. From 50000 on, the fault is the server's.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Code {
+    MultipleResults = 30000,
+    BadRequest = 40000,
+    IllegalAccessPoint = 40001,
+    IllegalTopic = 40002,
+    IllegalConsumerGroup = 40003,
+    IllegalMessageTag = 40004,
+    IllegalMessageKey = 40005,
+    IllegalMessageGroup = 40006,
+    IllegalMessagePropertyKey = 40007,
+    InvalidTransactionId = 40008,
+    IllegalMessageId = 40009,
+    IllegalFilterExpression = 40010,
+    IllegalInvisibleTime = 40011,
+    IllegalDeliveryTime = 40012,
+    InvalidReceiptHandle = 40013,
+    MessagePropertyConflictWithType = 40014,
+    UnrecognizedClientType = 40015,
+    MessageCorrupted = 40016,
+    ClientIdRequired = 40017,
+    IllegalPollingTime = 40018,
+    IllegalLiteTopic = 40020,
+    Unauthorized = 40100,
+    Forbidden = 40300,
+    NotFound = 40400,
+    MessageNotFound = 40401,
+    TopicNotFound = 40402,
+    ConsumerGroupNotFound = 40403,
+    PayloadTooLarge = 41300,
+    MessageBodyTooLarge = 41301,
+    MessageBodyEmpty = 41302,
+    TooManyRequests = 42900,
+    LiteTopicQuotaExceeded = 42901,
+    LiteSubscriptionQuotaExceeded = 42902,
+    MessagePropertiesTooLarge = 43101,
+    InternalError = 50000,
+    InternalServerError = 50001,
+    HaNotAvailable = 50002,
+    NotImplemented = 50100,
+    ProxyTimeout = 50400,
+    MasterPersistenceTimeout = 50401,
+    SlavePersistenceTimeout = 50402,
+}

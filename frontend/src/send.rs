@@ -1,0 +1,113 @@
+//! Stores messages. A send that a broker has not taken is tried again; one without an answer is left to the caller.
+
+use std::sync::Arc;
+
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::header::FieldValue;
+use protocol::message::{BatchItem, push_batch_item};
+use protocol::requests::SendMessage;
+use remoting::Response;
+use tokio::time::Instant;
+
+use crate::cluster::Cluster;
+use crate::cluster::metadata::Topic;
+use crate::cluster::server::{Failure, Request};
+use crate::refusal::{Code, Refusal};
+
+/// One or more messages for one queue; all are stored or none.
+pub struct Batch<'a> {
+    pub topic: &'a str,
+    /// Chooses the queue. Without one, any healthy queue will do.
+    pub key: Option<&'a str>,
+    pub sys_flag: i32,
+    pub born_ms: i64,
+    pub items: &'a [BatchItem<'a>],
+}
+
+/// Returns the broker group that has stored the batch, and its answer.
+pub async fn store(
+    cluster: &Arc<Cluster>,
+    mut topic: Arc<Topic>,
+    batch: &Batch<'_>,
+    deadline: Instant,
+) -> Result<(String, Response), Refusal> {
+    let (name, key) = (batch.topic, batch.key);
+    let mut backoff = cluster.backoff(deadline);
+    let mut refused: Vec<(String, Refusal)> = Vec::new();
+    loop {
+        let Some((broker, queue_id)) = choose(cluster, &topic, key, &refused) else {
+            cluster.topics.doubt(name);
+            let closed = || Refusal::new(Code::Forbidden, format_args!("topic {name} has no writable queue"));
+            return Err(refused.pop().map_or_else(closed, |(_, refusal)| refusal));
+        };
+        match attempt(cluster, (broker, queue_id), batch, deadline).await {
+            Ok(response) => match response.code {
+                ResponseCode::SUCCESS => return Ok((broker.to_owned(), response)),
+                ResponseCode::SYSTEM_BUSY => refused.push((broker.to_owned(), Refusal::of(&response))),
+                // The route is out of date.
+                ResponseCode::NO_PERMISSION
+                | ResponseCode::TOPIC_NOT_EXIST
+                | ResponseCode::INVALID_PARAMETER => {
+                    cluster.topics.doubt(name);
+                    refused.push((broker.to_owned(), Refusal::of(&response)));
+                }
+                _ => return Err(Refusal::of(&response)),
+            },
+            Err(failure @ Failure::Unavailable(_)) => {
+                backoff.after(failure).await?;
+                // A message with a key waits for its own queue.
+                if key.is_none() {
+                    topic = cluster.topic(name).await.unwrap_or(topic);
+                }
+            }
+            Err(failure) => return Err(failure.into()),
+        }
+    }
+}
+
+fn choose<'t>(
+    cluster: &Cluster,
+    topic: &'t Topic,
+    key: Option<&str>,
+    refused: &[(String, Refusal)],
+) -> Option<(&'t str, i32)> {
+    let is_willing = |(broker, _): &(&str, i32)| refused.iter().all(|(name, _)| name != broker);
+    if let Some(key) = key {
+        return topic.queue_of(key).filter(is_willing);
+    }
+    let mut queues = topic.queues_in_turn().filter(is_willing);
+    queues.clone().find(|(broker, _)| cluster.is_healthy(broker)).or_else(|| queues.next())
+}
+
+async fn attempt(
+    cluster: &Cluster,
+    (broker, queue_id): (&str, i32),
+    batch: &Batch<'_>,
+    deadline: Instant,
+) -> Result<Response, Failure> {
+    let (topic, mut joined) = (batch.topic, Vec::new());
+    let (code, properties, body) = match batch.items {
+        [one] => (RequestCode::SEND_MESSAGE_V2, one.properties, one.body),
+        _ => {
+            batch.items.iter().for_each(|item| push_batch_item(&mut joined, item));
+            (RequestCode::SEND_BATCH_MESSAGE, "WAIT\u{1}true\u{2}", &*joined)
+        }
+    };
+    let fields = SendMessage {
+        producer_group: FieldValue::of(topic),
+        topic: topic.into(),
+        // No template, or a cached route would create a deleted topic again.
+        default_topic: FieldValue::of(topic),
+        default_topic_queue_nums: 1,
+        queue_id,
+        sys_flag: batch.sys_flag,
+        born_timestamp: batch.born_ms,
+        flag: 0,
+        properties: properties.into(),
+        reconsume_times: 0,
+        unit_mode: false,
+        max_reconsume_times: None,
+        batch: batch.items.len() > 1,
+    };
+    cluster.attempt(broker, Request { body, ..Request::new(code, &fields) }, deadline).await
+}
