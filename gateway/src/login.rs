@@ -1,0 +1,118 @@
+//! Who is on a connection, and what they may do. Nothing is decided once and for all: users, rights and the mode change
+//! while connections are open.
+
+use std::time::Duration;
+
+use access::{Actions, Need, Refused};
+use daemon::tls::Kind;
+use frontend::now_ms;
+use frontend::refusal::{Code, Refusal, require};
+use frontend::users::MAX_USER_NAME;
+use protocol::signature::{Key, Secret};
+
+use crate::server::Peer;
+
+/// The gate knows signatures, not passwords, so a password is kept as its signature of this text.
+const CHALLENGE: &[u8] = b"gantry-gateway";
+const PLAIN_PASSWORD: &str = "passwords are accepted only over TLS; use TLS or set allowPlainPasswords";
+
+#[derive(Clone)]
+pub struct Login {
+    peer: Peer,
+    /// Empty for an anonymous client.
+    user: String,
+    proof: [u8; 20],
+}
+
+impl Login {
+    /// Logs in with a user and a password, or without.
+    ///
+    /// # Errors
+    /// `Unauthorized` for wrong credentials, `Forbidden` for a password without TLS; others if no broker answers.
+    pub async fn new(peer: &Peer, credentials: Option<(&str, &[u8])>) -> Result<Login, Refusal> {
+        let (user, password) =
+            credentials.filter(|(user, _)| user.len() <= MAX_USER_NAME).unwrap_or_default();
+        // No account has the empty password.
+        let proof = Key::new(&Secret::new(str::from_utf8(password).unwrap_or(""))).mac(CHALLENGE);
+        let login = Login { peer: peer.clone(), user: user.to_owned(), proof };
+        let rights = &peer.gateway.rights;
+        if rights.are_on() {
+            Box::pin(login.authenticate()).await?;
+            if login.is_exposed() {
+                peer.counters().refuse(
+                    "plain_password",
+                    format_args!("{} once rights are enforced: {PLAIN_PASSWORD}", peer.addr),
+                );
+            }
+        }
+        Ok(login)
+    }
+
+    /// Returns the user's name while rights are enforced; otherwise it proves nothing.
+    pub fn user(&self) -> Option<&str> {
+        self.peer.gateway.rights.are_enforced().then_some(&self.user)
+    }
+
+    /// Returns how often a connection must call [`Login::recheck`], and [`Login::may`] for what it receives.
+    pub fn recheck_every(&self) -> Duration {
+        self.peer.gateway.config.metadata_refresh / 2
+    }
+
+    /// Fails if the login would fail now; the connection must end.
+    pub async fn recheck(&self) -> Result<(), Refusal> {
+        let gateway = &self.peer.gateway;
+        if gateway.rights.are_enforced() {
+            Box::pin(self.authenticate()).await?;
+        } else if gateway.rights.are_on() && !self.user.is_empty() {
+            Box::pin(gateway.rights.load(&gateway.cluster, &self.user)).await?;
+        }
+        Ok(())
+    }
+
+    /// Decides by the rights as last fetched; refuses with `Forbidden`.
+    pub fn may(&self, need: Need<'_>) -> Result<(), Refusal> {
+        let gate = &self.peer.gateway.rights.access.gate;
+        if !gate.is_on() {
+            return Ok(());
+        }
+        // With the proof, since the login may date from before rights were enforced.
+        let account = gate.authenticate(&self.user, CHALLENGE, &self.proof, now_ms());
+        match account.and_then(|account| gate.authorize(&account, &need, self.peer.source)) {
+            Err(refused) if self.is_enforced(&refused) => Err(Refusal::new(Code::Forbidden, refused)),
+            _ => Ok(()),
+        }
+    }
+
+    pub fn may_publish(&self, topic: &str) -> Result<(), Refusal> {
+        self.may(Need::topic(topic, Actions::PUB))
+    }
+
+    pub fn may_subscribe(&self, topic: &str) -> Result<(), Refusal> {
+        self.may(Need::topic(topic, Actions::SUB))
+    }
+
+    async fn authenticate(&self) -> Result<(), Refusal> {
+        let (rights, cluster) = (&self.peer.gateway.rights, &self.peer.gateway.cluster);
+        require!(!self.is_exposed() || !rights.are_enforced(), Forbidden, "{PLAIN_PASSWORD}");
+        if !self.user.is_empty() {
+            rights.load(cluster, &self.user).await?;
+        }
+        match rights.access.gate.authenticate(&self.user, CHALLENGE, &self.proof, now_ms()) {
+            // Only the audit log says which.
+            Err(refused) if self.is_enforced(&refused) => {
+                Err(Refusal::new(Code::Unauthorized, "wrong user name or password"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn is_exposed(&self) -> bool {
+        !self.user.is_empty()
+            && self.peer.kind == Kind::Plain
+            && !self.peer.gateway.config.allow_plain_passwords
+    }
+
+    fn is_enforced(&self, refused: &Refused) -> bool {
+        self.peer.gateway.rights.access.refuses(refused, self.peer.source, self.peer.protocol.label())
+    }
+}

@@ -1,0 +1,59 @@
+//! How messages of both protocols are stored, so that every kind of client reads what the others write: the body is the
+//! bare payload, and an application's properties are plain properties. Pure.
+
+use bytes::Bytes;
+use frontend::names::is_reserved;
+use frontend::refusal::{Refusal, require};
+use protocol::properties::{self, MAX_PROPERTIES, names};
+
+/// The MIME type of the body.
+pub const CONTENT_TYPE: &str = "contentType";
+/// Room for the properties that brokers add.
+const HEADROOM: usize = 1024;
+
+/// A message for the brokers.
+#[derive(Debug, Clone)]
+pub struct Outgoing {
+    pub body: Bytes,
+    pub properties: String,
+}
+
+impl Outgoing {
+    /// Creates one with a new message id.
+    pub fn new(body: Bytes) -> Outgoing {
+        let mut properties = String::with_capacity(128);
+        properties::push(&mut properties, names::UNIQ_KEY, &client::message::unique_key());
+        Outgoing { body, properties }
+    }
+
+    /// Adds a property whose name the gateway has chosen.
+    pub fn set(&mut self, name: &str, value: &str) -> Result<(), Refusal> {
+        let is_storable = |text: &str| !text.bytes().any(|byte| matches!(byte, 1 | 2));
+        require!(
+            !name.is_empty() && is_storable(name) && is_storable(value),
+            IllegalMessagePropertyKey,
+            "property \"{:.100}\" must have a name and must not contain U+0001 or U+0002",
+            name.replace(char::is_control, "?")
+        );
+        let limit = MAX_PROPERTIES - HEADROOM;
+        let fits = self.properties.len() + name.len() + value.len() <= limit;
+        require!(fits, MessagePropertiesTooLarge, "the properties of a message are limited to {limit} bytes");
+        properties::push(&mut self.properties, name, value);
+        Ok(())
+    }
+
+    /// Adds a property of the application.
+    pub fn set_user(&mut self, name: &str, value: &str) -> Result<(), Refusal> {
+        require!(
+            is_user_property(name),
+            IllegalMessagePropertyKey,
+            "property name \"{name:.100}\" is reserved"
+        );
+        self.set(name, value)
+    }
+}
+
+/// Says whether applications may set and see a property. `TAGS` and `KEYS` are how they reach RocketMQ's tag and keys.
+pub fn is_user_property(name: &str) -> bool {
+    matches!(name, names::TAGS | names::KEYS) || !(is_reserved(name) || name.starts_with("__"))
+}

@@ -1,0 +1,69 @@
+//! Stores messages at least once. Unlike RocketMQ's own clients, those of MQTT and JMS do not send again by themselves, so
+//! a send that a dying master leaves unanswered is repeated here, with the same message id.
+
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use frontend::now_ms;
+use frontend::refusal::{Code, Refusal};
+use frontend::send::{Batch, store};
+use protocol::message::BatchItem;
+use tokio::time::Instant;
+
+use crate::Protocol;
+use crate::message::Outgoing;
+use crate::state::Gateway;
+
+/// How long a broker's refusal is put down to an outdated route.
+const ROUTE_LAG: Duration = Duration::from_secs(2);
+
+impl Gateway {
+    /// Stores messages in one queue, all or none; equal keys choose the same queue. The caller has checked the right.
+    ///
+    /// # Errors
+    /// With a code from `InternalError` on, the messages may be stored all the same.
+    pub async fn send(
+        &self,
+        protocol: Protocol,
+        topic: &str,
+        key: Option<&str>,
+        messages: &[Outgoing],
+    ) -> Result<(), Refusal> {
+        let items: Vec<_> = messages
+            .iter()
+            .map(|Outgoing { body, properties }| BatchItem { flag: 0, body, properties })
+            .collect();
+        let sent = self.insist(&Batch { topic, key, sys_flag: 0, born_ms: now_ms(), items: &items }).await;
+        let counter = match &sent {
+            Ok(()) => &self.counters(protocol).messages_in,
+            Err(refusal) if refusal.code == Code::TopicNotFound => return sent,
+            Err(_) => &self.counters(protocol).send_failures,
+        };
+        counter.fetch_add(messages.len() as u64, Relaxed);
+        sent
+    }
+
+    async fn insist(&self, batch: &Batch<'_>) -> Result<(), Refusal> {
+        let deadline = Instant::now() + self.config.send_timeout;
+        let (mut backoff, mut first_refused) = (self.cluster.backoff(deadline), None);
+        loop {
+            let stored = match self.cluster.topic(batch.topic).await {
+                Ok(topic) => store(&self.cluster, topic, batch, deadline).await,
+                Err(refusal) if refusal.code == Code::TopicNotFound => return Err(refusal),
+                Err(refusal) => Err(refusal),
+            };
+            let Err(refusal) = stored else { return Ok(()) };
+            let may_pass = match refusal.code {
+                Code::ProxyTimeout | Code::TooManyRequests => true,
+                Code::Forbidden | Code::TopicNotFound => {
+                    first_refused.get_or_insert_with(Instant::now).elapsed() < ROUTE_LAG
+                }
+                _ => false,
+            };
+            if !may_pass || !backoff.pause().await {
+                return Err(refusal);
+            }
+            self.cluster.retries.fetch_add(1, Relaxed);
+        }
+    }
+}

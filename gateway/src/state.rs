@@ -1,0 +1,52 @@
+//! What all connections of a gateway share.
+
+use std::sync::Arc;
+
+use daemon::access::Access;
+use daemon::signals::Shutdown;
+use daemon::tls::{Acceptor, Port, Tls};
+use frontend::budget::Budget;
+use frontend::cluster::Cluster;
+use frontend::cluster::cache::Caching;
+use frontend::origin::Balancers;
+use frontend::users::Rights;
+use remoting::ClientOptions;
+
+use crate::metrics::Counters;
+use crate::{Config, Protocol};
+
+pub struct Gateway {
+    pub config: Config,
+    pub cluster: Arc<Cluster>,
+    pub rights: Rights,
+    pub acceptor: Acceptor,
+    pub balancers: Balancers,
+    pub connections: Arc<Budget>,
+    pub bytes: Arc<Budget>,
+    counters: [Counters; 2],
+    /// Set off when clients are to leave.
+    pub stopping: Shutdown,
+}
+
+impl Gateway {
+    pub fn new(config: Config, tls: &Tls, access: Arc<Access>) -> Arc<Gateway> {
+        let options =
+            ClientOptions { tls: tls.connector(), signer: access.signer(), ..ClientOptions::default() };
+        let caching = Caching { refresh: config.metadata_refresh, capacity: config.max_cached_names };
+        Arc::new(Gateway {
+            cluster: Arc::new(Cluster::new(&config.name_servers, caching, options)),
+            rights: Rights::new(caching, access),
+            acceptor: tls.acceptor(Port::Main),
+            balancers: Balancers::new(&config.proxy_protocol_from),
+            connections: Budget::new("maxConnections", config.max_connections),
+            bytes: Budget::new("maxBufferedBytes", config.max_buffered_bytes),
+            counters: Default::default(),
+            stopping: Shutdown::new(),
+            config,
+        })
+    }
+
+    pub fn counters(&self, protocol: Protocol) -> &Counters {
+        &self.counters[protocol as usize]
+    }
+}
