@@ -98,6 +98,14 @@ pub fn member(role: &str, config: &Path, surroundings: Surroundings<'_>, log: &P
     spawn_with_log(&mut command, log)
 }
 
+/// Starts a gateway as [`member`] does, or the `gantry-gateway` that `GANTRY_GATEWAY` names.
+pub fn gateway(config: &Path, log: &Path) -> Child {
+    match std::env::var_os("GANTRY_GATEWAY") {
+        Some(binary) => spawn_with_log(Command::new(binary).arg("--config").arg(config), log),
+        None => member("gateway", config, Surroundings::Ours, log),
+    }
+}
+
 /// Starts a command with a pipe as its standard input; what it writes is appended to `log`.
 pub fn spawn_with_log(command: &mut Command, log: &Path) -> Child {
     let log = OpenOptions::new().create(true).append(true).open(log).expect("a log in our own folder");

@@ -27,6 +27,7 @@
 //! - [`talk`]: one connection that speaks the wire; [`ledger`]: what was sent, and the judge; [`load`]: senders in the
 //!   background, [`sizes`] of what they send; [`consumer`], [`reader`]: what was read; [`waiting`]: messages that wait for
 //!   their time or a verdict, and their judge
+//! - [`gateway`]: a gateway beside a cluster
 //! - [`migration`]: a Java cluster with applications, and the stages that replace it
 //! - [`replies`]: both sides of request-reply; [`takeover`]: what waits on a Java master
 //! - [`healthy`]: a client that must be served whatever others do
@@ -38,6 +39,7 @@ pub mod acceptance;
 pub mod cluster;
 pub mod command;
 pub mod consumer;
+pub mod gateway;
 pub mod group;
 pub mod healthy;
 pub mod http;

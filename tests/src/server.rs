@@ -30,6 +30,8 @@ pub enum Program {
     Broker,
     /// Our controller.
     Controller,
+    /// Our gateway.
+    Gateway,
     /// Apache's broker.
     JavaBroker,
 }
@@ -99,6 +101,7 @@ impl Server {
             Program::NameServer => command::member("namesrv", &config, surroundings, &log),
             Program::Broker => command::member("broker", &config, surroundings, &log),
             Program::Controller => command::member("controller", &config, surroundings, &log),
+            Program::Gateway => command::gateway(&config, &log),
             Program::JavaBroker => java::broker(&self.folder, &config, &log),
         });
     }
@@ -118,7 +121,7 @@ impl Server {
             assert!(self.process().is_some_and(Process::runs), "{} ended:\n{}", self.name, self.last_words());
             let ready = match self.program {
                 Program::JavaBroker => self.log().matches(java::SERVES).count() == self.lock().starts,
-                Program::NameServer | Program::Broker | Program::Controller => http::is_ready(self.health),
+                _ => http::is_ready(self.health),
             };
             (ready && Talk::connect(&self.addr()).is_ok()).then_some(())
         });

@@ -1,0 +1,42 @@
+//! A gateway beside a cluster, with settings that the test writes. It ends with the value.
+
+use std::ops::Deref;
+
+use tempfile::TempDir;
+
+use crate::ports::Slot;
+use crate::server::{Program, Server};
+
+/// A gateway and its ports on loopback. As a [`Server`] it is killed, restarted and asked for metrics.
+pub struct Gateway {
+    pub mqtt: u16,
+    pub mqtt_tls: u16,
+    pub amqp: u16,
+    pub amqp_tls: u16,
+    server: Server,
+    _place: (Slot, TempDir),
+}
+
+impl Gateway {
+    /// Starts one and waits until it is ready.
+    pub fn start(name_server: &str, settings: &[(&str, &str)]) -> Gateway {
+        let (slot, folder) = (Slot::take(), tempfile::tempdir().expect("a temporary folder"));
+        let ports = [9910, 9911, 9912, 9913, 9776].map(|port| port + slot.offset);
+        let [mqtt, mqtt_tls, amqp, amqp_tls, health] = ports;
+        let keys = ["mqttPort", "mqttTlsPort", "amqpPort", "amqpTlsPort", "healthPort"];
+        let mut pairs: Vec<_> = keys.into_iter().zip(ports).map(|(key, port)| (key.to_owned(), port.to_string())).collect();
+        let own = [("namesrvAddr", name_server), ("bindAddress", "127.0.0.1")];
+        pairs.extend(own.iter().chain(settings).map(|&(key, value)| (key.to_owned(), value.to_owned())));
+        let server = Server::new(folder.path(), "gateway", Program::Gateway, [mqtt, health], None, &pairs);
+        server.start_and_wait();
+        Gateway { mqtt, mqtt_tls, amqp, amqp_tls, server, _place: (slot, folder) }
+    }
+}
+
+impl Deref for Gateway {
+    type Target = Server;
+
+    fn deref(&self) -> &Server {
+        &self.server
+    }
+}
