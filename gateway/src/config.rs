@@ -20,13 +20,21 @@ pub struct Config {
     pub mqtt_port: u16,
     /// `mqttTlsPort`: MQTT over TLS only, 0 for none. Default 8883, 0 to 65535.
     pub mqtt_tls_port: u16,
+    /// `mqttMaxInflight`: unacknowledged messages per client and direction. Default 64, 1 to 1024.
+    pub mqtt_max_inflight: u16,
+    /// `mqttMaxQueuedBytes`: how far a subscriber may fall behind. Default 16MiB, 1KiB to 1024GiB.
+    pub mqtt_max_queued_bytes: usize,
+    /// `mqttMaxSubscriptions`: filters of one client. Default 100, 1 to 100000.
+    pub mqtt_max_subscriptions: usize,
+    /// `mqttMaxFilterBytes`: memory for the filters of all clients. Default 128MiB, 1KiB to 1024GiB.
+    pub mqtt_max_filter_bytes: usize,
     /// `amqpPort`: AMQP 1.0, 0 for none. Default 5672, 0 to 65535.
     pub amqp_port: u16,
     /// `amqpTlsPort`: AMQP 1.0 over TLS only, 0 for none. Default 5671, 0 to 65535.
     pub amqp_tls_port: u16,
     /// `handshakeTimeoutMillis`: time for TLS, and again for the login. Default 10000, 100 to 600000.
     pub handshake_timeout: Duration,
-    /// `sendTimeoutMillis`: how long a send or a new subscription waits for a master. Default 30000, 100 to 600000.
+    /// `sendTimeoutMillis`: how long a send waits for a master. Default 30000, 100 to 600000.
     pub send_timeout: Duration,
     /// `allowPlainPasswords`: whether users may log in without TLS. Default false.
     pub allow_plain_passwords: bool,
@@ -80,6 +88,10 @@ impl Config {
                 .parsed("bindAddress", [0; 4].into(), "an IP address", |text| text.parse().ok()),
             mqtt_port: read.number("mqttPort", 1883, 0..=65_535),
             mqtt_tls_port: read.number("mqttTlsPort", 8883, 0..=65_535),
+            mqtt_max_inflight: read.number("mqttMaxInflight", 64, 1..=1024),
+            mqtt_max_queued_bytes: read.bytes("mqttMaxQueuedBytes", 16 << 20, 1 << 10..=1 << 40) as usize,
+            mqtt_max_subscriptions: read.number("mqttMaxSubscriptions", 100, 1..=100_000),
+            mqtt_max_filter_bytes: read.bytes("mqttMaxFilterBytes", 128 << 20, 1 << 10..=1 << 40) as usize,
             amqp_port: read.number("amqpPort", 5672, 0..=65_535),
             amqp_tls_port: read.number("amqpTlsPort", 5671, 0..=65_535),
             handshake_timeout: read.duration("handshakeTimeoutMillis", Milliseconds, 10_000, 100..=600_000),
@@ -124,6 +136,10 @@ impl Config {
             ("bindAddress", self.bind_address.to_string()),
             ("mqttPort", self.mqtt_port.to_string()),
             ("mqttTlsPort", self.mqtt_tls_port.to_string()),
+            ("mqttMaxInflight", self.mqtt_max_inflight.to_string()),
+            ("mqttMaxQueuedBytes", self.mqtt_max_queued_bytes.to_string()),
+            ("mqttMaxSubscriptions", self.mqtt_max_subscriptions.to_string()),
+            ("mqttMaxFilterBytes", self.mqtt_max_filter_bytes.to_string()),
             ("amqpPort", self.amqp_port.to_string()),
             ("amqpTlsPort", self.amqp_tls_port.to_string()),
             ("handshakeTimeoutMillis", self.handshake_timeout.as_millis().to_string()),

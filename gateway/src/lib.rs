@@ -13,6 +13,7 @@ pub mod config;
 mod login;
 mod message;
 mod metrics;
+mod mqtt;
 mod run;
 mod send;
 mod server;

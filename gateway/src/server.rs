@@ -134,7 +134,7 @@ async fn admit(
     open.fetch_add(1, Relaxed);
     // Boxed, so that a connection takes only the memory of its own protocol.
     match protocol {
-        Protocol::Mqtt => drop((socket, peer)),
+        Protocol::Mqtt => Box::pin(crate::mqtt::serve(socket, peer)).await,
 
         Protocol::Amqp => drop((socket, peer)),
     }

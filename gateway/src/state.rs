@@ -19,6 +19,7 @@ pub struct Gateway {
     pub config: Config,
     pub cluster: Arc<Cluster>,
     pub rights: Rights,
+    pub mqtt: crate::mqtt::Shared,
     pub acceptor: Acceptor,
     pub balancers: Balancers,
     pub connections: Arc<Budget>,
@@ -33,13 +34,15 @@ impl Gateway {
         let options =
             ClientOptions { tls: tls.connector(), signer: access.signer(), ..ClientOptions::default() };
         let caching = Caching { refresh: config.metadata_refresh, capacity: config.max_cached_names };
+        let bytes = Budget::new("maxBufferedBytes", config.max_buffered_bytes);
         Arc::new(Gateway {
             cluster: Arc::new(Cluster::new(&config.name_servers, caching, options)),
             rights: Rights::new(caching, access),
             acceptor: tls.acceptor(Port::Main),
             balancers: Balancers::new(&config.proxy_protocol_from),
             connections: Budget::new("maxConnections", config.max_connections),
-            bytes: Budget::new("maxBufferedBytes", config.max_buffered_bytes),
+            mqtt: crate::mqtt::Shared::new(&config, &bytes),
+            bytes,
             counters: Default::default(),
             stopping: Shutdown::new(),
             config,

@@ -84,7 +84,7 @@ pub struct Server {
     /// Sends have their own connection: a broker stops reading one whose writes wait for slaves.
     sends: Arc<Lane>,
     others: Arc<Lane>,
-    /// Each waiting pop holds a reference to its lane.
+    /// Each waiting pop or pull holds a reference to its lane.
     pops: Mutex<Vec<Arc<Lane>>>,
     avoided_until: Mutex<Option<Instant>>,
     retired: watch::Sender<bool>,
@@ -126,8 +126,8 @@ impl Server {
             answer = self.exchange(request, deadline) => answer,
             _ = retired.wait_for(|retired| *retired) => Err(Failure::Unanswered(format!("{} is no longer the master", self.addr))),
         };
-        // A pop was meant to take long.
-        let cost = || if is_pop(request.code) { Duration::ZERO } else { begun.elapsed() };
+        // A long poll was meant to take long.
+        let cost = || if is_long_poll(request.code) { Duration::ZERO } else { begun.elapsed() };
         answer.inspect_err(|_| {
             *self.avoided_until.lock() = Some(Instant::now() + (cost() * 10).clamp(AVOID.0, AVOID.1))
         })
@@ -182,7 +182,7 @@ impl Server {
     fn lane(&self, code: RequestCode) -> Arc<Lane> {
         match code {
             RequestCode::SEND_MESSAGE_V2 | RequestCode::SEND_BATCH_MESSAGE => self.sends.clone(),
-            _ if is_pop(code) => {
+            _ if is_long_poll(code) => {
                 let mut lanes = self.pops.lock();
                 let free = lanes.iter().find(|lane| Arc::strong_count(lane) <= POPS_PER_CONNECTION).cloned();
                 free.unwrap_or_else(|| lanes.push_mut(Arc::default()).clone())
@@ -205,6 +205,6 @@ impl Server {
     }
 }
 
-fn is_pop(code: RequestCode) -> bool {
-    matches!(code, RequestCode::POP_MESSAGE | RequestCode::POP_LITE_MESSAGE)
+fn is_long_poll(code: RequestCode) -> bool {
+    matches!(code, RequestCode::POP_MESSAGE | RequestCode::POP_LITE_MESSAGE | RequestCode::PULL_MESSAGE)
 }

@@ -1,0 +1,71 @@
+//! MQTT 3.1.1 and 5. A session lasts as long as its connection; the manual is `docs/mqtt.md`.
+//!
+//! - `connect`: from CONNECT to CONNACK; `clients`: who has which client id; `connection`: everything after that
+//! - `wire`: a socket's buffers; `decode`, `encode`: packets; `reason`: refusals in MQTT's terms
+//! - `publishing`: from PUBLISH to PUBACK; `mapping`: between packets and stored messages
+//! - `subscriptions`: those of one client; `feed`: those of one topic; `filters`: matching; `reader`: follows one queue;
+//!   `outbox`: what waits for a subscriber
+
+mod clients;
+mod connect;
+mod connection;
+mod decode;
+mod encode;
+mod feed;
+mod filters;
+mod mapping;
+mod outbox;
+mod publishing;
+mod reader;
+mod reason;
+mod subscriptions;
+mod wire;
+
+use std::sync::Arc;
+
+use daemon::tls::Socket;
+use frontend::budget::Budget;
+
+use crate::Config;
+use crate::server::Peer;
+
+/// What all MQTT connections share.
+pub struct Shared {
+    clients: clients::Clients,
+    feeds: feed::Feeds,
+    filter_bytes: Arc<Budget>,
+    /// Messages that wait for subscribers. They get half of `maxBufferedBytes`, so they cannot crowd out publishers.
+    queued: Arc<Budget>,
+    max_queued: usize,
+}
+
+impl Shared {
+    pub fn new(config: &Config, bytes: &Arc<Budget>) -> Shared {
+        let max_queued = config.max_buffered_bytes / 2;
+        Shared {
+            clients: clients::Clients::default(),
+            feeds: feed::Feeds::default(),
+            filter_bytes: Budget::new("mqttMaxFilterBytes", config.mqtt_max_filter_bytes),
+            queued: bytes.share("half of maxBufferedBytes", max_queued),
+            max_queued,
+        }
+    }
+
+    /// Says whether subscribers that are behind have to go, well before reading has to pause for everybody.
+    fn is_short_of_memory(&self) -> bool {
+        self.queued.used() > self.max_queued / 2
+    }
+
+    fn is_full(&self) -> bool {
+        self.queued.used() > self.max_queued
+    }
+}
+
+/// Serves one connection to its end.
+pub async fn serve(socket: Socket, peer: Peer) {
+    let mut wire = wire::Wire::new(socket, peer.bytes.clone());
+    if let Some(session) = Box::pin(connect::admit(&mut wire, &peer)).await {
+        connection::Connection::new(&mut wire, &peer, &session).run().await;
+    }
+    wire.close().await;
+}

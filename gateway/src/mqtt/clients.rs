@@ -1,0 +1,55 @@
+//! The connection that has each client id on this gateway. Every user has ids of its own, so none can push out another.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+/// User and client id.
+type Key = (String, Arc<str>);
+
+#[derive(Default)]
+pub struct Clients(Mutex<HashMap<Key, Arc<Signals>>>);
+
+#[derive(Default)]
+struct Signals {
+    taken_over: Notify,
+    released: Notify,
+}
+
+/// Holds a client id until it is dropped.
+pub struct Claim<'a> {
+    clients: &'a Clients,
+    key: Key,
+    signals: Arc<Signals>,
+}
+
+impl Clients {
+    /// Waits until the previous holder has stored its last messages and its will, which must not overtake newer ones.
+    pub async fn claim(&self, user: &str, id: Arc<str>) -> Claim<'_> {
+        let claim = Claim { clients: self, key: (user.to_owned(), id), signals: Arc::default() };
+        let previous = self.0.lock().insert(claim.key.clone(), claim.signals.clone());
+        if let Some(previous) = previous {
+            previous.taken_over.notify_one();
+            previous.released.notified().await;
+        }
+        claim
+    }
+}
+
+impl Claim<'_> {
+    pub async fn taken_over(&self) {
+        self.signals.taken_over.notified().await;
+    }
+}
+
+impl Drop for Claim<'_> {
+    fn drop(&mut self) {
+        let mut clients = self.clients.0.lock();
+        if clients.get(&self.key).is_some_and(|holder| Arc::ptr_eq(holder, &self.signals)) {
+            clients.remove(&self.key);
+        }
+        self.signals.released.notify_one();
+    }
+}

@@ -1,0 +1,105 @@
+//! Packets from clients. Those of MQTT 3.1.1 become their equals in MQTT 5, so the rest knows one kind. Pure.
+
+use mqtt_proto::v5::{self, ErrorV5, Packet};
+use mqtt_proto::{Error, PollHeader, v3};
+
+use super::reason::{Reason, Rejection, ensure};
+
+/// Bytes of a packet besides the payload of a PUBLISH.
+pub const MAX_CONTROL: usize = 128 << 10;
+const CONNECT: u8 = 1;
+const PUBLISH: u8 = 3;
+const PINGREQ: u8 = 12;
+const PINGRESP: u8 = 13;
+const DISCONNECT: u8 = 14;
+
+/// A whole packet, not yet decoded.
+pub struct Frame<'a> {
+    first: u8,
+    body: &'a [u8],
+    pub size: usize,
+}
+
+impl Frame<'_> {
+    /// Returns the first packet, or `None` while bytes are missing. Without `max_payload` it must be a CONNECT.
+    pub fn split(bytes: &[u8], max_payload: Option<usize>) -> Result<Option<Frame<'_>>, Rejection> {
+        let Some((&first, rest)) = bytes.split_first() else { return Ok(None) };
+        let is_in_turn = (first >> 4 == CONNECT) == max_payload.is_none();
+        ensure!(is_in_turn, PROTOCOL_ERROR, "the first packet, and only that, must be CONNECT");
+        let Some(last) = rest.iter().take(4).position(|byte| byte & 0x80 == 0) else {
+            ensure!(rest.len() < 4, MALFORMED, "the remaining length has more than four bytes");
+            return Ok(None);
+        };
+        let length =
+            rest[..=last].iter().rev().fold(0, |length, byte| length << 7 | usize::from(byte & 0x7F));
+        let size = 2 + last + length;
+        let limit = MAX_CONTROL + max_payload.filter(|_| first >> 4 == PUBLISH).unwrap_or(0);
+        ensure!(size <= limit, TOO_LARGE, "the packet has {size} bytes, the limit is {limit}");
+        Ok(bytes.get(2 + last..size).map(|body| Frame { first, body, size }))
+    }
+
+    /// Says whether a CONNECT asks for MQTT 5.
+    pub fn is_v5(&self) -> bool {
+        self.body.starts_with(b"\0\x04MQTT\x05")
+    }
+
+    pub fn decode(&self, is_v5: bool) -> Result<Packet, Rejection> {
+        let has_no_body = matches!((self.first >> 4, is_v5), (PINGREQ | PINGRESP, _) | (DISCONNECT, false));
+        ensure!(!has_no_body || self.body.is_empty(), MALFORMED, "this type of packet has no body");
+        match is_v5 {
+            true => self.read::<v5::Header>().map_err(rejection),
+            false => upgrade(self.read::<v3::Header>().map_err(|error| rejection(error.into()))?),
+        }
+    }
+
+    fn read<H: PollHeader>(&self) -> Result<H::Packet, H::Error> {
+        let (header, mut used) = (H::new_with(self.first, self.body.len() as u32, self.size as u32)?, 0);
+        let packet = match header.build_empty_packet() {
+            Some(packet) => packet,
+            None => header.decode_buffer(self.body, &mut used)?,
+        };
+        if used == self.body.len() { Ok(packet) } else { Err(Error::InvalidRemainingLength.into()) }
+    }
+}
+
+fn rejection(error: ErrorV5) -> Rejection {
+    let reason = match error {
+        ErrorV5::Common(Error::InvalidProtocol(..)) => Reason::VERSION,
+        ErrorV5::Common(Error::InvalidTopicName(_)) => Reason::TOPIC,
+        ErrorV5::Common(Error::InvalidTopicFilter(_)) => Reason::FILTER,
+        ErrorV5::InvalidPayloadFormat => Reason::PAYLOAD_FORMAT,
+        _ => Reason::MALFORMED,
+    };
+    reason.because(error)
+}
+
+fn upgrade(packet: v3::Packet) -> Result<Packet, Rejection> {
+    Ok(match packet {
+        v3::Packet::Connect(old) => Packet::Connect(v5::Connect {
+            clean_start: old.clean_session,
+            last_will: old.last_will.map(|will| v5::LastWill {
+                retain: will.retain,
+                ..v5::LastWill::new(will.qos, will.topic_name, will.message)
+            }),
+            username: old.username,
+            password: old.password,
+            ..v5::Connect::new(old.client_id, old.keep_alive)
+        }),
+        v3::Packet::Publish(old) => {
+            v5::Publish { retain: old.retain, ..v5::Publish::new(old.qos_pid, old.topic_name, old.payload) }
+                .into()
+        }
+        v3::Packet::Puback(id) => v5::Puback::new_success(id).into(),
+        v3::Packet::Subscribe(old) => {
+            let filters =
+                old.topics.into_iter().map(|(filter, qos)| (filter, v5::SubscriptionOptions::new(qos)));
+            v5::Subscribe::new(old.pid, filters.collect()).into()
+        }
+        v3::Packet::Unsubscribe(old) => v5::Unsubscribe::new(old.pid, old.topics).into(),
+        v3::Packet::Pingreq => Packet::Pingreq,
+        v3::Packet::Disconnect => v5::Disconnect::new_normal().into(),
+        other => {
+            return Err(Reason::PROTOCOL_ERROR.because(format_args!("unexpected {:?}", other.get_type())));
+        }
+    })
+}

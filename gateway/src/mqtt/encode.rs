@@ -1,0 +1,187 @@
+//! Packets for clients, appended to a buffer. The codec's own encoder would copy each payload for each subscriber. Pure.
+
+use super::outbox::Delivery;
+use super::reason::Rejection;
+
+/// Identifiers of MQTT 5's properties.
+pub mod property {
+    pub const PAYLOAD_FORMAT: u8 = 0x01;
+    pub const MESSAGE_EXPIRY: u8 = 0x02;
+    pub const CONTENT_TYPE: u8 = 0x03;
+    pub const RESPONSE_TOPIC: u8 = 0x08;
+    pub const CORRELATION_DATA: u8 = 0x09;
+    pub const SUBSCRIPTION_ID: u8 = 0x0B;
+    pub const SESSION_EXPIRY: u8 = 0x11;
+    pub const ASSIGNED_CLIENT_ID: u8 = 0x12;
+    pub const REASON_STRING: u8 = 0x1F;
+    pub const RECEIVE_MAXIMUM: u8 = 0x21;
+    pub const MAXIMUM_QOS: u8 = 0x24;
+    pub const RETAIN_AVAILABLE: u8 = 0x25;
+    pub const USER: u8 = 0x26;
+    pub const MAXIMUM_PACKET_SIZE: u8 = 0x27;
+    pub const SHARED_AVAILABLE: u8 = 0x2A;
+}
+
+pub const PINGRESP: [u8; 2] = [0xD0, 0];
+const CONNACK: u8 = 0x20;
+const PUBLISH: u8 = 0x30;
+const PUBACK: u8 = 0x40;
+const SUBACK: u8 = 0x90;
+const UNSUBACK: u8 = 0xB0;
+const DISCONNECT: u8 = 0xE0;
+/// Characters of a reason string.
+const MAX_WORDS: usize = 400;
+/// The most bytes that the fixed header and the length of the properties take.
+const FRAMING: usize = 9;
+
+/// Writes packets as one client has asked for them.
+#[derive(Clone, Copy)]
+pub struct Encoder {
+    pub is_v5: bool,
+    pub max_packet: usize,
+    /// Whether PUBACK and SUBACK may carry a reason string.
+    pub explains: bool,
+}
+
+impl Encoder {
+    pub fn accept(self, out: &mut Vec<u8>, assigned_id: Option<&str>, max_inflight: u16, max_packet: usize) {
+        use property::*;
+        let mut limits =
+            vec![SESSION_EXPIRY, 0, 0, 0, 0, MAXIMUM_QOS, 1, RETAIN_AVAILABLE, 0, SHARED_AVAILABLE, 0];
+        limits.push(RECEIVE_MAXIMUM);
+        limits.extend(max_inflight.to_be_bytes());
+        limits.push(MAXIMUM_PACKET_SIZE);
+        limits.extend((max_packet as u32).to_be_bytes());
+        if let Some(id) = assigned_id {
+            push_property(&mut limits, ASSIGNED_CLIENT_ID, id.as_bytes());
+        }
+        self.packet(out, CONNACK, &[0, 0], &limits, &[]);
+    }
+
+    pub fn reject(self, out: &mut Vec<u8>, why: &Rejection) {
+        let code = if self.is_v5 { Some(why.reason.0) } else { why.reason.in_v3_connack() };
+        if let Some(code) = code {
+            self.explained(out, CONNACK, &[0, code], Some(why), &[]);
+        }
+    }
+
+    /// Only MQTT 5 can be given a `why`.
+    pub fn puback(self, out: &mut Vec<u8>, id: u16, why: Option<&Rejection>) {
+        let [high, low] = id.to_be_bytes();
+        match why {
+            None => out.extend([PUBACK, 2, high, low]),
+            Some(why) => {
+                self.explained(out, PUBACK, &[high, low, why.reason.0], self.explains.then_some(why), &[])
+            }
+        }
+    }
+
+    pub fn suback(self, out: &mut Vec<u8>, id: u16, granted: &[Result<u8, Rejection>]) {
+        let failure = |why: &Rejection| if self.is_v5 { why.reason.in_suback() } else { 0x80 };
+        let codes: Vec<u8> =
+            granted.iter().map(|qos| qos.as_ref().map_or_else(failure, |qos| *qos)).collect();
+        let why = granted.iter().find_map(|qos| qos.as_ref().err()).filter(|_| self.explains);
+        self.explained(out, SUBACK, &id.to_be_bytes(), why, &codes);
+    }
+
+    pub fn unsuback(self, out: &mut Vec<u8>, id: u16, existed: &[bool]) {
+        let codes: Vec<u8> = existed.iter().map(|existed| if *existed { 0 } else { 0x11 }).collect();
+        self.packet(out, UNSUBACK, &id.to_be_bytes(), &[], if self.is_v5 { &codes } else { &[] });
+    }
+
+    pub fn disconnect(self, out: &mut Vec<u8>, why: &Rejection) {
+        if self.is_v5 {
+            self.explained(out, DISCONNECT, &[why.reason.0], Some(why), &[]);
+        }
+    }
+
+    /// Writes a PUBLISH up to its payload. Returns false, with nothing written, if it is too large for the client.
+    pub fn publish(
+        self,
+        out: &mut Vec<u8>,
+        delivery: &Delivery,
+        id: Option<u16>,
+        expiry_s: Option<u32>,
+    ) -> bool {
+        let (message, start, mut own) = (&delivery.message.content, out.len(), Vec::new());
+        if let Some(seconds) = expiry_s {
+            own.push(property::MESSAGE_EXPIRY);
+            own.extend(seconds.to_be_bytes());
+        }
+        for id in &delivery.subscription_ids {
+            own.push(property::SUBSCRIPTION_ID);
+            push_length(&mut own, *id as usize);
+        }
+        let properties = [&own[..], &message.properties];
+        out.push(PUBLISH | u8::from(id.is_some()) << 1);
+        let head = 2 + message.name.len() + id.map_or(0, |_| 2);
+        push_length(out, head + self.size_of(&properties) + message.payload.len());
+        push_string(out, message.name.as_bytes());
+        out.extend(id.into_iter().flat_map(u16::to_be_bytes));
+        self.push_properties(out, &properties);
+        let fits = out.len() - start + message.payload.len() <= self.max_packet;
+        if !fits {
+            out.truncate(start);
+        }
+        fits
+    }
+
+    fn explained(self, out: &mut Vec<u8>, first: u8, head: &[u8], why: Option<&Rejection>, tail: &[u8]) {
+        let mut properties = Vec::new();
+        if let Some(why) = why {
+            let words: String = why.words.chars().filter(|c| is_allowed(*c)).take(MAX_WORDS).collect();
+            push_property(&mut properties, property::REASON_STRING, words.as_bytes());
+        }
+        if FRAMING + head.len() + properties.len() + tail.len() > self.max_packet {
+            properties.clear();
+        }
+        self.packet(out, first, head, &properties, tail);
+    }
+
+    fn packet(self, out: &mut Vec<u8>, first: u8, head: &[u8], properties: &[u8], tail: &[u8]) {
+        out.push(first);
+        push_length(out, head.len() + self.size_of(&[properties]) + tail.len());
+        out.extend(head);
+        self.push_properties(out, &[properties]);
+        out.extend(tail);
+    }
+
+    fn size_of(self, properties: &[&[u8]]) -> usize {
+        let length: usize = properties.iter().map(|part| part.len()).sum();
+        if self.is_v5 { length + 1 + length.max(1).ilog2() as usize / 7 } else { 0 }
+    }
+
+    fn push_properties(self, out: &mut Vec<u8>, properties: &[&[u8]]) {
+        if self.is_v5 {
+            push_length(out, properties.iter().map(|part| part.len()).sum());
+            properties.iter().for_each(|part| out.extend(*part));
+        }
+    }
+}
+
+/// Says whether every client takes a string. Many hang up on control characters and noncharacters, as MQTT allows.
+pub fn is_text(text: &str) -> bool {
+    text.chars().all(is_allowed)
+}
+
+fn is_allowed(c: char) -> bool {
+    !(c.is_control() || matches!(c, '\u{FDD0}'..='\u{FDEF}') || c as u32 & 0xFFFE == 0xFFFE)
+}
+
+pub fn push_property(out: &mut Vec<u8>, id: u8, value: &[u8]) {
+    out.push(id);
+    push_string(out, value);
+}
+
+pub fn push_string(out: &mut Vec<u8>, bytes: &[u8]) {
+    out.extend((bytes.len() as u16).to_be_bytes());
+    out.extend(bytes);
+}
+
+fn push_length(out: &mut Vec<u8>, mut length: usize) {
+    while length > 0x7F {
+        out.push(length as u8 | 0x80);
+        length >>= 7;
+    }
+    out.push(length as u8);
+}

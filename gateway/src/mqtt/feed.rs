@@ -1,0 +1,147 @@
+//! A topic that has subscribers here: it is read once, for as long as any is left, and each message goes to all that match.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::{Arc, Weak};
+
+use bytes::Bytes;
+use frontend::cluster::metadata::{Topic, is_readable};
+use frontend::now_ms;
+use frontend::refusal::Refusal;
+use futures::future::join_all;
+use parking_lot::{Mutex, RwLock};
+use protocol::message::{Record, SYS_COMPRESSED};
+use tokio::sync::watch;
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::{Instant, sleep};
+
+use super::filters::Filters;
+use super::mapping::{Content, Envelope};
+use super::outbox::{Delivery, Message, Outbox};
+use super::reader::Reader;
+use crate::state::Gateway;
+
+#[derive(Default)]
+pub struct Feeds(Mutex<HashMap<String, Weak<Feed>>>);
+
+pub struct Feed {
+    pub audience: Arc<Audience>,
+    is_positioned: watch::Receiver<bool>,
+    task: AbortHandle,
+}
+
+/// The subscribers of a topic.
+pub struct Audience {
+    pub gateway: Arc<Gateway>,
+    pub topic: String,
+    pub filters: RwLock<Filters<Subscriber>>,
+}
+
+pub struct Subscriber {
+    pub outbox: Arc<Outbox>,
+    pub qos: u8,
+    pub no_local: bool,
+    pub id: Option<u32>,
+}
+
+impl Feed {
+    /// Returns a feed that will see every message stored from now on.
+    pub async fn open(gateway: &Arc<Gateway>, topic: &str) -> Result<Arc<Feed>, Refusal> {
+        let feed = Feed::find_or_start(gateway, topic, gateway.cluster.topic(topic).await?);
+        feed.is_positioned.clone().wait_for(|is| *is).await.map_err(Refusal::internal)?;
+        Ok(feed)
+    }
+
+    fn find_or_start(gateway: &Arc<Gateway>, topic: &str, route: Arc<Topic>) -> Arc<Feed> {
+        let mut feeds = gateway.mqtt.feeds.0.lock();
+        feeds.get(topic).and_then(Weak::upgrade).unwrap_or_else(|| {
+            let audience = Arc::new(Audience {
+                gateway: gateway.clone(),
+                topic: topic.to_owned(),
+                filters: RwLock::default(),
+            });
+            let (positioned, is_positioned) = watch::channel(false);
+            let task = tokio::spawn(follow(audience.clone(), route, positioned)).abort_handle();
+            let feed = Arc::new(Feed { audience, is_positioned, task });
+            feeds.insert(topic.to_owned(), Arc::downgrade(&feed));
+            feed
+        })
+    }
+}
+
+impl Drop for Feed {
+    fn drop(&mut self) {
+        self.task.abort();
+        let (mut feeds, topic) = (self.audience.gateway.mqtt.feeds.0.lock(), &self.audience.topic);
+        // A successor may have taken the place already.
+        if feeds.get(topic).is_some_and(|feed| feed.strong_count() == 0) {
+            feeds.remove(topic);
+        }
+    }
+}
+
+/// Keeps a reader on each queue that the topic has or gets.
+async fn follow(audience: Arc<Audience>, route: Arc<Topic>, positioned: watch::Sender<bool>) {
+    let (gateway, begun_ms, mut known) = (&audience.gateway, now_ms(), HashSet::new());
+    let mut discover = |route: &Topic| -> Vec<Reader> {
+        let new = queues(route).filter(|(broker, id)| known.insert((broker.to_string(), *id)));
+        new.map(|(broker, id)| Reader::new(audience.clone(), broker, id, begun_ms)).collect()
+    };
+    let first = join_all(discover(&route).into_iter().map(Reader::skip_to_end)).await;
+    let mut readers: JoinSet<()> = first.into_iter().map(Reader::run).collect();
+    positioned.send_replace(true);
+    loop {
+        sleep(gateway.config.metadata_refresh / 5).await;
+        if let Ok(route) = gateway.cluster.topic(&audience.topic).await {
+            discover(&route).into_iter().for_each(|reader| _ = readers.spawn(reader.run()));
+        }
+    }
+}
+
+/// Returns broker group and id of the queues that can be read.
+pub fn queues(route: &Topic) -> impl Iterator<Item = (&str, i32)> {
+    let readable = route.brokers.iter().filter(|broker| is_readable(broker));
+    readable.flat_map(|broker| (0..broker.read_queue_nums).map(|id| (&*broker.broker_name, id)))
+}
+
+/// Returns how many bytes a subscriber may be behind at the moment.
+pub fn backlog_limit(gateway: &Gateway) -> usize {
+    if gateway.mqtt.is_short_of_memory() { 0 } else { gateway.config.mqtt_max_queued_bytes }
+}
+
+impl Audience {
+    /// Hands a record, whose encoding is `bytes`, to each client once, however many of its filters match.
+    pub fn deliver(&self, record: &Record<'_>, bytes: &[u8]) -> Result<(), Refusal> {
+        let (envelope, filters) = (Envelope::read(&self.topic, record.properties), self.filters.read());
+        let mut matching = filters.matching(envelope.name);
+        matching
+            .retain(|subscriber| !subscriber.no_local || *subscriber.outbox.client_id != *envelope.publisher);
+        if matching.is_empty() {
+            return Ok(());
+        }
+        let damaged =
+            || Refusal::internal(format_args!("the body at offset {} is damaged", record.queue_offset));
+        let content =
+            Content::new(envelope.name, record.properties, payload(record, bytes).ok_or_else(damaged)?);
+        let _permit =
+            self.gateway.mqtt.queued.charge(content.size() + matching.len() * size_of::<Delivery>());
+        let (message, limit) =
+            (Arc::new(Message { content, read_at: Instant::now(), _permit }), backlog_limit(&self.gateway));
+        matching.sort_unstable_by_key(|subscriber| subscriber.outbox.serial);
+        for same in matching.chunk_by(|a, b| a.outbox.serial == b.outbox.serial) {
+            let qos = same.iter().fold(0, |qos, subscriber| subscriber.qos.max(qos)).min(envelope.qos);
+            let subscription_ids = same.iter().filter_map(|subscriber| subscriber.id).collect();
+            same[0].outbox.push(Delivery { message: message.clone(), qos, subscription_ids }, limit);
+        }
+        Ok(())
+    }
+}
+
+/// A copy, so that one waiting message does not keep a broker's whole answer in memory.
+fn payload(record: &Record<'_>, bytes: &[u8]) -> Option<Bytes> {
+    if record.sys_flag & SYS_COMPRESSED != 0 {
+        let inflated = client::message::read_records(bytes, "").messages.pop()?;
+        return inflated.damage.is_none().then_some(inflated.body);
+    }
+    // Java brokers store no checksum with the messages of a batch.
+    (record.body_crc == 0 || record.intact()).then(|| Bytes::copy_from_slice(record.body))
+}

@@ -1,0 +1,86 @@
+//! Topic filters as a tree of their levels, so that matching a name costs the same however many others there are. Pure.
+
+use std::collections::HashMap;
+use std::str::Split;
+
+/// Levels of a filter; it bounds the recursion here.
+pub const MAX_LEVELS: usize = 32;
+
+/// Holds one value per filter and subscriber.
+pub struct Filters<T> {
+    here: HashMap<u64, T>,
+    below: HashMap<Box<str>, Box<Filters<T>>>,
+}
+
+impl<T> Default for Filters<T> {
+    fn default() -> Self {
+        Filters { here: HashMap::new(), below: HashMap::new() }
+    }
+}
+
+impl<T> Filters<T> {
+    pub fn insert(&mut self, filter: &str, subscriber: u64, value: T) {
+        let node = filter.split('/').fold(self, |node, level| node.below.entry(level.into()).or_default());
+        node.here.insert(subscriber, value);
+    }
+
+    pub fn remove(&mut self, filter: &str, subscriber: u64) {
+        self.prune(filter.split('/'), subscriber);
+    }
+
+    /// Returns the values of all filters that match a name without wildcards.
+    pub fn matching(&self, name: &str) -> Vec<&T> {
+        let mut found = Vec::new();
+        self.collect(name.split('/'), &mut found);
+        found
+    }
+
+    /// Says whether nothing is left of this node.
+    fn prune(&mut self, mut levels: Split<'_, char>, subscriber: u64) -> bool {
+        match levels.next() {
+            None => _ = self.here.remove(&subscriber),
+            Some(level) => {
+                let is_empty = self.below.get_mut(level).is_some_and(|node| node.prune(levels, subscriber));
+                if is_empty {
+                    self.below.remove(level);
+                }
+            }
+        }
+        self.here.is_empty() && self.below.is_empty()
+    }
+
+    fn collect<'a>(&'a self, mut levels: Split<'_, char>, found: &mut Vec<&'a T>) {
+        if let Some(rest) = self.below.get("#") {
+            found.extend(rest.here.values());
+        }
+        let Some(level) = levels.next() else { return found.extend(self.here.values()) };
+        for node in [level, "+"].into_iter().filter_map(|level| self.below.get(level)) {
+            node.collect(levels.clone(), found);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn wildcards_match_as_specified_and_removed_filters_leave_nothing() {
+        let (all, mut filters) = (["a", "a/#", "a/+", "a/+/c", "a/b", "a/b/#"], Filters::default());
+        all.iter().for_each(|filter| filters.insert(filter, 1, *filter));
+        for (name, wanted) in [
+            ("a", "a a/#"),
+            ("a/", "a/# a/+"),
+            ("a/b", "a/# a/+ a/b a/b/#"),
+            ("a//c", "a/# a/+/c"),
+            ("a/b/c/d", "a/# a/b/#"),
+            ("ab", ""),
+        ] {
+            let mut found: Vec<_> = filters.matching(name).into_iter().copied().collect();
+            found.sort_unstable();
+            assert_eq!(found.join(" "), wanted, "{name}");
+        }
+        all.iter().for_each(|filter| filters.remove(filter, 1));
+        assert!(filters.below.is_empty());
+    }
+}

@@ -1,0 +1,135 @@
+//! The messages that wait for one subscriber. Nobody waits for a slow one: it is cut off, so it never has a silent gap.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use bytes::Bytes;
+use frontend::budget::Permit;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+use super::mapping::Content;
+
+/// A subscriber that is less far behind is not slow, however large the burst.
+pub const GRACE: Duration = Duration::from_secs(1);
+/// Entries that an empty queue keeps room for.
+const IDLE_CAPACITY: usize = 16;
+
+/// One copy serves all subscribers.
+pub struct Message {
+    pub content: Content,
+    pub read_at: Instant,
+    pub _permit: Permit,
+}
+
+pub struct Delivery {
+    pub message: Arc<Message>,
+    pub qos: u8,
+    pub subscription_ids: Vec<u32>,
+}
+
+impl Delivery {
+    /// Returns the payload, which stays in the budget until it is written.
+    pub fn into_payload(self) -> Bytes {
+        Bytes::from_owner(self)
+    }
+}
+
+impl AsRef<[u8]> for Delivery {
+    fn as_ref(&self) -> &[u8] {
+        &self.message.content.payload
+    }
+}
+
+pub struct Outbox {
+    pub serial: u64,
+    pub client_id: Arc<str>,
+    /// Notified when it stops being empty, and when it is cut off.
+    pub changed: Notify,
+    queue: Mutex<Queue>,
+}
+
+#[derive(Default)]
+struct Queue {
+    deliveries: VecDeque<Delivery>,
+    bytes: usize,
+    is_cut_off: bool,
+}
+
+impl Outbox {
+    pub fn new(client_id: Arc<str>) -> Arc<Outbox> {
+        static NEXT: AtomicU64 = AtomicU64::new(0);
+        Arc::new(Outbox {
+            serial: NEXT.fetch_add(1, Relaxed),
+            client_id,
+            changed: Notify::new(),
+            queue: Mutex::default(),
+        })
+    }
+
+    pub fn push(&self, delivery: Delivery, limit: usize) {
+        let mut queue = self.queue.lock();
+        queue.enforce(limit, delivery.message.read_at);
+        if queue.deliveries.is_empty() {
+            self.changed.notify_one();
+        }
+        if !queue.is_cut_off {
+            queue.bytes += delivery.message.content.size();
+            queue.deliveries.push_back(delivery);
+        }
+    }
+
+    /// Returns the next delivery, unless it needs room in a window that has none.
+    pub fn pop(&self, has_room: bool) -> Option<Delivery> {
+        let mut queue = self.queue.lock();
+        let delivery = queue.deliveries.pop_front_if(|next| has_room || next.qos == 0)?;
+        queue.bytes -= delivery.message.content.size();
+        if queue.deliveries.is_empty() {
+            queue.deliveries.shrink_to(IDLE_CAPACITY);
+        }
+        Some(delivery)
+    }
+
+    /// Cuts the subscriber off if it is too far behind.
+    pub fn enforce(&self, limit: usize, now: Instant) {
+        self.queue.lock().enforce(limit, now);
+    }
+
+    pub fn is_cut_off(&self) -> bool {
+        self.queue.lock().is_cut_off
+    }
+}
+
+impl Queue {
+    fn enforce(&mut self, limit: usize, now: Instant) {
+        if self.bytes > limit
+            && self.deliveries.front().is_some_and(|oldest| now - oldest.message.read_at > GRACE)
+        {
+            *self = Queue { is_cut_off: true, ..Queue::default() };
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use frontend::budget::Budget;
+
+    use super::*;
+
+    #[test]
+    fn only_a_backlog_that_is_both_large_and_old_is_cut_off_and_nothing_follows_the_gap() {
+        let (outbox, budget, start) = (Outbox::new("a".into()), Budget::new("", 0), Instant::now());
+        let steps = [(0, 0, 1), (1, 0, 2), (60, 1 << 20, 3), (60, 0, 0), (60, 1 << 20, 0)];
+        for (seconds, limit, held) in steps {
+            let read_at = start + Duration::from_secs(seconds);
+            let message =
+                Arc::new(Message { content: Content::default(), read_at, _permit: budget.charge(1) });
+            outbox.push(Delivery { message, qos: 0, subscription_ids: Vec::new() }, limit);
+            assert_eq!((budget.used(), outbox.is_cut_off()), (held, held == 0));
+        }
+    }
+}

@@ -1,0 +1,108 @@
+//! One client's messages on their way to the brokers. They go in rounds: whatever has arrived, as one batch per topic name.
+//! A round begins when the one before has ended, so a repeated send never lands behind a newer message.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use frontend::budget::Permit;
+use futures::future::{BoxFuture, join_all};
+use mqtt_proto::TopicName;
+
+use super::mapping::topic_of;
+use super::reason::Rejection;
+use crate::Protocol;
+use crate::message::Outgoing;
+use crate::state::Gateway;
+
+/// The size of a round, unless one message is larger. With as much waiting, the client is not read.
+const ROUND_BYTES: usize = 128 << 10;
+/// What a message takes besides its body and properties, here and in the log.
+const OVERHEAD: usize = 512;
+
+/// A packet id, if the client waits for a PUBACK, and what became of the message.
+pub type Outcome = (Option<u16>, Result<(), Rejection>);
+
+pub struct Accepted {
+    pub name: TopicName,
+    pub message: Outgoing,
+    pub permit: Permit,
+}
+
+/// A rejected message waits too, because PUBACKs must keep their order.
+struct Waiting {
+    id: Option<u16>,
+    verdict: Result<Accepted, Rejection>,
+    size: usize,
+}
+
+pub struct Publishing<'a> {
+    gateway: &'a Gateway,
+    waiting: VecDeque<Waiting>,
+    waiting_bytes: usize,
+    round: Option<BoxFuture<'a, Vec<Outcome>>>,
+}
+
+pub fn size_of(message: &Outgoing) -> usize {
+    message.body.len() + message.properties.len() + OVERHEAD
+}
+
+impl<'a> Publishing<'a> {
+    pub fn new(gateway: &'a Gateway) -> Publishing<'a> {
+        Publishing { gateway, waiting: VecDeque::new(), waiting_bytes: 0, round: None }
+    }
+
+    pub fn push(&mut self, id: Option<u16>, verdict: Result<Accepted, Rejection>) {
+        let size = verdict.as_ref().map_or(OVERHEAD, |accepted| size_of(&accepted.message));
+        self.waiting_bytes += size;
+        self.waiting.push_back(Waiting { id, verdict, size });
+    }
+
+    pub fn is_full(&self) -> bool {
+        self.waiting_bytes >= ROUND_BYTES
+    }
+
+    /// Returns the outcomes of the next round in the order of arrival; `None` if nothing waits. Safe to cancel.
+    pub async fn next(&mut self) -> Option<Vec<Outcome>> {
+        self.begin();
+        let outcomes = self.round.as_mut()?.await;
+        self.round = None;
+        Some(outcomes)
+    }
+
+    /// Begins a round if one is due, which makes room for more messages.
+    pub fn begin(&mut self) {
+        if self.round.is_some() || self.waiting.is_empty() {
+            return;
+        }
+        let (limit, mut bytes, mut round) =
+            (ROUND_BYTES.min(self.gateway.config.max_message_size), 0, Vec::new());
+        while let Some(next) = self.waiting.pop_front_if(|next| bytes == 0 || bytes + next.size <= limit) {
+            bytes += next.size;
+            round.push(next);
+        }
+        self.waiting_bytes -= bytes;
+        self.waiting.shrink_to_fit();
+        self.round = Some(Box::pin(store(self.gateway, round)));
+    }
+}
+
+async fn store(gateway: &Gateway, round: Vec<Waiting>) -> Vec<Outcome> {
+    let (mut outcomes, mut permits) = (Vec::with_capacity(round.len()), Vec::with_capacity(round.len()));
+    let mut batches: BTreeMap<TopicName, (Vec<usize>, Vec<Outgoing>)> = BTreeMap::new();
+    for (place, Waiting { id, verdict, .. }) in round.into_iter().enumerate() {
+        let joined = verdict.map(|Accepted { name, message, permit }| {
+            let (places, messages) = batches.entry(name).or_default();
+            places.push(place);
+            messages.push(message);
+            permits.push(permit);
+        });
+        outcomes.push((id, joined));
+    }
+    let sends = batches.into_iter().map(|(name, (places, messages))| async move {
+        let sent = gateway.send(Protocol::Mqtt, topic_of(&name), Some(&name), &messages).await;
+        (places, sent.map_err(|refusal| Rejection::about(topic_of(&name), refusal)))
+    });
+    for (places, sent) in join_all(sends).await {
+        places.into_iter().for_each(|place| outcomes[place].1 = sent.clone());
+    }
+    outcomes
+}

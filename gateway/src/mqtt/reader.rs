@@ -1,0 +1,163 @@
+//! Follows one queue at whoever is its master. The position lives only here; brokers keep no offset for it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use frontend::cluster::PATIENCE;
+use frontend::cluster::server::Request;
+use frontend::now_ms;
+use frontend::receipt::record_at;
+use frontend::refusal::{Code, Refusal};
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::requests::{DecodeExt, Fields, PULL_SUBSCRIPTION, PULL_SUSPEND, PullMessage, PullMessageReply};
+use remoting::Response;
+use tokio::time::{Instant, sleep};
+
+use super::feed::{Audience, queues};
+use crate::Protocol;
+
+/// Every broker has this group, also where groups are not created automatically.
+const GROUP: &str = "TOOLS_CONSUMER";
+const LONG_POLL: Duration = Duration::from_secs(15);
+const BATCH: i32 = 256;
+/// How far a broker's clock may be behind ours. A queue that is entered by time is read from so much earlier.
+const CLOCK_SKEW_MS: i64 = 10_000;
+/// The pause while memory is full, or after an answer without messages.
+const BREATH: Duration = Duration::from_millis(10);
+/// The pause after a refusal.
+const REST: Duration = Duration::from_millis(500);
+
+pub struct Reader {
+    audience: Arc<Audience>,
+    broker: String,
+    queue_id: i32,
+    /// `None` while it has to be looked up by time.
+    offset: Option<i64>,
+    /// Whatever was stored before this time has been delivered or is not wanted.
+    complete_ms: i64,
+}
+
+impl Reader {
+    pub fn new(audience: Arc<Audience>, broker: &str, queue_id: i32, since_ms: i64) -> Reader {
+        Reader { audience, broker: broker.to_owned(), queue_id, offset: None, complete_ms: since_ms }
+    }
+
+    /// A group without a master does not keep clients from subscribing: its queues are entered by time later.
+    pub async fn skip_to_end(mut self) -> Reader {
+        self.offset = self.ask_offset(RequestCode::GET_MAX_OFFSET, &[]).await.ok();
+        self
+    }
+
+    pub async fn run(mut self) {
+        loop {
+            let Err(refusal) = self.step().await else { continue };
+            match refusal.code {
+                // If it is created again, its offsets start over.
+                Code::TopicNotFound => self.offset = None,
+                Code::ProxyTimeout => {}
+                _ => self.report(&refusal),
+            }
+            sleep(REST).await;
+            while !self.is_routed().await {
+                sleep(self.audience.gateway.config.metadata_refresh).await;
+            }
+        }
+    }
+
+    async fn step(&mut self) -> Result<(), Refusal> {
+        let Some(offset) = self.offset else {
+            let since = (self.complete_ms - CLOCK_SKEW_MS).to_string();
+            self.offset = Some(
+                self.ask_offset(RequestCode::SEARCH_OFFSET_BY_TIMESTAMP, &[("timestamp", &since)]).await?,
+            );
+            return Ok(());
+        };
+        let asked_ms = now_ms();
+        let response = self.pull(offset).await?;
+        let reply = PullMessageReply::decode(&response.fields()).map_err(|_| Refusal::of(&response))?;
+        let next = reply.next_begin_offset;
+        match response.code {
+            ResponseCode::SUCCESS => self.deliver(&response.body).await?,
+            ResponseCode::PULL_NOT_FOUND | ResponseCode::PULL_RETRY_IMMEDIATELY => sleep(BREATH).await,
+            // The master has lost the end of its log. What it has stored since lies before our offset.
+            ResponseCode::PULL_OFFSET_MOVED if offset > reply.max_offset => {
+                self.offset = None;
+                return Err(Refusal::internal(format_args!("the queue now ends before offset {offset}")));
+            }
+            ResponseCode::PULL_OFFSET_MOVED => {
+                self.offset = Some(next);
+                return Err(Refusal::internal(format_args!("offset {offset} is gone, continuing at {next}")));
+            }
+            _ => return Err(Refusal::of(&response)),
+        }
+        self.offset = Some(next);
+        if next >= reply.max_offset {
+            self.complete_ms = asked_ms;
+        }
+        Ok(())
+    }
+
+    async fn deliver(&mut self, mut records: &[u8]) -> Result<(), Refusal> {
+        while !records.is_empty() {
+            while self.audience.gateway.mqtt.is_full() {
+                sleep(BREATH).await;
+            }
+            let record = record_at(records, 0)?;
+            let (bytes, rest) = records.split_at(record.total_size);
+            if let Err(refusal) = self.audience.deliver(&record, bytes) {
+                self.report(&refusal);
+            }
+            (records, self.offset) = (rest, Some(record.queue_offset + 1));
+        }
+        Ok(())
+    }
+
+    async fn pull(&self, offset: i64) -> Result<Response, Refusal> {
+        let fields = PullMessage {
+            consumer_group: GROUP.into(),
+            topic: self.audience.topic.as_str().into(),
+            queue_id: self.queue_id,
+            queue_offset: offset,
+            max_msg_nums: BATCH,
+            sys_flag: PULL_SUBSCRIPTION | PULL_SUSPEND,
+            commit_offset: 0,
+            suspend_timeout_millis: LONG_POLL.as_millis() as i64,
+            subscription: Some("*".into()),
+            sub_version: 0,
+            expression_type: None,
+            max_msg_bytes: None,
+            lite_topic: None,
+        };
+        let (cluster, request) =
+            (&self.audience.gateway.cluster, Request::new(RequestCode::PULL_MESSAGE, &fields));
+        let mut backoff = cluster.backoff(Instant::now() + LONG_POLL);
+        loop {
+            match cluster.attempt(&self.broker, request, Instant::now() + LONG_POLL + 2 * PATIENCE).await {
+                Ok(response) => return Ok(response),
+                Err(failure) => backoff.after(failure).await?,
+            }
+        }
+    }
+
+    async fn ask_offset(&self, code: RequestCode, more: &[(&str, &str)]) -> Result<i64, Refusal> {
+        let id = self.queue_id.to_string();
+        let fields = Fields(&[("topic", &self.audience.topic), ("queueId", &id)]);
+        let request = Request { more, ..Request::new(code, &fields) };
+        let response =
+            self.audience.gateway.cluster.insist(&self.broker, request, Instant::now() + PATIENCE).await?;
+        let offset = response.field("offset").and_then(|offset| offset.parse().ok());
+        offset.ok_or_else(|| Refusal::internal("the broker sent no offset"))
+    }
+
+    async fn is_routed(&self) -> bool {
+        let route = self.audience.gateway.cluster.topic(&self.audience.topic).await;
+        route.is_ok_and(|route| queues(&route).any(|queue| queue == (&*self.broker, self.queue_id)))
+    }
+
+    fn report(&self, refusal: &Refusal) {
+        let Reader { audience, broker, queue_id, .. } = self;
+        let what =
+            format_args!("a read of {} at {broker}, queue {queue_id}: {}", audience.topic, refusal.message);
+        audience.gateway.counters(Protocol::Mqtt).refuse("unreadable", what);
+    }
+}

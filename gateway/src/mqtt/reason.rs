@@ -1,0 +1,106 @@
+//! Why a client is refused or disconnected, as MQTT 5 says it. Pure.
+
+use std::fmt::Display;
+
+use frontend::refusal::{Code, Refusal};
+
+/// A reason code, and its label in metrics.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Reason(pub u8, pub &'static str);
+
+impl Reason {
+    pub const MALFORMED: Reason = Reason(0x81, "malformed");
+    pub const PROTOCOL_ERROR: Reason = Reason(0x82, "protocol_error");
+    pub const KEPT_SESSION: Reason = Reason(0x83, "kept_session");
+    pub const PROPERTIES: Reason = Reason(0x83, "properties");
+    pub const VERSION: Reason = Reason(0x84, "version");
+    pub const CLIENT_ID: Reason = Reason(0x85, "client_id");
+    pub const LOGIN: Reason = Reason(0x86, "login");
+    pub const NOT_AUTHORIZED: Reason = Reason(0x87, "not_authorized");
+    pub const UNAVAILABLE: Reason = Reason(0x89, "unavailable");
+    pub const SHUTTING_DOWN: Reason = Reason(0x8B, "shutting_down");
+    pub const AUTH_METHOD: Reason = Reason(0x8C, "auth_method");
+    pub const KEEP_ALIVE: Reason = Reason(0x8D, "keep_alive");
+    pub const TAKEN_OVER: Reason = Reason(0x8E, "taken_over");
+    pub const FILTER: Reason = Reason(0x8F, "filter");
+    pub const TOPIC: Reason = Reason(0x90, "topic");
+    pub const TOPIC_ALIAS: Reason = Reason(0x94, "topic_alias");
+    pub const TOO_LARGE: Reason = Reason(0x95, "too_large");
+    pub const QUOTA: Reason = Reason(0x97, "quota");
+    pub const SLOW_SUBSCRIBER: Reason = Reason(0x97, "slow_subscriber");
+    pub const PAYLOAD_FORMAT: Reason = Reason(0x99, "payload_format");
+    pub const RETAIN: Reason = Reason(0x9A, "retain");
+    pub const QOS_2: Reason = Reason(0x9B, "qos_2");
+    pub const SHARED_SUBSCRIPTION: Reason = Reason(0x9E, "shared_subscription");
+
+    pub fn because(self, words: impl Display) -> Rejection {
+        Rejection { reason: self, words: words.to_string() }
+    }
+
+    /// Says whether a PUBACK may carry it. A passing failure gets none, so that the client keeps the message.
+    pub fn fits_puback(self) -> bool {
+        matches!(self, Reason::PROPERTIES | Reason::NOT_AUTHORIZED | Reason::TOPIC)
+    }
+
+    pub fn in_suback(self) -> u8 {
+        match self {
+            Reason::TOPIC => Reason::FILTER.0,
+            Reason::UNAVAILABLE => 0x80,
+            other => other.0,
+        }
+    }
+
+    /// Where MQTT 3.1.1 has no return code, it prescribes closing without a CONNACK.
+    pub fn in_v3_connack(self) -> Option<u8> {
+        match self {
+            Reason::VERSION => Some(1),
+            Reason::CLIENT_ID => Some(2),
+            Reason::UNAVAILABLE | Reason::QUOTA => Some(3),
+            Reason::LOGIN => Some(4),
+            Reason::NOT_AUTHORIZED => Some(5),
+            _ => None,
+        }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Rejection {
+    pub reason: Reason,
+    pub words: String,
+}
+
+impl Rejection {
+    /// As [`From`], for a call to the cluster about a topic.
+    pub fn about(topic: &str, refusal: Refusal) -> Rejection {
+        match refusal.code {
+            Code::TopicNotFound => {
+                Reason::TOPIC.because(format_args!("topic {topic} does not exist; create it first"))
+            }
+            _ => Reason::UNAVAILABLE.because(format_args!("topic {topic}: {}", refusal.message)),
+        }
+    }
+}
+
+impl From<Refusal> for Rejection {
+    fn from(refusal: Refusal) -> Rejection {
+        let reason = match refusal.code {
+            Code::Unauthorized => Reason::LOGIN,
+            Code::Forbidden => Reason::NOT_AUTHORIZED,
+            Code::IllegalTopic => Reason::TOPIC,
+            Code::IllegalMessagePropertyKey | Code::MessagePropertiesTooLarge => Reason::PROPERTIES,
+            Code::TooManyRequests => Reason::QUOTA,
+            _ => Reason::UNAVAILABLE,
+        };
+        Rejection { reason, words: refusal.message }
+    }
+}
+
+/// Rejects unless a condition holds; the words are formatted only then.
+macro_rules! ensure {
+    ($holds:expr, $reason:ident, $($words:tt)+) => {
+        if !$holds {
+            return Err($crate::mqtt::reason::Reason::$reason.because(format_args!($($words)+)));
+        }
+    };
+}
+pub(crate) use ensure;

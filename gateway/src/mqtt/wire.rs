@@ -1,0 +1,139 @@
+//! A socket with what was read and what is to be written. An idle one holds no buffer.
+
+use std::collections::VecDeque;
+use std::io::{self, ErrorKind};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::{Buf, Bytes};
+use daemon::tls::Socket;
+use frontend::budget::{Budget, Permit};
+use frontend::refusal::Refusal;
+use tokio::io::{AsyncWriteExt, copy, sink};
+use tokio::time::{Instant, timeout};
+
+const READ_SIZE: usize = 16 << 10;
+/// How long a client gets to read the last packets. Closing on unread input would reset the connection and lose them.
+const LINGER: Duration = Duration::from_secs(2);
+
+pub struct Wire {
+    pub socket: Socket,
+    input: Vec<u8>,
+    consumed: usize,
+    budget: Arc<Budget>,
+    input_permit: Option<Permit>,
+    /// Written before `out`.
+    sealed: VecDeque<Bytes>,
+    sealed_bytes: usize,
+    /// Packets are appended here.
+    pub out: Vec<u8>,
+    blocked_since: Option<Instant>,
+}
+
+impl Wire {
+    pub fn new(socket: Socket, budget: Arc<Budget>) -> Wire {
+        let (input, sealed, out) = Default::default();
+        Wire {
+            socket,
+            input,
+            consumed: 0,
+            budget,
+            input_permit: None,
+            sealed,
+            sealed_bytes: 0,
+            out,
+            blocked_since: None,
+        }
+    }
+
+    /// Reads what has arrived; the end of the stream is an error.
+    pub fn read(&mut self) -> io::Result<()> {
+        let mut buffer = [0; READ_SIZE];
+        match self.socket.try_read(&mut buffer) {
+            Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
+            Ok(bytes) => {
+                self.input.drain(..std::mem::take(&mut self.consumed));
+                self.input.extend(&buffer[..bytes]);
+            }
+            Err(error) if error.kind() == ErrorKind::WouldBlock => {}
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
+    pub fn input(&self) -> &[u8] {
+        &self.input[self.consumed..]
+    }
+
+    pub fn consume(&mut self, bytes: usize) {
+        self.consumed += bytes;
+        if self.input().is_empty() || bytes > READ_SIZE {
+            (self.input, self.consumed, self.input_permit) = (self.input().to_vec(), 0, None);
+        }
+    }
+
+    /// Counts the start of a packet in the budget: what has arrived, since announcing a length costs a client nothing.
+    pub fn hold_input(&mut self) -> Result<(), Refusal> {
+        self.input_permit = None;
+        if !self.input.is_empty() {
+            self.input_permit = Some(self.budget.take(self.input.capacity())?);
+        }
+        Ok(())
+    }
+
+    /// Appends bytes without copying them.
+    pub fn share(&mut self, bytes: Bytes) {
+        self.seal();
+        self.sealed_bytes += bytes.len();
+        self.sealed.push_back(bytes);
+    }
+
+    pub fn unwritten(&self) -> usize {
+        self.sealed_bytes + self.out.len()
+    }
+
+    /// Writes as much as the socket takes.
+    pub fn write(&mut self) -> io::Result<()> {
+        loop {
+            if self.sealed.is_empty() {
+                self.seal();
+            }
+            let Some(front) = self.sealed.front_mut() else { return Ok(()) };
+            let written = match self.socket.try_write(front) {
+                Err(error) if error.kind() == ErrorKind::WouldBlock => {
+                    self.blocked_since.get_or_insert_with(Instant::now);
+                    return Ok(());
+                }
+                written => written?,
+            };
+            front.advance(written);
+            self.sealed_bytes -= written;
+            self.blocked_since = None;
+            self.sealed.pop_front_if(|front| front.is_empty());
+        }
+    }
+
+    /// Returns for how long the socket has taken nothing of what waits.
+    pub fn stalled_for(&self) -> Duration {
+        self.blocked_since.map_or(Duration::ZERO, |since| since.elapsed())
+    }
+
+    pub async fn close(&mut self) {
+        let closing = async {
+            while self.unwritten() > 0 {
+                self.socket.writable().await?;
+                self.write()?;
+            }
+            self.socket.shutdown().await?;
+            copy(&mut self.socket, &mut sink()).await
+        };
+        let _ = timeout(LINGER, closing).await;
+    }
+
+    fn seal(&mut self) {
+        if !self.out.is_empty() {
+            self.sealed_bytes += self.out.len();
+            self.sealed.push_back(std::mem::take(&mut self.out).into());
+        }
+    }
+}
