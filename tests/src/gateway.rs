@@ -24,7 +24,8 @@ impl Gateway {
         let ports = [9910, 9911, 9912, 9913, 9776].map(|port| port + slot.offset);
         let [mqtt, mqtt_tls, amqp, amqp_tls, health] = ports;
         let keys = ["mqttPort", "mqttTlsPort", "amqpPort", "amqpTlsPort", "healthPort"];
-        let mut pairs: Vec<_> = keys.into_iter().zip(ports).map(|(key, port)| (key.to_owned(), port.to_string())).collect();
+        let mut pairs: Vec<_> =
+            keys.into_iter().zip(ports).map(|(key, port)| (key.to_owned(), port.to_string())).collect();
         let own = [("namesrvAddr", name_server), ("bindAddress", "127.0.0.1")];
         pairs.extend(own.iter().chain(settings).map(|&(key, value)| (key.to_owned(), value.to_owned())));
         let server = Server::new(folder.path(), "gateway", Program::Gateway, [mqtt, health], None, &pairs);

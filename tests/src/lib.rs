@@ -13,6 +13,7 @@
 //! | `waiting` | delayed messages, retries and transactions outlive killed brokers, and there may be very many of them |
 //! | `cluster` | clusters as a user has them, from the manifest to a clean stop |
 //! | `migrate` | a Java cluster is replaced under load, and no client notices |
+//! | `mqtt` | the gateway serves MQTT clients, and loses nothing that it acknowledged |
 //! | `released` | what released versions understood and stored |
 //! | `clients` | the official Java clients, unmodified |
 //! | `security` | TLS and rights keep out whom they should, and change under load without a failed send |
