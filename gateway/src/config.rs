@@ -68,6 +68,8 @@ pub struct Config {
     pub tls: daemon::tls::Config,
     /// `aclMode`, `innerUserFile` and the like, as for brokers.
     pub access: daemon::access::Settings,
+    /// `amqp*`.
+    pub amqp: crate::amqp::Config,
     /// Settings that were given but do not exist.
     pub unknown: Vec<UnknownKey>,
 }
@@ -116,6 +118,7 @@ impl Config {
             shutdown_timeout: read.duration("shutdownTimeoutMillis", Milliseconds, 30_000, 0..=600_000),
             tls: daemon::tls::Config::read(&mut read),
             access: daemon::access::Settings::read(&mut read),
+            amqp: crate::amqp::Config::read(&mut read),
             unknown: Vec::new(),
         };
         let has_port =
@@ -158,7 +161,7 @@ impl Config {
             ("shutdownDelayMillis", self.shutdown_delay.as_millis().to_string()),
             ("shutdownTimeoutMillis", self.shutdown_timeout.as_millis().to_string()),
         ];
-        let pairs = own.into_iter().chain(self.access.to_properties());
+        let pairs = own.into_iter().chain(self.amqp.to_properties()).chain(self.access.to_properties());
         pairs.map(|(key, value)| (key.to_owned(), value)).chain(self.tls.to_properties()).collect()
     }
 }

@@ -78,6 +78,7 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
         .map_err(RunError::Access)?;
     access.register(&metrics);
     let gateway = Gateway::new(config, &tls, access.clone());
+    crate::amqp::register(&metrics, &gateway);
     metrics::register(&metrics, &gateway);
 
     // Dropped, and with it aborted, when this function returns.

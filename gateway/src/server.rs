@@ -77,6 +77,7 @@ impl Peer {
 pub async fn serve(listeners: Vec<Listener>, gateway: Arc<Gateway>) {
     join_all(listeners.into_iter().map(|listener| listen(listener, &gateway))).await;
     gateway.stopping.wait().await;
+    let _ = timeout(frontend::cluster::PATIENCE, gateway.amqp.finished()).await;
 }
 
 async fn listen(Listener { socket, protocol, requires_tls }: Listener, gateway: &Arc<Gateway>) {
@@ -136,7 +137,7 @@ async fn admit(
     match protocol {
         Protocol::Mqtt => Box::pin(crate::mqtt::serve(socket, peer)).await,
 
-        Protocol::Amqp => drop((socket, peer)),
+        Protocol::Amqp => Box::pin(crate::amqp::serve(socket, peer)).await,
     }
     open.fetch_sub(1, Relaxed);
 }

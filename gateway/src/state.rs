@@ -17,6 +17,7 @@ use crate::{Config, Protocol};
 
 pub struct Gateway {
     pub config: Config,
+    pub amqp: crate::amqp::Shared,
     pub cluster: Arc<Cluster>,
     pub rights: Rights,
     pub mqtt: crate::mqtt::Shared,
@@ -36,6 +37,7 @@ impl Gateway {
         let caching = Caching { refresh: config.metadata_refresh, capacity: config.max_cached_names };
         let bytes = Budget::new("maxBufferedBytes", config.max_buffered_bytes);
         Arc::new(Gateway {
+            amqp: crate::amqp::Shared::new(&bytes, config.max_buffered_bytes),
             cluster: Arc::new(Cluster::new(&config.name_servers, caching, options)),
             rights: Rights::new(caching, access),
             acceptor: tls.acceptor(Port::Main),

@@ -206,5 +206,11 @@ impl Server {
 }
 
 fn is_long_poll(code: RequestCode) -> bool {
-    matches!(code, RequestCode::POP_MESSAGE | RequestCode::POP_LITE_MESSAGE | RequestCode::PULL_MESSAGE)
+    matches!(
+        code,
+        RequestCode::POP_MESSAGE
+            | RequestCode::POP_LITE_MESSAGE
+            | RequestCode::NOTIFICATION
+            | RequestCode::PULL_MESSAGE
+    )
 }

@@ -1,0 +1,147 @@
+//! One client's socket: reading, writing, heartbeats and the end.
+
+use std::io;
+use std::pin::pin;
+use std::time::Duration;
+
+use bytes::{Buf, Bytes, BytesMut};
+use daemon::tls::Socket;
+use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::sync::mpsc::unbounded_channel;
+use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep_until, timeout};
+
+use super::endpoint::{Endpoint, Limits};
+use super::error::{Condition, Error};
+use super::frame;
+use super::handshake::{Handshake, Opened};
+use super::links::Links;
+use super::sender::Sender;
+use crate::server::Peer;
+
+const READ_SIZE: usize = 8 << 10;
+/// A peer that leaves this much unread is not read either.
+const MAX_UNWRITTEN: usize = 1 << 20;
+/// How long a peer gets to read our last words.
+const GOODBYE: Duration = Duration::from_secs(5);
+
+/// Serves a connection until it ends.
+pub async fn serve(mut socket: Socket, peer: Peer) {
+    let (mut input, mut output) = (BytesMut::new(), Vec::new());
+    let handshake = Handshake { socket: &mut socket, peer: &peer, input: &mut input, output: &mut output };
+    let opened = tokio::select! {
+        opened = Box::pin(handshake.run()) => opened,
+        () = peer.dismissed() => return,
+    };
+    if let Ok(opened) = opened {
+        output = converse(&mut socket, &peer, opened, input, output).await;
+    }
+    let goodbye = async {
+        socket.write_all(&output).await?;
+        socket.shutdown().await?;
+        // Closing with unread input would reset the connection, and could discard what was just written.
+        tokio::io::copy(&mut socket, &mut tokio::io::sink()).await
+    };
+    let _ = timeout(GOODBYE, goodbye).await;
+}
+
+/// Returns what is still to be written.
+async fn converse(
+    socket: &mut Socket,
+    peer: &Peer,
+    opened: Opened,
+    mut input: BytesMut,
+    output: Vec<u8>,
+) -> Vec<u8> {
+    let (Opened { login, client_id, claim: _claim, is_qpid_jms, frame_size, heartbeat }, config) =
+        (opened, &peer.gateway.config);
+    let every = |period| {
+        let mut ticks = interval_at(Instant::now() + period, period);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        ticks
+    };
+    let idle_timeout = config.amqp.idle_timeout;
+    let (mut rechecks, mut beats) =
+        (every(login.recheck_every()), every(heartbeat.unwrap_or(idle_timeout).min(idle_timeout / 4)));
+    let limits = Limits { links: config.amqp.max_links, message_size: config.max_message_size, frame_size };
+    let (sender, (done, mut reports)) = (Sender::new(peer.gateway.clone(), &client_id), unbounded_channel());
+    let mut links = Links::new(Endpoint::new(client_id, limits), peer.clone(), login, sender, done);
+    links.endpoint.is_qpid_jms = is_qpid_jms;
+    let ((mut reader, mut writer), wake) = (tokio::io::split(socket), links.wake.clone());
+    let (mut writing, mut is_flushed) = (Bytes::from(output), false);
+    let (mut dismissed, mut is_dismissed, mut heard) = (pin!(peer.dismissed()), false, Instant::now());
+    loop {
+        links.handle_events();
+        if !is_dismissed {
+            take_frames(&mut links, peer, &mut input).unwrap_or_else(|error| links.fail(&error));
+        } else if links.is_idle() {
+            links
+                .endpoint
+                .close(Some(&Condition::Forced.because("the gateway is stopping or now requires TLS")));
+        }
+        if links.endpoint.is_closed() {
+            links.handle_events();
+            return [&writing[..], &links.endpoint.output].concat();
+        }
+        let due = if is_dismissed { None } else { links.pump(Instant::now()) };
+        if writing.is_empty() && !links.endpoint.output.is_empty() {
+            (writing, is_flushed) = (std::mem::take(&mut links.endpoint.output).into(), false);
+        }
+        let _buffered =
+            peer.bytes.charge(writing.len() + links.endpoint.output.len() + links.endpoint.partial_bytes());
+        let (is_our_delay, is_congested) =
+            (is_dismissed || !links.has_room(), links.endpoint.output.len() > MAX_UNWRITTEN);
+        input.reserve(READ_SIZE);
+        tokio::select! {
+            read = reader.read_buf(&mut input), if !is_our_delay && !is_congested => match read {
+                Ok(1..) => heard = Instant::now(),
+                _ => links.endpoint.close(None),
+            },
+            written = write_some(&mut writer, &mut writing), if !is_flushed => match written {
+                Ok(is_all) => (is_flushed, heard) = (is_all, if is_congested { Instant::now() } else { heard }),
+                Err(_) => links.endpoint.close(None),
+            },
+            Some(done) = reports.recv() => links.on_done(done),
+            () = wake.notified() => {}
+            () = sleep_until(due.unwrap_or(heard)), if due.is_some() => {}
+            _ = rechecks.tick(), if !is_dismissed => links.recheck(),
+            _ = beats.tick() => match !is_our_delay && heard.elapsed() > idle_timeout {
+                true => links.fail(&Condition::Limit.because(format_args!("silent for {idle_timeout:?} (amqpIdleTimeoutMillis)"))),
+                false if heartbeat.is_some() => links.endpoint.output.extend(frame::HEARTBEAT),
+                false => {}
+            },
+            () = &mut dismissed, if !is_dismissed => is_dismissed = true,
+        }
+        if is_our_delay {
+            heard = Instant::now();
+        }
+    }
+}
+
+fn take_frames(links: &mut Links, peer: &Peer, input: &mut BytesMut) -> Result<(), Error> {
+    let partial = links.endpoint.partial_bytes();
+    while !links.endpoint.is_closed()
+        && links.has_room()
+        && let Some(frame) = frame::decode(input)?
+    {
+        let size = frame.size;
+        links.endpoint.on_frame(&frame)?;
+        links.handle_events();
+        input.advance(size);
+    }
+    if links.endpoint.partial_bytes() > partial {
+        peer.bytes.take(0)?;
+    }
+    Ok(())
+}
+
+/// Says whether all is written and flushed. Safe to cancel.
+async fn write_some(writer: &mut (impl AsyncWrite + Unpin), bytes: &mut Bytes) -> io::Result<bool> {
+    if !bytes.is_empty() && writer.write_buf(bytes).await? == 0 {
+        return Err(io::ErrorKind::WriteZero.into());
+    }
+    if bytes.is_empty() {
+        *bytes = Bytes::new();
+        writer.flush().await?;
+    }
+    Ok(bytes.is_empty())
+}

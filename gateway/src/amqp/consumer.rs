@@ -1,0 +1,175 @@
+//! A link that receives: how much it takes from its feed, and what its outcomes do.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use frontend::budget::{Budget, Permit};
+use frontend::now_ms;
+use frontend::receipt::record_at;
+use protocol::message::SYS_COMPRESSED;
+use tokio::task::JoinHandle;
+use tokio::time::Instant;
+
+use super::endpoint::{Endpoint, LinkId, Outcome};
+use super::feed::{Feed, Message, Tap};
+use super::message::Stored;
+use crate::Protocol;
+use crate::state::Gateway;
+
+/// Slow start: `JmsTemplate` asks for 1,000 messages to read one. The window doubles when it has been full.
+const FIRST_WINDOW: usize = 4;
+const GROW_AFTER: Duration = Duration::from_millis(100);
+/// No message is added to more unwritten bytes than this.
+const MAX_OUTPUT: usize = 64 << 10;
+const MAX_INBOX: usize = 64;
+/// Unsettled bytes of which a link keeps a copy. Other messages are released through the broker.
+const MAX_COPIES: usize = 1 << 20;
+/// For a private subscription, which has no dead letters; what a group gets by default.
+const MAX_RETRIES: u32 = 18;
+
+pub struct Consumer {
+    pub tap: Tap,
+    /// When [`Consumer::pump`] is due even if nothing happens.
+    pub due: Option<Instant>,
+    gateway: Arc<Gateway>,
+    window: usize,
+    unsettled: Arc<Budget>,
+    copies: Arc<Budget>,
+    probe: u64,
+    /// A drain has got nothing yet. It gets one message beyond the window, or `receiveNoWait` would miss it.
+    is_owed_one: bool,
+}
+
+/// A message that a client has.
+pub struct Unsettled {
+    message: Message,
+    feed: Arc<Feed>,
+    _permits: [Permit; 2],
+}
+
+impl Consumer {
+    pub fn new(gateway: Arc<Gateway>, tap: Tap) -> Consumer {
+        gateway.counters(Protocol::Amqp).subscriptions.fetch_add(1, Relaxed);
+        let unsettled = Budget::new("amqpMaxUnsettled", gateway.config.amqp.max_unsettled);
+        let copies = Budget::new("amqpMaxUnsettledBytes", gateway.config.amqp.max_unsettled_bytes);
+        let probe = tap.feed.probe();
+        Consumer {
+            tap,
+            due: None,
+            gateway,
+            window: FIRST_WINDOW,
+            unsettled,
+            copies,
+            probe,
+            is_owed_one: false,
+        }
+    }
+
+    pub fn on_drain(&mut self) {
+        (self.probe, self.is_owed_one) = (self.tap.feed.probe(), true);
+    }
+
+    /// Delivers what the feed has, and tells it what else there is room for.
+    pub fn pump(&mut self, endpoint: &mut Endpoint<Unsettled>, link: LinkId, now: Instant) {
+        if self.due.take_if(|due| *due <= now).is_some() {
+            self.window = self.window.saturating_mul(2);
+        }
+        let wanted = |consumer: &Consumer, endpoint: &Endpoint<Unsettled>| match endpoint.output.len() {
+            ..MAX_OUTPUT => consumer.room().min(endpoint.credit(link) as usize).min(MAX_INBOX),
+            _ => 0,
+        };
+        while wanted(self, endpoint) > 0
+            && let Some(message) = self.tap.take()
+        {
+            self.deliver(endpoint, link, message);
+        }
+        self.tap.want(wanted(self, endpoint));
+        let is_full = self.room() == 0;
+        if is_full && endpoint.credit(link) > 0 {
+            self.due.get_or_insert(now + GROW_AFTER);
+        }
+        if endpoint.is_draining(link)
+            && (is_full || (wanted(self, endpoint) > 0 && self.tap.is_dry(self.probe)))
+        {
+            endpoint.drained(link);
+            self.tap.want(0);
+        }
+    }
+
+    fn room(&self) -> usize {
+        let (config, used) = (&self.gateway.config.amqp, self.unsettled.used());
+        let window = if self.is_memory_short() { FIRST_WINDOW } else { self.window };
+        let most = window.max(used + usize::from(self.is_owed_one)).min(config.max_unsettled);
+        if self.copies.used() < config.max_unsettled_bytes { most.saturating_sub(used) } else { 0 }
+    }
+
+    /// From here on, consumers that sit on messages get no more, so that memory is left for those that work.
+    fn is_memory_short(&self) -> bool {
+        self.gateway.amqp.bytes.used() > self.gateway.config.max_buffered_bytes / 4
+    }
+
+    fn deliver(&mut self, endpoint: &mut Endpoint<Unsettled>, link: LinkId, mut message: Message) {
+        let payload = match self.encode(&message) {
+            Ok(payload) => payload,
+            Err(outcome) => return drop(message.hold.map(|hold| hold.settle(outcome))),
+        };
+        if message.hold.is_some()
+            && (self.copies.used() + message.record.len() > MAX_COPIES || self.is_memory_short())
+        {
+            message = Message { record: Vec::new(), _bytes: self.gateway.amqp.bytes.charge(0), ..message };
+        }
+        let permits = [self.unsettled.charge(1), self.copies.charge(message.record.len())];
+        endpoint.transfer(
+            link,
+            payload,
+            Unsettled { message, feed: self.tap.feed.clone(), _permits: permits },
+        );
+        self.gateway.counters(Protocol::Amqp).messages_out.fetch_add(1, Relaxed);
+        self.is_owed_one = false;
+    }
+
+    /// Returns the outcome of a message that is not to be delivered.
+    fn encode(&self, message: &Message) -> Result<Vec<u8>, Outcome> {
+        let record = record_at(&message.record, 0).map_err(|_| Outcome::Rejected)?;
+        let stored = Stored::new(record);
+        if stored.is_expired(now_ms()) {
+            self.gateway.amqp.expired.fetch_add(1, Relaxed);
+            return Err(Outcome::Accepted);
+        }
+        // Java brokers store no checksum with the messages of a batch.
+        if record.sys_flag & SYS_COMPRESSED == 0 && (record.body_crc == 0 || record.intact()) {
+            return Ok(stored.encode(record.body, message.failures));
+        }
+        let inflated =
+            client::message::read_records(&message.record, "").messages.pop().ok_or(Outcome::Rejected)?;
+        let Some(damage) = inflated.damage else {
+            return Ok(stored.encode(&inflated.body, message.failures));
+        };
+        let what = format_args!("to deliver message {} of {}: {damage}", inflated.id, inflated.topic);
+        self.gateway.counters(Protocol::Amqp).refuse("damaged", what);
+        Err(Outcome::Rejected)
+    }
+}
+
+impl Drop for Consumer {
+    fn drop(&mut self) {
+        self.gateway.counters(Protocol::Amqp).subscriptions.fetch_sub(1, Relaxed);
+    }
+}
+
+impl Unsettled {
+    /// Returns the task that tells the broker, if that is needed.
+    pub fn settle(self, gateway: &Gateway, outcome: Outcome) -> Option<JoinHandle<()>> {
+        let Unsettled { message, feed, .. } = self;
+        gateway.amqp.settled[outcome as usize].fetch_add(1, Relaxed);
+        match outcome {
+            Outcome::Released if !message.record.is_empty() => feed.put_back(message),
+            Outcome::Failed if message.hold.is_none() && message.failures < MAX_RETRIES => {
+                feed.put_back(Message { failures: message.failures + 1, ..message });
+            }
+            _ => return message.hold.map(|hold| hold.settle(outcome)),
+        }
+        None
+    }
+}

@@ -1,0 +1,91 @@
+//! Writes the AMQP types that the gateway itself uses. Pure.
+
+#[derive(Debug, Clone, Copy)]
+pub enum Out<'a> {
+    Null,
+    Bool(bool),
+    UByte(u8),
+    UShort(u16),
+    UInt(u32),
+    ULong(u64),
+    Timestamp(i64),
+    Binary(&'a [u8]),
+    Str(&'a str),
+    Symbol(&'a str),
+    /// Each shorter than 256 bytes.
+    Symbols(&'a [&'a str]),
+    /// Keys and values in turn.
+    Map(&'a [Out<'a>]),
+    /// A described list.
+    Composite(u64, &'a [Out<'a>]),
+    Described(u64, &'a Out<'a>),
+    /// One value that is encoded already.
+    Raw(&'a [u8]),
+}
+
+impl Out<'_> {
+    pub fn to_vec(self) -> Vec<u8> {
+        let mut out = Vec::new();
+        self.write(&mut out);
+        out
+    }
+
+    pub fn write(self, out: &mut Vec<u8>) {
+        match self {
+            Out::Null => out.push(0x40),
+            Out::Bool(value) => out.push(if value { 0x41 } else { 0x42 }),
+            Out::UByte(number) => out.extend([0x50, number]),
+            Out::UShort(number) => fixed(out, 0x60, &number.to_be_bytes()),
+            Out::UInt(number) => fixed(out, 0x70, &number.to_be_bytes()),
+            Out::ULong(number @ ..256) => out.extend([0x53, number as u8]),
+            Out::ULong(number) => fixed(out, 0x80, &number.to_be_bytes()),
+            Out::Timestamp(ms) => fixed(out, 0x83, &ms.to_be_bytes()),
+            Out::Binary(bytes) => variable(out, 0xa0, bytes),
+            Out::Str(text) => variable(out, 0xa1, text.as_bytes()),
+            Out::Symbol(text) => variable(out, 0xa3, text.as_bytes()),
+            Out::Symbols(symbols) => compound(out, 0xf0, symbols.len(), |out| {
+                out.push(0xa3);
+                symbols.iter().for_each(|symbol| fixed(out, symbol.len() as u8, symbol.as_bytes()));
+            }),
+            Out::Map(items) => {
+                compound(out, 0xd1, items.len(), |out| items.iter().for_each(|item| item.write(out)))
+            }
+            Out::Composite(descriptor, items) => {
+                describe(out, descriptor);
+                compound(out, 0xd0, items.len(), |out| items.iter().for_each(|item| item.write(out)));
+            }
+            Out::Described(descriptor, value) => {
+                describe(out, descriptor);
+                value.write(out);
+            }
+            Out::Raw(bytes) => out.extend_from_slice(bytes),
+        }
+    }
+}
+
+fn describe(out: &mut Vec<u8>, descriptor: u64) {
+    out.push(0);
+    Out::ULong(descriptor).write(out);
+}
+
+fn fixed(out: &mut Vec<u8>, first: u8, bytes: &[u8]) {
+    out.push(first);
+    out.extend_from_slice(bytes);
+}
+
+fn variable(out: &mut Vec<u8>, short_format: u8, bytes: &[u8]) {
+    match u8::try_from(bytes.len()) {
+        Ok(size) => out.extend([short_format, size]),
+        Err(_) => fixed(out, short_format | 0x10, &(bytes.len() as u32).to_be_bytes()),
+    }
+    out.extend_from_slice(bytes);
+}
+
+fn compound(out: &mut Vec<u8>, format: u8, count: usize, contents: impl FnOnce(&mut Vec<u8>)) {
+    fixed(out, format, &[0; 4]);
+    let start = out.len();
+    out.extend((count as u32).to_be_bytes());
+    contents(out);
+    let size = (out.len() - start) as u32;
+    out[start - 4..start].copy_from_slice(&size.to_be_bytes());
+}

@@ -1,0 +1,371 @@
+//! Our end of an open connection: sessions, links, credit and settlement (part 2 of the standard). Frames go in; events and
+//! bytes come out. It knows nothing of brokers. Pure.
+//!
+//! Any breach of the protocol ends the whole connection. Calls about a link that is gone do nothing.
+
+mod incoming;
+mod outgoing;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use super::encode::Out::{self, Bool, Null, Raw, Str, UByte, UInt, ULong, UShort};
+use super::error::{self, Condition, Error, ensure};
+use super::frame::{self, Frame};
+use super::terminus::Terminus;
+use super::value::{Value, code};
+pub use incoming::Delivery;
+pub use outgoing::Outcome;
+
+/// Link credit and TCP limit what comes in, so the session window need not.
+const WINDOW: u32 = i32::MAX as u32;
+
+/// Unlike a handle, it is never used twice.
+pub type LinkId = u64;
+
+/// `M` is what the caller keeps with each message that it has sent, until the peer settles it.
+pub struct Endpoint<M> {
+    pub output: Vec<u8>,
+    pub events: VecDeque<Event<M>>,
+    /// Qpid JMS releases prefetched messages only after draining their link. If it releases one while the link has
+    /// credit, a listener has thrown, and without counting that as a failure the message would loop for ever.
+    pub is_qpid_jms: bool,
+    client_id: String,
+    limits: Limits,
+    /// We answer on the peer's channel number.
+    sessions: BTreeMap<u16, Session<M>>,
+    links: BTreeMap<LinkId, Link>,
+    next_link: LinkId,
+    partial_bytes: usize,
+    is_closed: bool,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct Limits {
+    /// Sessions, and links.
+    pub links: usize,
+    pub message_size: usize,
+    /// Of the frames that we send.
+    pub frame_size: u32,
+}
+
+#[derive(Debug, PartialEq)]
+pub enum Event<M> {
+    /// Answer with [`Endpoint::attach`] or [`Endpoint::detach`].
+    Attach(LinkId, Result<Terminus, Error>),
+    /// Answer with [`Endpoint::settle`].
+    Message(Delivery, Result<Vec<u8>, Error>),
+    Settled {
+        message: M,
+        outcome: Outcome,
+        transaction: Option<u64>,
+    },
+    /// The peer wants what there is now, and no more. Answer with [`Endpoint::drained`].
+    Drain(LinkId),
+    /// The peer has closed a durable link for good. Answer with [`Endpoint::detach`].
+    Unsubscribe(LinkId, String),
+    Detached(LinkId),
+}
+
+struct Session<M> {
+    /// By the peer's handle.
+    links: BTreeMap<u32, LinkId>,
+    next_incoming: u32,
+    next_outgoing: u32,
+    remote_window: u32,
+    next_delivery: u32,
+    unsettled: BTreeMap<u32, (LinkId, M)>,
+    /// A message that the peer's window has interrupted.
+    sending: Option<outgoing::Sending>,
+}
+
+#[derive(Default)]
+struct Link {
+    channel: u16,
+    handle: u32,
+    stage: Stage,
+    is_outgoing: bool,
+    is_presettled: bool,
+    /// The group of its durable subscription.
+    durable: Option<String>,
+    delivery_count: u32,
+    credit: u32,
+    drain: bool,
+    /// Messages that came in and are not settled.
+    unanswered: u32,
+    partial: Option<incoming::Partial>,
+}
+
+#[derive(Default, PartialEq)]
+enum Stage {
+    /// With the peer's attach.
+    Attaching(Vec<u8>),
+    #[default]
+    Attached,
+    /// The peer has detached, and we have not.
+    Unsubscribing,
+    /// The reverse.
+    Detaching,
+}
+
+impl<M> Endpoint<M> {
+    pub fn new(client_id: String, limits: Limits) -> Endpoint<M> {
+        let (output, events, sessions, links) = Default::default();
+        Endpoint {
+            output,
+            events,
+            client_id,
+            limits,
+            sessions,
+            links,
+            next_link: 0,
+            partial_bytes: 0,
+            is_qpid_jms: false,
+            is_closed: false,
+        }
+    }
+
+    pub fn is_closed(&self) -> bool {
+        self.is_closed
+    }
+
+    /// After an error, call [`Endpoint::close`] with it.
+    pub fn on_frame(&mut self, frame: &Frame<'_>) -> Result<(), Error> {
+        let (Some(body), channel) = (frame.performative, frame.channel) else { return Ok(()) };
+        match body.descriptor.unwrap_or(0) {
+            code::BEGIN => self.on_begin(channel, body)?,
+            code::ATTACH => self.on_attach(channel, body)?,
+            code::FLOW => self.on_flow(channel, body)?,
+            code::TRANSFER => self.on_transfer(channel, body, frame.payload)?,
+            code::DISPOSITION => self.on_disposition(channel, body)?,
+            code::DETACH => self.on_detach(channel, body)?,
+            code::END => {
+                session(&mut self.sessions, channel)?;
+                self.forget(|_, link| link.channel == channel, left_with(body.fields::<1>()[0]));
+                self.sessions.remove(&channel);
+                frame::encode(&mut self.output, channel, code::END, &[], &[]);
+            }
+            code::CLOSE => {
+                self.forget(|_, _| true, left_with(body.fields::<1>()[0]));
+                self.close(None);
+            }
+            other => {
+                return Err(Condition::NotAllowed.because(format_args!("unexpected performative {other:#x}")));
+            }
+        }
+        Ok(())
+    }
+
+    /// Accepts a link. `found` is the address of a subscription that the peer has looked up.
+    pub fn attach(&mut self, id: LinkId, found: Option<&str>) {
+        self.answer_attach(id, true, found);
+        self.grant(id);
+    }
+
+    /// Refuses or ends a link.
+    pub fn detach(&mut self, id: LinkId, error: Option<&Error>) {
+        self.answer_attach(id, false, None);
+        self.give_up(id, Outcome::Failed);
+        let Some(link) = self.links.get_mut(&id) else { return };
+        link.write_detach(&mut self.output, true, error);
+        if std::mem::replace(&mut link.stage, Stage::Detaching) == Stage::Unsubscribing {
+            self.links.remove(&id);
+        }
+    }
+
+    /// Ends the connection. The application may have seen what is unsettled, so that counts as failed.
+    pub fn close(&mut self, error: Option<&Error>) {
+        if !std::mem::replace(&mut self.is_closed, true) {
+            self.forget(|_, _| true, Outcome::Failed);
+            frame::encode(&mut self.output, 0, code::CLOSE, &[Raw(&error::encode(error))], &[]);
+        }
+    }
+
+    fn on_begin(&mut self, channel: u16, begin: Value<'_>) -> Result<(), Error> {
+        let ([_, next_outgoing, window], most) = (begin.fields(), self.limits.links);
+        ensure!(!self.sessions.contains_key(&channel), NotAllowed, "channel {channel} is in use");
+        ensure!(self.sessions.len() < most, Limit, "a connection may have {most} sessions (amqpMaxLinks)");
+        let session = Session {
+            links: BTreeMap::new(),
+            next_incoming: next_outgoing.required("next-outgoing-id")?,
+            next_outgoing: 0,
+            remote_window: window.required("incoming-window")?,
+            next_delivery: 0,
+            unsettled: BTreeMap::new(),
+            sending: None,
+        };
+        self.sessions.insert(channel, session);
+        frame::encode(
+            &mut self.output,
+            channel,
+            code::BEGIN,
+            &[UShort(channel), UInt(0), UInt(WINDOW), UInt(WINDOW)],
+            &[],
+        );
+        Ok(())
+    }
+
+    fn on_attach(&mut self, channel: u16, attach: Value<'_>) -> Result<(), Error> {
+        let [_, handle, receives, settle_mode, .., delivery_count] = attach.fields::<10>();
+        let (id, handle, most) = (self.next_link, handle.required("handle")?, self.limits.links);
+        ensure!(self.links.len() < most, Limit, "a connection may have {most} links (amqpMaxLinks)");
+        let earlier = session(&mut self.sessions, channel)?.links.insert(handle, id);
+        ensure!(earlier.is_none(), NotAllowed, "handle {handle} is in use");
+        let used: BTreeSet<u32> =
+            self.links.values().filter(|link| link.channel == channel).map(|link| link.handle).collect();
+        let terminus = Terminus::read(attach, &self.client_id);
+        let link = Link {
+            channel,
+            handle: used.into_iter().zip(0..).take_while(|(used, lowest)| used == lowest).count() as u32,
+            stage: Stage::Attaching(attach.raw.to_vec()),
+            is_outgoing: receives.is_true(),
+            is_presettled: settle_mode.uint() == Some(1),
+            durable: match &terminus {
+                Ok(Terminus::Consumer(subscription)) if subscription.kind.is_durable() => {
+                    Some(subscription.group.clone())
+                }
+                Ok(Terminus::Lookup(group)) => Some(group.clone()),
+                _ => None,
+            },
+            delivery_count: delivery_count.uint().filter(|_| !receives.is_true()).unwrap_or(0),
+            ..Link::default()
+        };
+        self.links.insert(id, link);
+        self.next_link += 1;
+        self.events.push_back(Event::Attach(id, terminus));
+        Ok(())
+    }
+
+    fn on_detach(&mut self, channel: u16, detach: Value<'_>) -> Result<(), Error> {
+        let [handle, closed, error] = detach.fields();
+        let session = session(&mut self.sessions, channel)?;
+        let (id, link) = session.link(&mut self.links, handle)?;
+        session.links.retain(|_, other| *other != id);
+        if closed.is_true()
+            && error.is_null()
+            && link.stage == Stage::Attached
+            && let Some(group) = link.durable.take()
+        {
+            link.stage = Stage::Unsubscribing;
+            self.give_up(id, Outcome::Released);
+            self.events.push_back(Event::Unsubscribe(id, group));
+        } else {
+            self.answer_attach(id, false, None);
+            self.links[&id].write_detach(&mut self.output, closed.is_true(), None);
+            self.forget(|other, _| other == id, left_with(error));
+        }
+        Ok(())
+    }
+
+    /// A link is refused by an attach without our terminus.
+    fn answer_attach(&mut self, id: LinkId, accepts: bool, found: Option<&str>) {
+        let Some(link) = self.links.get_mut(&id) else { return };
+        let Stage::Attaching(attach) = &link.stage else { return };
+        let [name, _, _, settle_mode, _, source, target] =
+            Value::read(&mut &attach[..]).unwrap_or_default().fields();
+        let durable = found.map(|address| [Str(address), UInt(2), Out::Symbol("never")]);
+        let local = [Out::Symbols(&["amqp:local-transactions"])];
+        let ours = match &durable {
+            _ if !accepts => Null,
+            Some(fields) => Out::Composite(code::SOURCE, fields),
+            None if link.is_outgoing => Raw(source.raw),
+            None if target.descriptor == Some(code::COORDINATOR) => Out::Composite(code::COORDINATOR, &local),
+            None => Raw(target.raw),
+        };
+        let start =
+            [Raw(name.raw), UInt(link.handle), Bool(!link.is_outgoing), Raw(settle_mode.raw), UByte(0)];
+        let rest = match link.is_outgoing {
+            true => [ours, Raw(target.raw), Null, Null, UInt(0), Null],
+            false => [Raw(source.raw), ours, Null, Null, Null, ULong(self.limits.message_size as u64)],
+        };
+        frame::encode(&mut self.output, link.channel, code::ATTACH, &[&start[..], &rest].concat(), &[]);
+        link.stage = Stage::Attached;
+    }
+
+    fn forget(&mut self, is_meant: impl Fn(LinkId, &Link) -> bool, outcome: Outcome) {
+        for id in
+            Vec::from_iter(self.links.iter().filter(|(id, link)| is_meant(**id, link)).map(|(id, _)| *id))
+        {
+            self.give_up(id, outcome);
+            self.links.remove(&id);
+        }
+    }
+
+    /// Drops all that is under way on a link.
+    fn give_up(&mut self, id: LinkId, outcome: Outcome) {
+        let Some(link) = self.links.get_mut(&id) else { return };
+        let Some(session) = self.sessions.get_mut(&link.channel) else { return };
+        self.partial_bytes -= link.partial.take().map_or(0, |partial| partial.size());
+        session.sending.take_if(|sending| sending.link == id);
+        self.events.push_back(Event::Detached(id));
+        for (_, (_, message)) in session.unsettled.extract_if(.., |_, (link, _)| *link == id) {
+            self.events.push_back(Event::Settled { message, outcome, transaction: None });
+        }
+    }
+}
+
+impl<M> Session<M> {
+    fn link<'l>(
+        &self,
+        all: &'l mut BTreeMap<LinkId, Link>,
+        handle: Value<'_>,
+    ) -> Result<(LinkId, &'l mut Link), Error> {
+        let handle = handle.required("handle")?;
+        let found = self.links.get(&handle).and_then(|id| Some((*id, all.get_mut(id)?)));
+        found.ok_or_else(|| Condition::NotAllowed.because(format_args!("handle {handle} is not attached")))
+    }
+
+    fn write_flow(&self, output: &mut Vec<u8>, channel: u16, link: Option<&Link>) {
+        let mut fields = vec![UInt(self.next_incoming), UInt(WINDOW), UInt(self.next_outgoing), UInt(WINDOW)];
+        if let Some(link) = link {
+            fields.extend([
+                UInt(link.handle),
+                UInt(link.delivery_count),
+                UInt(link.credit),
+                Null,
+                Bool(link.drain),
+            ]);
+        }
+        frame::encode(output, channel, code::FLOW, &fields, &[]);
+    }
+}
+
+impl Link {
+    fn write_detach(&self, output: &mut Vec<u8>, closed: bool, error: Option<&Error>) {
+        if self.stage != Stage::Detaching {
+            frame::encode(
+                output,
+                self.channel,
+                code::DETACH,
+                &[UInt(self.handle), Bool(closed), Raw(&error::encode(error))],
+                &[],
+            );
+        }
+    }
+}
+
+fn session<M>(all: &mut BTreeMap<u16, Session<M>>, channel: u16) -> Result<&mut Session<M>, Error> {
+    all.get_mut(&channel)
+        .ok_or_else(|| Condition::NotAllowed.because(format_args!("channel {channel} has no session")))
+}
+
+/// Before an orderly goodbye, Qpid JMS settles what the application has seen and says nothing of what it only prefetched. Its
+/// default outcome "failed" would turn those into dead letters.
+fn left_with(error: Value<'_>) -> Outcome {
+    if error.is_null() { Outcome::Released } else { Outcome::Failed }
+}
+
+/// Reads a transaction id; 0, which is never given out, if it is none of ours.
+pub fn transaction_id(id: Value<'_>) -> u64 {
+    id.binary().and_then(|bytes| bytes.try_into().ok()).map_or(0, u64::from_be_bytes)
+}
+
+/// Splits a delivery state into its transaction and its outcome.
+fn read_state(state: Value<'_>) -> (Option<u64>, Value<'_>) {
+    match (state.descriptor, state.fields()) {
+        (Some(code::TRANSACTIONAL_STATE), [id, outcome]) => (Some(transaction_id(id)), outcome),
+        _ => (None, state),
+    }
+}
+
+#[cfg(test)]
+mod tests;

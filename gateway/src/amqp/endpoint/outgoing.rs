@@ -1,0 +1,150 @@
+//! Links on which the peer receives: its credit and window, transfers, and what it says of them.
+
+use super::{Endpoint, Event, LinkId, Session, Stage, read_state, session};
+use crate::amqp::encode::Out::{Binary, Bool, Raw, UInt};
+use crate::amqp::error::Error;
+use crate::amqp::frame;
+use crate::amqp::value::{Value, code};
+
+/// A transfer frame without its payload is smaller than this.
+const TRANSFER_OVERHEAD: usize = 64;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Outcome {
+    Accepted,
+    /// The application has not seen it.
+    Released,
+    /// Counts as an attempt.
+    Failed,
+    /// Must not come again.
+    Rejected,
+}
+
+pub(super) struct Sending {
+    pub(super) link: LinkId,
+    handle: u32,
+    id: u32,
+    is_settled: bool,
+    payload: Vec<u8>,
+    sent: usize,
+}
+
+impl<M> Endpoint<M> {
+    /// Returns how many messages the peer takes now. Ask again after each: the session's window may have closed.
+    pub fn credit(&self, id: LinkId) -> u32 {
+        let link = self.links.get(&id).filter(|link| link.stage == Stage::Attached);
+        link.filter(|link| self.sessions[&link.channel].remote_window > 0).map_or(0, |link| link.credit)
+    }
+
+    /// Sends a message on a link that has credit.
+    pub fn transfer(&mut self, link_id: LinkId, payload: Vec<u8>, message: M) {
+        let link = self.links.get_mut(&link_id).expect("a link with credit exists");
+        let session = self.sessions.get_mut(&link.channel).expect("links end with their session");
+        let (id, is_settled) = (session.next_delivery, link.is_presettled);
+        link.credit -= 1;
+        link.delivery_count = link.delivery_count.wrapping_add(1);
+        session.next_delivery = id.wrapping_add(1);
+        session.sending =
+            Some(Sending { link: link_id, handle: link.handle, id, is_settled, payload, sent: 0 });
+        session.resume(&mut self.output, link.channel, self.limits.frame_size);
+        if is_settled {
+            self.events.push_back(Event::Settled { message, outcome: Outcome::Accepted, transaction: None });
+        } else {
+            session.unsettled.insert(id, (link_id, message));
+        }
+    }
+
+    pub fn is_draining(&self, id: LinkId) -> bool {
+        self.links.get(&id).is_some_and(|link| link.drain && link.credit > 0)
+    }
+
+    /// Uses up the credit of a draining link, unless a message of its session is half sent.
+    pub fn drained(&mut self, id: LinkId) {
+        let Some(link) = self.links.get_mut(&id) else { return };
+        let session = &self.sessions[&link.channel];
+        if session.sending.is_none() {
+            link.delivery_count = link.delivery_count.wrapping_add(std::mem::take(&mut link.credit));
+            session.write_flow(&mut self.output, link.channel, Some(link));
+        }
+    }
+
+    pub(super) fn on_flow(&mut self, channel: u16, flow: Value<'_>) -> Result<(), Error> {
+        let [next_incoming, window, _, _, handle, delivery_count, credit, _, drain, echo] = flow.fields();
+        // What we have sent and the peer had not seen yet comes off what it grants.
+        let less = |granted: u32, sent: u32, seen: Value<'_>| {
+            granted.saturating_sub(sent.wrapping_sub(seen.uint().unwrap_or(0)))
+        };
+        let session = session(&mut self.sessions, channel)?;
+        session.remote_window =
+            less(window.required("incoming-window")?, session.next_outgoing, next_incoming);
+        session.resume(&mut self.output, channel, self.limits.frame_size);
+        let mut link = (!handle.is_null()).then(|| session.link(&mut self.links, handle)).transpose()?;
+        if let Some((id, link)) = link.as_mut().filter(|(_, link)| link.is_outgoing) {
+            link.credit =
+                credit.uint().map_or(link.credit, |credit| less(credit, link.delivery_count, delivery_count));
+            link.drain = drain.is_true();
+            self.events.extend(link.drain.then_some(Event::Drain(*id)));
+        }
+        if echo.is_true() {
+            session.write_flow(
+                &mut self.output,
+                channel,
+                link.map(|(_, link)| &*link).filter(|link| link.stage == Stage::Attached),
+            );
+        }
+        Ok(())
+    }
+
+    pub(super) fn on_disposition(&mut self, channel: u16, disposition: Value<'_>) -> Result<(), Error> {
+        let [receives, first, last, settled, state] = disposition.fields();
+        let (session, first) = (session(&mut self.sessions, channel)?, first.required("first")?);
+        let (last, (transaction, outcome)) = (last.uint().unwrap_or(first), read_state(state));
+        let outcome = match (outcome.descriptor, outcome.fields().map(Value::is_true)) {
+            _ if !receives.is_true() => return Ok(()),
+            (Some(code::ACCEPTED), _) => Outcome::Accepted,
+            (Some(code::REJECTED), _) | (Some(code::MODIFIED), [_, true]) => Outcome::Rejected,
+            (Some(code::RELEASED), _) | (Some(code::MODIFIED), [false, _]) => Outcome::Released,
+            (other, _) if other == Some(code::MODIFIED) || settled.is_true() => Outcome::Failed,
+            _ => return Ok(()),
+        };
+        let ranges =
+            if first <= last { [Some(first..=last), None] } else { [Some(first..=u32::MAX), Some(0..=last)] };
+        for range in ranges.into_iter().flatten() {
+            for (_, (link, message)) in session.unsettled.extract_if(range, |_, _| true) {
+                let has_thrown =
+                    outcome == Outcome::Released && self.is_qpid_jms && self.links[&link].credit > 0;
+                let outcome = if has_thrown { Outcome::Failed } else { outcome };
+                self.events.push_back(Event::Settled { message, outcome, transaction });
+            }
+        }
+        if !settled.is_true() {
+            let fields = [Bool(false), UInt(first), UInt(last), Bool(true), Raw(state.raw)];
+            frame::encode(&mut self.output, channel, code::DISPOSITION, &fields, &[]);
+        }
+        Ok(())
+    }
+}
+
+impl<M> Session<M> {
+    /// Writes frames until the message or the window ends.
+    fn resume(&mut self, output: &mut Vec<u8>, channel: u16, frame_size: u32) {
+        while self.remote_window > 0
+            && let Some(sending) = self.sending.take()
+        {
+            let end = sending.payload.len().min(sending.sent + frame_size as usize - TRANSFER_OVERHEAD);
+            let (more, tag) = (end < sending.payload.len(), sending.id.to_be_bytes());
+            let fields = [
+                UInt(sending.handle),
+                UInt(sending.id),
+                Binary(&tag),
+                UInt(0),
+                Bool(sending.is_settled),
+                Bool(more),
+            ];
+            frame::encode(output, channel, code::TRANSFER, &fields, &sending.payload[sending.sent..end]);
+            self.remote_window -= 1;
+            self.next_outgoing = self.next_outgoing.wrapping_add(1);
+            self.sending = more.then_some(Sending { sent: end, ..sending });
+        }
+    }
+}

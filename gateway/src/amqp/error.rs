@@ -1,0 +1,93 @@
+//! Errors as AMQP peers are told them. The condition decides which exception a JMS application sees.
+
+use std::fmt::Display;
+
+use frontend::refusal::{Code, Refusal};
+
+use super::encode::Out;
+use super::value::code;
+
+/// So that an error fits the smallest frame that a peer may ask for.
+const MAX_DESCRIPTION: usize = 380;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Condition {
+    Decode,
+    Forced,
+    Framing,
+    Internal,
+    InvalidField,
+    Limit,
+    Locked,
+    NotAllowed,
+    NotFound,
+    NotImplemented,
+    RolledBack,
+    TooLarge,
+    Unauthorized,
+    UnknownTransaction,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Error {
+    pub condition: Condition,
+    pub description: String,
+}
+
+impl Condition {
+    pub fn because(self, description: impl Display) -> Error {
+        let mut description = description.to_string();
+        description.truncate(description.floor_char_boundary(MAX_DESCRIPTION));
+        Error { condition: self, description }
+    }
+
+    pub fn symbol(self) -> &'static str {
+        match self {
+            Condition::Decode => "amqp:decode-error",
+            Condition::Forced => "amqp:connection:forced",
+            Condition::Framing => "amqp:connection:framing-error",
+            Condition::Internal => "amqp:internal-error",
+            Condition::InvalidField => "amqp:invalid-field",
+            Condition::Limit => "amqp:resource-limit-exceeded",
+            Condition::Locked => "amqp:resource-locked",
+            Condition::NotAllowed => "amqp:not-allowed",
+            Condition::NotFound => "amqp:not-found",
+            Condition::NotImplemented => "amqp:not-implemented",
+            // Qpid JMS reports "amqp:transaction:rollback" as in doubt, and any other refusal of a commit as rolled back.
+            Condition::RolledBack => "amqp:precondition-failed",
+            Condition::TooLarge => "amqp:link:message-size-exceeded",
+            Condition::Unauthorized => "amqp:unauthorized-access",
+            Condition::UnknownTransaction => "amqp:transaction:unknown-id",
+        }
+    }
+}
+
+impl From<Refusal> for Error {
+    fn from(Refusal { code, message }: Refusal) -> Error {
+        let condition = match code {
+            Code::Unauthorized | Code::Forbidden => Condition::Unauthorized,
+            Code::TopicNotFound | Code::ConsumerGroupNotFound => Condition::NotFound,
+            Code::TooManyRequests => Condition::Limit,
+            _ if code < Code::InternalError => Condition::InvalidField,
+            _ => Condition::Internal,
+        };
+        condition.because(message)
+    }
+}
+
+/// Encodes an error field.
+pub fn encode(error: Option<&Error>) -> Vec<u8> {
+    let Some(Error { condition, description }) = error else { return Out::Null.to_vec() };
+    Out::Composite(code::ERROR, &[Out::Symbol(condition.symbol()), Out::Str(description)]).to_vec()
+}
+
+/// Returns an error with this condition and text unless something holds.
+macro_rules! ensure {
+    ($holds:expr, $condition:ident, $($text:tt)+) => {
+        let holds: bool = $holds;
+        if !holds {
+            return Err($crate::amqp::error::Condition::$condition.because(format_args!($($text)+)));
+        }
+    };
+}
+pub(super) use ensure;

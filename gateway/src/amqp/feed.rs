@@ -1,0 +1,235 @@
+//! The messages of one subscription between the brokers and this gateway's consumers, who get them in turn. Readers fetch
+//! only what somebody has room for. What a consumer releases goes back to its old place here, so the next one gets it at once
+//! and in order.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use frontend::budget::Permit;
+use parking_lot::Mutex;
+use tokio::sync::{Notify, watch};
+
+use super::hold::Hold;
+use super::terminus::Subscription;
+
+/// How long messages wait for a consumer here before they go back to the broker.
+const LINGER: Duration = Duration::from_secs(1);
+
+pub struct Feed {
+    pub subscription: Subscription,
+    pub demand: watch::Sender<Demand>,
+    /// Readers fetch one at a time, or each would fetch the whole demand.
+    pub turn: tokio::sync::Mutex<()>,
+    state: Mutex<State>,
+}
+
+#[derive(Clone, Copy, Default, PartialEq)]
+pub struct Demand {
+    pub messages: usize,
+    /// Counts the times that a consumer wanted to know whether there is anything right now.
+    pub probe: u64,
+    pub is_over: bool,
+}
+
+pub struct Message {
+    /// Its place in the feed.
+    pub number: u64,
+    pub record: Vec<u8>,
+    pub _bytes: Permit,
+    /// `None` for a private subscription, whose failures are counted here instead.
+    pub hold: Option<Hold>,
+    pub failures: u32,
+}
+
+/// A consumer's place at a feed, until it is dropped.
+pub struct Tap {
+    pub feed: Arc<Feed>,
+    id: u64,
+}
+
+#[derive(Default)]
+struct State {
+    demand: Demand,
+    ready: BTreeMap<u64, Message>,
+    /// Since when nobody has taken any of those.
+    unwanted_since: Option<Instant>,
+    inboxes: BTreeMap<u64, Inbox>,
+    /// Those with room, the longest waiting first.
+    line: VecDeque<u64>,
+    /// For each reader, the last probe after which it found nothing.
+    empty_at: Vec<u64>,
+    last_number: u64,
+}
+
+struct Inbox {
+    messages: BTreeMap<u64, Message>,
+    /// How many more it takes.
+    room: usize,
+    wake: Arc<Notify>,
+}
+
+impl Feed {
+    pub fn new(subscription: Subscription) -> Arc<Feed> {
+        let (demand, turn, state) = Default::default();
+        Arc::new(Feed { subscription, demand, turn, state })
+    }
+
+    pub fn tap(self: &Arc<Self>, wake: Arc<Notify>) -> Tap {
+        let mut state = self.state.lock();
+        let id = state.next_number();
+        state.inboxes.insert(id, Inbox { messages: BTreeMap::new(), room: 0, wake });
+        Tap { feed: self.clone(), id }
+    }
+
+    pub fn is_tapped(&self) -> bool {
+        !self.state.lock().inboxes.is_empty()
+    }
+
+    /// Returns the number of a new reader.
+    pub fn add_reader(&self) -> usize {
+        let mut state = self.state.lock();
+        state.empty_at.push(0);
+        state.empty_at.len() - 1
+    }
+
+    pub fn on_fetched(&self, messages: Vec<Message>) {
+        self.change(|state| {
+            for message in messages {
+                let number = state.next_number();
+                state.ready.insert(number, Message { number, ..message });
+            }
+        });
+    }
+
+    pub fn on_empty(&self, reader: usize, probe: u64) {
+        let mut state = self.state.lock();
+        if std::mem::replace(&mut state.empty_at[reader], probe) < probe {
+            state.inboxes.values().for_each(|inbox| inbox.wake.notify_one());
+        }
+    }
+
+    pub fn put_back(&self, message: Message) {
+        self.change(|state| state.ready.insert(message.number, message));
+    }
+
+    /// Has all readers look now; see [`Tap::is_dry`].
+    pub fn probe(&self) -> u64 {
+        self.change(|state| {
+            state.demand.probe += 1;
+            state.demand.probe
+        })
+    }
+
+    /// Releases what has lingered, for the consumers of other gateways.
+    pub fn sweep(&self, now: Instant) {
+        let mut state = self.state.lock();
+        if !state.ready.is_empty() && now >= *state.unwanted_since.get_or_insert(now) + LINGER {
+            state.ready.retain(|_, message| message.hold.is_none());
+            state.unwanted_since = None;
+        }
+    }
+
+    pub fn end(&self) {
+        self.change(|state| state.demand.is_over = true);
+    }
+
+    fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
+        let mut state = self.state.lock();
+        let result = change(&mut state);
+        state.dispatch();
+        self.demand.send_if_modified(|demand| std::mem::replace(demand, state.demand) != state.demand);
+        result
+    }
+}
+
+impl State {
+    fn next_number(&mut self) -> u64 {
+        self.last_number += 1;
+        self.last_number
+    }
+
+    fn dispatch(&mut self) {
+        if self.demand.is_over {
+            self.ready.clear();
+        }
+        while !self.ready.is_empty()
+            && let Some(id) = self.line.pop_front()
+            && let Some(inbox) = self.inboxes.get_mut(&id)
+        {
+            inbox.messages.extend(self.ready.pop_first());
+            inbox.room -= 1;
+            inbox.wake.notify_one();
+            self.line.extend((inbox.room > 0).then_some(id));
+            self.demand.messages -= 1;
+            self.unwanted_since = None;
+        }
+    }
+}
+
+impl Tap {
+    /// Says how many messages the consumer can take now; any beyond that go to others.
+    pub fn want(&self, messages: usize) {
+        self.feed.change(|state| {
+            let Some(inbox) = state.inboxes.get_mut(&self.id) else { return };
+            while inbox.messages.len() > messages {
+                state.ready.extend(inbox.messages.pop_last());
+            }
+            let before = std::mem::replace(&mut inbox.room, messages - inbox.messages.len());
+            state.demand.messages = state.demand.messages + inbox.room - before;
+            match (before, inbox.room) {
+                (0, 1..) => state.line.push_back(self.id),
+                (1.., 0) => state.line.retain(|id| *id != self.id),
+                _ => {}
+            }
+        });
+    }
+
+    pub fn take(&self) -> Option<Message> {
+        Some(self.feed.state.lock().inboxes.get_mut(&self.id)?.messages.pop_first()?.1)
+    }
+
+    /// Says whether nothing waits for this consumer, and no reader has found more since a probe.
+    pub fn is_dry(&self, probe: u64) -> bool {
+        let state = self.feed.state.lock();
+        state.inboxes[&self.id].messages.is_empty() && state.empty_at.iter().all(|at| *at >= probe)
+    }
+}
+
+impl Drop for Tap {
+    fn drop(&mut self) {
+        self.want(0);
+        self.feed.state.lock().inboxes.remove(&self.id);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use frontend::budget::Budget;
+
+    use super::*;
+    use crate::amqp::terminus::Kind;
+
+    #[test]
+    fn consumers_take_turns_and_released_messages_keep_their_place() {
+        let (topic, group, selector) = Default::default();
+        let feed = Feed::new(Subscription { kind: Kind::Queue, topic, group, selector });
+        let [one, other] = [(); 2].map(|()| feed.tap(Arc::default()));
+        one.want(3);
+        other.want(3);
+        let message = |name| Message {
+            number: 0,
+            record: vec![name],
+            _bytes: Budget::new("", 1).charge(0),
+            hold: None,
+            failures: 0,
+        };
+        feed.on_fetched(b"abcd".map(message).into());
+        let taken = other.take().unwrap();
+        assert_eq!((&taken.record[..], feed.demand.borrow().messages), (&b"b"[..], 2));
+        drop(other);
+        feed.put_back(taken);
+        one.want(4);
+        assert_eq!(Vec::from_iter(std::iter::from_fn(|| Some(one.take()?.record[0]))), b"abcd");
+    }
+}

@@ -1,0 +1,273 @@
+//! A queue or a named subscription as the brokers know it: a consumer group. An attribute of the group says what a subscription
+//! is for, and the group's members are the gateways that have consumers for it.
+
+use std::time::Duration;
+
+use frontend::cluster::metadata::Topic;
+use frontend::cluster::server::Request;
+use frontend::cluster::{PATIENCE, first_success};
+use frontend::refusal::{Code, Refusal, success};
+use futures::StreamExt;
+use futures::future::join_all;
+use futures::stream::FuturesUnordered;
+use protocol::bodies::connection::ConsumerConnection;
+use protocol::bodies::heartbeat::{ConsumeType, ConsumerData, HeartbeatData, SubscriptionData};
+use protocol::bodies::subscription_group::SubscriptionGroupConfig;
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::json::JsonBody;
+use protocol::names::{DLQ_PREFIX, retry_topic};
+use protocol::requests::{Fields, NoFields};
+use remoting::Response;
+use tokio::time::{Instant, sleep};
+
+use super::error::{Condition, Error, ensure};
+use super::selector::Selector;
+use super::terminus::{Kind, Subscription};
+use crate::state::Gateway;
+
+/// Its value is the kind, the topic and the selector, with a space between them.
+const ATTRIBUTE: &str = "jms.subscription";
+const KINDS: [(&str, Kind); 3] =
+    [("shared", Kind::Shared), ("durable", Kind::Durable), ("shared-durable", Kind::SharedDurable)];
+
+pub struct Group<'a> {
+    gateway: &'a Gateway,
+    name: &'a str,
+    deadline: Instant,
+}
+
+impl<'a> Group<'a> {
+    /// All calls on it share one `sendTimeoutMillis`.
+    pub fn new(gateway: &'a Gateway, name: &'a str) -> Group<'a> {
+        Group { gateway, name, deadline: Instant::now() + gateway.config.send_timeout }
+    }
+
+    /// Joins the group, which creates it if the brokers allow that.
+    pub async fn announce(&self, topic: &str, route: &Topic) {
+        let all = SubscriptionData { topic: topic.to_owned(), sub_string: "*".into(), ..Default::default() };
+        let consumer = ConsumerData {
+            consume_type: ConsumeType::ConsumePop,
+            group_name: self.name.to_owned(),
+            subscription_data_set: vec![all],
+            ..Default::default()
+        };
+        let client_id = self.gateway.amqp.id.clone();
+        let body =
+            HeartbeatData { client_id, consumer_data_set: vec![consumer], ..Default::default() }.encode();
+        let request = Request { body: &body, ..Request::new(RequestCode::HEART_BEAT, &NoFields) };
+        self.try_each(request, |broker| route.is_on(broker)).await;
+    }
+
+    pub async fn withdraw(&self) {
+        let fields = [("clientID", &*self.gateway.amqp.id), ("consumerGroup", self.name)];
+        self.try_each(Request::new(RequestCode::UNREGISTER_CLIENT, &Fields(&fields)), |_| true).await;
+    }
+
+    pub async fn is_used_elsewhere(&self) -> bool {
+        let fields = [("consumerGroup", self.name)];
+        let lists = self
+            .try_each(Request::new(RequestCode::GET_CONSUMER_CONNECTION_LIST, &Fields(&fields)), |_| true)
+            .await;
+        let lists = lists.iter().filter_map(|list| ConsumerConnection::decode(&list.body).ok());
+        lists.flat_map(|list| list.connection_set).any(|member| member.client_id != self.gateway.amqp.id)
+    }
+
+    /// Gives a gateway whose consumer has just left the time to withdraw.
+    pub async fn check_unused(&self) -> Result<(), Error> {
+        let until = Instant::now() + PATIENCE;
+        while self.is_used_elsewhere().await {
+            ensure!(
+                Instant::now() < until,
+                Locked,
+                "subscription {} is in use at another gateway",
+                self.name
+            );
+            sleep(Duration::from_millis(100)).await;
+        }
+        Ok(())
+    }
+
+    /// Checks that a queue's group exists or can be created.
+    pub async fn open_queue(&self, topic: &str, route: &Topic) -> Result<(), Refusal> {
+        let fields = [("consumerGroup", self.name), ("topic", topic), ("queueId", "-1")];
+        let look = |broker| self.call(broker, RequestCode::NOTIFICATION, &fields);
+        first_success(brokers(route).into_iter().map(look).collect()).await?;
+        // Dead letters keep their count of attempts: one that is only released would become a dead letter again.
+        if topic.starts_with(DLQ_PREFIX) {
+            for broker in brokers(route) {
+                self.edit(broker, |config| config.retry_max_times = i32::MAX).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the subscription that has this group. Unless it is the wanted one, all brokers of that one's topic must answer.
+    pub async fn find(
+        &self,
+        wanted: Option<(&Subscription, &Topic)>,
+    ) -> Result<Option<Subscription>, Refusal> {
+        let mut asked = FuturesUnordered::new();
+        for broker in wanted.map(|(_, route)| brokers(route)).unwrap_or_default() {
+            asked.push(self.config(broker));
+        }
+        let mut found = None;
+        while let Some(config) = asked.next().await {
+            match config?.and_then(|config| subscription_of(&config)) {
+                same if same.as_ref() == wanted.map(|(wanted, _)| wanted) => return Ok(same),
+                other => found = found.or(other),
+            }
+        }
+        let fields = [("group", self.name)];
+        let others = self
+            .try_each(Request::new(RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, &Fields(&fields)), |_| true)
+            .await;
+        if others.is_empty() {
+            return Err(Refusal::new(Code::ProxyTimeout, "no master answers"));
+        }
+        Ok(found.or_else(|| {
+            others.iter().find_map(|other| subscription_of(&JsonBody::decode(&other.body).ok()?))
+        }))
+    }
+
+    pub async fn look_up(&self) -> Result<Subscription, Error> {
+        let missing =
+            || Condition::NotFound.because(format_args!("subscription {} does not exist", self.name));
+        self.find(None).await?.ok_or_else(missing)
+    }
+
+    /// Starts a subscription at the end of its topic. It exists only once all offsets do, so this can be repeated.
+    pub async fn create(&self, subscription: &Subscription, route: &Topic) -> Result<(), Refusal> {
+        let Subscription { kind, topic, selector, .. } = subscription;
+        for broker in &route.brokers {
+            for queue in 0..broker.read_queue_nums {
+                self.start_at_end(&broker.broker_name, topic, queue).await?;
+            }
+        }
+        let kind = KINDS.iter().find(|known| known.1 == *kind).map_or("", |known| known.0);
+        let value = format!("{kind} {topic} {}", selector.text());
+        for broker in brokers(route) {
+            self.edit(broker, |config| _ = config.attributes.insert(ATTRIBUTE.into(), value.clone())).await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes the group with its offsets and retries. Its dead letters stay.
+    pub async fn delete(&self, topic: &str) -> Result<(), Refusal> {
+        let fields = [("groupName", self.name), ("cleanOffset", "true"), ("topic", &retry_topic(self.name))];
+        match self.gateway.cluster.topic(topic).await {
+            Ok(route) => {
+                for broker in brokers(&route) {
+                    self.call(broker, RequestCode::DELETE_SUBSCRIPTIONGROUP, &fields).await?;
+                }
+            }
+            Err(refusal) if refusal.code == Code::TopicNotFound => {}
+            Err(refusal) => return Err(refusal),
+        }
+        // Broker groups that were added later have a copy, even without the topic.
+        for code in [RequestCode::DELETE_SUBSCRIPTIONGROUP, RequestCode::DELETE_TOPIC_IN_BROKER] {
+            self.try_each(Request::new(code, &Fields(&fields)), |_| true).await;
+        }
+        Ok(())
+    }
+
+    /// Returns the offset that a queue had reached at a time, or its end.
+    pub async fn offset(
+        &self,
+        broker: &str,
+        topic: &str,
+        queue: i32,
+        at_ms: Option<i64>,
+    ) -> Result<i64, Refusal> {
+        let code = at_ms.map_or(RequestCode::GET_MAX_OFFSET, |_| RequestCode::SEARCH_OFFSET_BY_TIMESTAMP);
+        let fields = [
+            ("topic", topic),
+            ("queueId", &queue.to_string()),
+            ("timestamp", &at_ms.unwrap_or(0).to_string()),
+        ];
+        number(&self.call(broker, code, &fields).await?, "offset")
+    }
+
+    /// The end is read first: if another gateway creates the subscription meanwhile, nothing sent after that is skipped.
+    async fn start_at_end(&self, broker: &str, topic: &str, queue: i32) -> Result<(), Refusal> {
+        let end = self.offset(broker, topic, queue, None).await?.to_string();
+        let fields = [
+            ("consumerGroup", self.name),
+            ("topic", topic),
+            ("queueId", &queue.to_string()),
+            ("setZeroIfNotFound", "false"),
+            ("commitOffset", &end),
+        ];
+        let query = Fields(&fields);
+        let known = self
+            .gateway
+            .cluster
+            .attempt(broker, Request::new(RequestCode::QUERY_CONSUMER_OFFSET, &query), self.deadline)
+            .await?;
+        if known.code != ResponseCode::QUERY_NOT_FOUND {
+            return success(known).map(drop);
+        }
+        // Never repeated: by then the subscription could have moved on.
+        let update = Request::new(RequestCode::UPDATE_CONSUMER_OFFSET, &query);
+        success(self.gateway.cluster.attempt(broker, update, self.deadline).await?).map(drop)
+    }
+
+    async fn config(&self, broker: &str) -> Result<Option<SubscriptionGroupConfig>, Refusal> {
+        match self.call(broker, RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, &[("group", self.name)]).await {
+            Err(refusal) if refusal.code == Code::ConsumerGroupNotFound => Ok(None),
+            answer => JsonBody::decode(&answer?.body).map(Some).map_err(Refusal::internal),
+        }
+    }
+
+    async fn edit(
+        &self,
+        broker: &str,
+        change: impl FnOnce(&mut SubscriptionGroupConfig),
+    ) -> Result<(), Refusal> {
+        let mut config = SubscriptionGroupConfig {
+            group_name: self.name.to_owned(),
+            ..self.config(broker).await?.unwrap_or_default()
+        };
+        change(&mut config);
+        let request = Request {
+            body: &config.encode(),
+            ..Request::new(RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &NoFields)
+        };
+        self.gateway.cluster.insist(broker, request, self.deadline).await.map(drop)
+    }
+
+    async fn call(
+        &self,
+        broker: &str,
+        code: RequestCode,
+        fields: &[(&str, &str)],
+    ) -> Result<Response, Refusal> {
+        self.gateway.cluster.insist(broker, Request::new(code, &Fields(fields)), self.deadline).await
+    }
+
+    /// Asks masters once, and returns the answers that came.
+    async fn try_each(&self, request: Request<'_>, is_meant: impl Fn(&str) -> bool) -> Vec<Response> {
+        let (masters, mut calls) = (self.gateway.cluster.masters(), Vec::new());
+        for (_, master) in masters.iter().filter(|(broker, _)| is_meant(broker)) {
+            calls.push(master.call(request, Instant::now() + PATIENCE));
+        }
+        join_all(calls).await.into_iter().flatten().collect()
+    }
+}
+
+/// Reads a field of a broker's answer.
+pub fn number(response: &Response, name: &str) -> Result<i64, Refusal> {
+    let number = response.field(name).and_then(|text| text.parse().ok());
+    number.ok_or_else(|| Refusal::internal(format_args!("the broker sent no {name}")))
+}
+
+fn brokers(route: &Topic) -> Vec<&str> {
+    route.brokers.iter().map(|broker| &*broker.broker_name).collect()
+}
+
+fn subscription_of(config: &SubscriptionGroupConfig) -> Option<Subscription> {
+    let mut parts = config.attributes.get(ATTRIBUTE)?.splitn(3, ' ');
+    let (kind, topic) = (parts.next()?, parts.next()?.to_owned());
+    let (_, kind) = KINDS.into_iter().find(|known| known.0 == kind)?;
+    let selector = Selector::parse(parts.next().unwrap_or("")).ok()?;
+    Some(Subscription { kind, topic, group: config.group_name.clone(), selector })
+}

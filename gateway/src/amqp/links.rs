@@ -1,0 +1,341 @@
+//! What the events of a connection's endpoint cause. Nothing waits here: work for brokers runs in tasks, which report with
+//! [`Done`].
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use access::{Actions, Need};
+use bytes::Bytes;
+use frontend::now_ms;
+use tokio::sync::Notify;
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
+use tokio::time::Instant;
+
+use super::consumer::{Consumer, Unsettled};
+use super::endpoint::{Delivery, Endpoint, Event, LinkId, Outcome, transaction_id};
+use super::error::{Condition, Error, ensure};
+use super::group::Group;
+use super::message::Sections;
+use super::owner;
+use super::sender::{Parcel, Sender};
+use super::terminus::{Kind, Subscription, Terminus, address_of, topic_of};
+use super::transaction::Transaction;
+use super::value::code;
+use crate::login::Login;
+use crate::server::Peer;
+use crate::state::Gateway;
+
+/// The socket is not read while more than this waits for brokers.
+const MAX_SENDING_BYTES: usize = 1 << 20;
+
+pub struct Links {
+    pub endpoint: Endpoint<Unsettled>,
+    /// Notified by feeds.
+    pub wake: Arc<Notify>,
+    peer: Peer,
+    login: Login,
+    roles: BTreeMap<LinkId, Role>,
+    /// Where [`Links::pump`] begins, so that consumers take turns at a slow socket.
+    first: LinkId,
+    transactions: BTreeMap<u64, Transaction>,
+    last_transaction: u64,
+    sender: Sender,
+    parcels: UnboundedSender<(Delivery, Parcel)>,
+    sending_bytes: usize,
+    done: UnboundedSender<Done>,
+    tasks: usize,
+}
+
+pub enum Role {
+    Attaching,
+    Producer(Option<String>),
+    Coordinator,
+    Consumer(Consumer),
+    /// Looked up. It becomes a consumer only when it gets credit, which JMS never gives.
+    Found(Subscription),
+}
+
+pub enum Done {
+    Attached(LinkId, Result<Role, Error>),
+    Unsubscribed(LinkId, Result<(), Error>),
+    /// With their size.
+    Stored(Vec<Delivery>, usize, Result<(), Error>),
+    Committed(Delivery, Result<(), Error>),
+    Rechecked(Result<(), Error>),
+}
+
+impl Links {
+    pub fn new(
+        endpoint: Endpoint<Unsettled>,
+        peer: Peer,
+        login: Login,
+        sender: Sender,
+        done: UnboundedSender<Done>,
+    ) -> Links {
+        let (parcels, waiting) = unbounded_channel();
+        peer.gateway.amqp.spawn(sender.clone().run(waiting, done.clone()));
+        let (wake, roles, first, transactions, last_transaction, sending_bytes, tasks) = Default::default();
+        Links {
+            endpoint,
+            wake,
+            peer,
+            login,
+            roles,
+            first,
+            transactions,
+            last_transaction,
+            sender,
+            parcels,
+            sending_bytes,
+            done,
+            tasks,
+        }
+    }
+
+    pub fn has_room(&self) -> bool {
+        self.sending_bytes < MAX_SENDING_BYTES && self.tasks < self.peer.gateway.config.amqp.max_links
+    }
+
+    pub fn is_idle(&self) -> bool {
+        self.sending_bytes == 0 && self.tasks == 0
+    }
+
+    pub fn fail(&mut self, error: &Error) {
+        note(&self.peer, error);
+        self.endpoint.close(Some(error));
+    }
+
+    /// Delivers messages, and returns when to do that again at the latest.
+    pub fn pump(&mut self, now: Instant) -> Option<Instant> {
+        let (mut due, mut found) = (None::<Instant>, Vec::new());
+        for range in [self.first..LinkId::MAX, 0..self.first] {
+            for (id, role) in self.roles.range_mut(range) {
+                let before = self.endpoint.output.len();
+                match role {
+                    Role::Consumer(consumer) => {
+                        consumer.pump(&mut self.endpoint, *id, now);
+                        due = due.into_iter().chain(consumer.due).min();
+                    }
+                    Role::Found(subscription) if self.endpoint.credit(*id) > 0 => {
+                        found.push((*id, subscription.clone()))
+                    }
+                    _ => {}
+                }
+                if self.endpoint.output.len() > before {
+                    self.first = id + 1;
+                }
+            }
+        }
+        found.into_iter().for_each(|(id, subscription)| self.on_attach(id, Terminus::Consumer(subscription)));
+        due
+    }
+
+    pub fn handle_events(&mut self) {
+        while let Some(event) = self.endpoint.events.pop_front() {
+            match event {
+                Event::Attach(id, Ok(terminus)) => self.on_attach(id, terminus),
+                Event::Attach(id, Err(error)) => self.detach(id, Err(error)),
+                Event::Message(delivery, bytes) => {
+                    let taken = match self.roles.get(&delivery.link) {
+                        Some(Role::Producer(target)) => self.on_send(delivery, target.clone(), bytes),
+                        _ => bytes.and_then(|bytes| self.on_control(delivery, &bytes)),
+                    };
+                    taken.unwrap_or_else(|error| self.settle(delivery, Err(error)));
+                }
+                Event::Settled { message, outcome, transaction } => {
+                    match transaction.map(|id| self.transactions.get_mut(&id)) {
+                        Some(Some(transaction)) => transaction.received.push((message, outcome)),
+                        Some(None) => _ = message.settle(&self.peer.gateway, Outcome::Failed),
+                        None => _ = message.settle(&self.peer.gateway, outcome),
+                    }
+                }
+                Event::Drain(id) => {
+                    if let Some(Role::Consumer(consumer)) = self.roles.get_mut(&id) {
+                        consumer.on_drain();
+                    }
+                }
+                Event::Unsubscribe(id, group) => {
+                    let (gateway, login) = (self.peer.gateway.clone(), self.login.clone());
+                    let unsubscribe = async move {
+                        login.may(Need::group(&group, Actions::SUB))?;
+                        owner::unsubscribe(&gateway, group).await
+                    };
+                    self.spawn(async move { Done::Unsubscribed(id, unsubscribe.await) });
+                }
+                Event::Detached(id) => {
+                    self.roles.remove(&id);
+                    for (_, open) in self.transactions.extract_if(.., |_, open| open.coordinator == id) {
+                        open.roll_back(&self.peer.gateway);
+                    }
+                }
+            }
+        }
+    }
+
+    pub fn on_done(&mut self, done: Done) {
+        self.tasks -= usize::from(!matches!(done, Done::Stored(..)));
+        match done {
+            Done::Attached(id, _) if !self.roles.contains_key(&id) => {}
+            Done::Attached(id, Ok(role)) => {
+                let found =
+                    if let Role::Found(found) = &role { Some(address_of(&found.topic)) } else { None };
+                self.endpoint.attach(id, found.as_deref());
+                self.roles.insert(id, role);
+            }
+            Done::Attached(id, Err(error)) => self.detach(id, Err(error)),
+            Done::Unsubscribed(id, result) => self.detach(id, result),
+            Done::Stored(deliveries, bytes, result) => {
+                self.sending_bytes -= bytes;
+                deliveries.into_iter().for_each(|delivery| self.settle(delivery, result.clone()));
+            }
+            // A rejected commit would mean that it was rolled back.
+            Done::Committed(_, Err(error)) if error.condition != Condition::RolledBack => self.fail(&error),
+            Done::Committed(delivery, result) => self.settle(delivery, result),
+            Done::Rechecked(Err(error)) => self.fail(&error),
+            Done::Rechecked(Ok(())) => {
+                let revoked = self.roles.iter().filter_map(|(id, role)| match role {
+                    Role::Consumer(consumer) => {
+                        Some((*id, may_consume(&self.login, &consumer.tap.feed.subscription).err()?))
+                    }
+                    _ => None,
+                });
+                Vec::from_iter(revoked).into_iter().for_each(|(id, error)| self.detach(id, Err(error)));
+            }
+        }
+    }
+
+    /// Checks that the user still exists and may still consume.
+    pub fn recheck(&mut self) {
+        if self.peer.gateway.rights.are_on() {
+            let login = self.login.clone();
+            self.spawn(async move { Done::Rechecked(login.recheck().await.map_err(Error::from)) });
+        }
+    }
+
+    fn on_attach(&mut self, id: LinkId, terminus: Terminus) {
+        self.roles.insert(id, Role::Attaching);
+        let role = open(self.peer.gateway.clone(), self.login.clone(), terminus, self.wake.clone());
+        self.spawn(async move { Done::Attached(id, role.await) });
+    }
+
+    fn on_send(
+        &mut self,
+        delivery: Delivery,
+        target: Option<String>,
+        bytes: Result<Vec<u8>, Error>,
+    ) -> Result<(), Error> {
+        let parcel = bytes.and_then(|bytes| self.check(target, bytes.into()));
+        if let Some(id) = delivery.transaction {
+            let transaction = self.transactions.get_mut(&id).ok_or_else(unknown_transaction)?;
+            transaction.send(parcel, self.peer.gateway.config.max_message_size)?;
+            self.endpoint.settle(delivery, Ok(()));
+        } else {
+            let parcel = parcel?;
+            self.sending_bytes += parcel.size();
+            let _ = self.parcels.send((delivery, parcel));
+        }
+        Ok(())
+    }
+
+    fn check(&self, target: Option<String>, bytes: Bytes) -> Result<Parcel, Error> {
+        let sections = Sections::read(&bytes)?;
+        let topic = target.map_or_else(|| topic_of(sections.to().unwrap_or("")), Ok)?;
+        self.login.may_publish(&topic)?;
+        let message = sections.to_outgoing(&bytes, now_ms())?;
+        let permit =
+            self.peer.bytes.take(bytes.len() + message.properties.capacity() + size_of::<Parcel>())?;
+        Ok(Parcel { topic, message, _bytes: permit })
+    }
+
+    /// Handles a message to the coordinator.
+    fn on_control(&mut self, delivery: Delivery, bytes: &[u8]) -> Result<(), Error> {
+        let (command, most) =
+            (Sections::read(bytes)?.body.described(), self.peer.gateway.config.amqp.max_links);
+        let [id, fail] = command.fields();
+        if command.descriptor == Some(code::DECLARE) {
+            ensure!(id.is_null(), NotImplemented, "distributed transactions (XA) are not supported");
+            ensure!(
+                self.transactions.len() < most,
+                Limit,
+                "a connection may have {most} transactions (amqpMaxLinks)"
+            );
+            self.last_transaction += 1;
+            self.transactions.insert(self.last_transaction, Transaction::new(delivery.link));
+            self.endpoint.declared(delivery, self.last_transaction);
+            return Ok(());
+        }
+        ensure!(
+            command.descriptor == Some(code::DISCHARGE),
+            Decode,
+            "a coordinator takes only declare and discharge"
+        );
+        let transaction = self.transactions.remove(&transaction_id(id)).ok_or_else(unknown_transaction)?;
+        if fail.is_true() {
+            transaction.roll_back(&self.peer.gateway);
+            self.endpoint.settle(delivery, Ok(()));
+        } else {
+            let sender = self.sender.clone();
+            self.spawn(async move { Done::Committed(delivery, transaction.commit(&sender).await) });
+        }
+        Ok(())
+    }
+
+    fn settle(&mut self, delivery: Delivery, result: Result<(), Error>) {
+        self.endpoint.settle(delivery, result.inspect_err(|error| note(&self.peer, error)));
+    }
+
+    fn detach(&mut self, id: LinkId, result: Result<(), Error>) {
+        self.endpoint.detach(id, result.inspect_err(|error| note(&self.peer, error)).err().as_ref());
+    }
+
+    fn spawn(&mut self, task: impl Future<Output = Done> + Send + 'static) {
+        let (task, done) = (Box::pin(task), self.done.clone());
+        self.tasks += 1;
+        self.peer.gateway.amqp.spawn(async move { _ = done.send(task.await) });
+    }
+}
+
+/// Counts and logs a refusal.
+pub fn note(peer: &Peer, error: &Error) {
+    let reason = error.condition.symbol().rsplit(':').next().unwrap_or("");
+    peer.counters().refuse(reason, format_args!("{}: {}", peer.addr, error.description));
+}
+
+async fn open(
+    gateway: Arc<Gateway>,
+    login: Login,
+    terminus: Terminus,
+    wake: Arc<Notify>,
+) -> Result<Role, Error> {
+    match terminus {
+        Terminus::Coordinator => Ok(Role::Coordinator),
+        Terminus::Producer(target) => {
+            if let Some(topic) = &target {
+                login.may_publish(topic)?;
+                gateway.cluster.topic(topic).await?;
+            }
+            Ok(Role::Producer(target))
+        }
+        Terminus::Consumer(wanted) => {
+            may_consume(&login, &wanted)?;
+            let tap = owner::join(&gateway, wanted, wake).await?;
+            Ok(Role::Consumer(Consumer::new(gateway, tap)))
+        }
+        Terminus::Lookup(group) => {
+            login.may(Need::group(&group, Actions::SUB))?;
+            Group::new(&gateway, &group).look_up().await.map(Role::Found)
+        }
+    }
+}
+
+fn may_consume(login: &Login, subscription: &Subscription) -> Result<(), Error> {
+    login.may_subscribe(&subscription.topic)?;
+    if subscription.kind != Kind::Private {
+        login.may(Need::group(&subscription.group, Actions::SUB))?;
+    }
+    Ok(())
+}
+
+fn unknown_transaction() -> Error {
+    Condition::UnknownTransaction.because("this connection has no such transaction")
+}

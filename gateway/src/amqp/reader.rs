@@ -1,0 +1,208 @@
+//! Fills a feed from one broker group by POP or, for a private subscription, from one queue by pulling.
+//!
+//! Waiting and fetching are separate requests. A waiting pop could not be taken back when its consumer leaves, and would
+//! hide messages from the others.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use frontend::cluster::PATIENCE;
+use frontend::cluster::server::Request;
+use frontend::lease::Lease;
+use frontend::now_ms;
+use frontend::receipt::{Receipt, record_at};
+use frontend::refusal::{Code, Refusal};
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::pop::MAX_MESSAGES;
+use protocol::requests::{
+    DecodeExt, POP_FROM_FIRST, PULL_SUBSCRIPTION, PULL_SUSPEND, PopMessage, PopMessageReply, PullMessage,
+};
+use remoting::Response;
+use tokio::time::{Instant, sleep};
+
+use super::endpoint::Outcome;
+use super::feed::{Feed, Message};
+use super::group::number;
+use super::hold::Hold;
+use super::message::Stored;
+use super::terminus::{Kind, Subscription};
+use crate::Protocol;
+use crate::state::Gateway;
+
+/// Every broker has this group, and nothing is committed under it.
+const PULL_GROUP: &str = "TOOLS_CONSUMER";
+const WAIT: Duration = Duration::from_secs(15);
+/// A request that still waits would create a deleted group again, so unsubscribing has to sit it out.
+const SUBSCRIPTION_WAIT: Duration = Duration::from_secs(2);
+const PAUSE: Duration = Duration::from_millis(250);
+
+#[derive(Clone)]
+pub struct Reader {
+    pub gateway: Arc<Gateway>,
+    pub feed: Arc<Feed>,
+    pub broker: String,
+    /// The queue and the next offset, if it pulls.
+    pub position: Option<(i32, i64)>,
+}
+
+impl Reader {
+    /// Runs until the feed ends. Not safe to cancel: popped messages would stay hidden.
+    pub async fn run(mut self, number: usize) {
+        let (feed, mut waiting) = (self.feed.clone(), None);
+        let mut demand = feed.demand.subscribe();
+        loop {
+            let turn = feed.turn.lock().await;
+            let wanted = demand.wait_for(|now| now.messages > 0 || now.is_over).await.ok().map(|now| *now);
+            let Some(wanted) = wanted.filter(|wanted| !wanted.is_over) else { break };
+            let fetched = Box::pin(self.fetch(wanted.messages.min(MAX_MESSAGES as usize) as i32)).await;
+            drop(turn);
+            let probe = match fetched {
+                Ok(true) => continue,
+                Ok(false) => wanted.probe,
+                // No consumer waits for a broker that is away, and it gets no turn until it answers again.
+                Err(refusal) => {
+                    self.pause(&refusal).await;
+                    u64::MAX
+                }
+            };
+            feed.on_empty(number, probe);
+            tokio::select! {
+                _ = waiting.get_or_insert_with(|| tokio::spawn(self.clone().wait())) => waiting = None,
+                _ = demand.wait_for(|now| now.probe > probe || now.is_over) => {}
+            }
+            feed.on_empty(number, wanted.probe);
+        }
+        if let Some(waiting) = waiting.filter(|_| self.is_removable()) {
+            let _ = waiting.await;
+        }
+    }
+
+    /// Says whether there may be more.
+    async fn fetch(&mut self, most: i32) -> Result<bool, Refusal> {
+        self.gateway.amqp.bytes.take(0)?;
+        let response = self.ask(most, Duration::ZERO).await?;
+        let has_more = match response.code {
+            ResponseCode::SUCCESS => self.take_in(&response).map(|()| !response.body.is_empty())?,
+            ResponseCode::POLLING_TIMEOUT | ResponseCode::PULL_NOT_FOUND => false,
+            ResponseCode::PULL_RETRY_IMMEDIATELY | ResponseCode::PULL_OFFSET_MOVED => false,
+            _ => return Err(Refusal::of(&response)),
+        };
+        let Some((_, offset)) = &mut self.position else { return Ok(has_more) };
+        // After a failover the queue can be shorter, and the broker's advice would be to start again.
+        let end = number(&response, "maxOffset")?;
+        let is_cut = response.code == ResponseCode::PULL_OFFSET_MOVED && *offset > end;
+        let next = if is_cut { end } else { number(&response, "nextBeginOffset")? };
+        Ok(std::mem::replace(offset, next) != next)
+    }
+
+    fn take_in(&self, response: &Response) -> Result<(), Refusal> {
+        let Subscription { topic, group, selector, .. } = &self.feed.subscription;
+        let popped = self.position.is_none().then(|| PopMessageReply::decode(&response.fields()));
+        let popped = popped.transpose().map_err(Refusal::internal)?;
+        let (mut messages, mut at) = (Vec::new(), 0);
+        while at < response.body.len() {
+            let record = record_at(&response.body, at)?;
+            let bytes = &response.body[at..at + record.total_size];
+            at += bytes.len();
+            let hold = popped.as_ref().map(|reply| {
+                let handle = Receipt::popped(reply, &self.broker, &record).0.to_string();
+                Hold::new(
+                    &self.gateway,
+                    Lease { topic: topic.clone(), group: group.clone(), lite_topic: None, handle },
+                )
+            });
+            if selector.text().is_empty() || Stored::new(record).is_selected(selector) {
+                let permit = self.gateway.amqp.bytes.charge(bytes.len());
+                messages.push(Message {
+                    number: 0,
+                    record: bytes.to_vec(),
+                    _bytes: permit,
+                    hold,
+                    failures: 0,
+                });
+            } else if let Some(hold) = hold {
+                hold.settle(Outcome::Accepted);
+            }
+        }
+        self.feed.on_fetched(messages);
+        Ok(())
+    }
+
+    /// Returns when a fetch is worth trying.
+    async fn wait(self) {
+        let time = if self.is_removable() { SUBSCRIPTION_WAIT } else { WAIT };
+        while !self.feed.demand.borrow().is_over {
+            let earliest = Instant::now() + PAUSE;
+            match self.ask(1, time).await {
+                // A master that steps down or has too many waiting requests answers at once.
+                Ok(answer)
+                    if answer.code != ResponseCode::SUCCESS
+                        || answer.field("hasMsg").as_deref() == Some("false") =>
+                {
+                    return tokio::time::sleep_until(earliest).await;
+                }
+                Ok(_) => return,
+                Err(refusal) => self.pause(&refusal).await,
+            }
+        }
+    }
+
+    async fn pause(&self, refusal: &Refusal) {
+        if !matches!(refusal.code, Code::ProxyTimeout | Code::TopicNotFound) {
+            let what = format_args!(
+                "to read {} at {}: {}",
+                self.feed.subscription.topic, self.broker, refusal.message
+            );
+            self.gateway.counters(Protocol::Amqp).refuse("read", what);
+        }
+        sleep(PAUSE).await;
+    }
+
+    /// With a time to wait, it takes nothing.
+    async fn ask(&self, most: i32, wait: Duration) -> Result<Response, Refusal> {
+        let (Subscription { topic, group, .. }, config) =
+            (&self.feed.subscription, &self.gateway.config.amqp);
+        let Some(master) = self.gateway.cluster.master(&self.broker) else {
+            return Err(Refusal::new(Code::ProxyTimeout, "no master"));
+        };
+        let (deadline, wait_ms) = (Instant::now() + wait + 2 * PATIENCE, wait.as_millis() as i64);
+        if let Some((queue_id, queue_offset)) = self.position {
+            let pull = PullMessage {
+                consumer_group: PULL_GROUP.into(),
+                topic: topic.into(),
+                queue_id,
+                queue_offset,
+                max_msg_nums: most,
+                sys_flag: PULL_SUBSCRIPTION | if wait.is_zero() { 0 } else { PULL_SUSPEND },
+                commit_offset: 0,
+                suspend_timeout_millis: wait_ms,
+                subscription: Some("*".into()),
+                sub_version: 0,
+                expression_type: None,
+                max_msg_bytes: None,
+                lite_topic: None,
+            };
+            return Ok(master.call(Request::new(RequestCode::PULL_MESSAGE, &pull), deadline).await?);
+        }
+        let pop = PopMessage {
+            consumer_group: group.into(),
+            topic: topic.into(),
+            queue_id: -1,
+            max_msg_nums: most,
+            invisible_time: config.invisible_time.as_millis() as i64,
+            poll_time: wait_ms,
+            born_time: now_ms(),
+            init_mode: POP_FROM_FIRST,
+            exp_type: None,
+            exp: None,
+            order: false,
+            attempt_id: None,
+        };
+        let code = if wait.is_zero() { RequestCode::POP_MESSAGE } else { RequestCode::NOTIFICATION };
+        Ok(master.call(Request::new(code, &pop), deadline).await?)
+    }
+
+    fn is_removable(&self) -> bool {
+        !matches!(self.feed.subscription.kind, Kind::Queue | Kind::Private)
+    }
+}

@@ -1,0 +1,94 @@
+//! A local transaction. Nothing reaches a broker before the commit, which stores the sends with one request and only then
+//! acknowledges what was received. Sends that need more than one request could not be all or none, and are refused.
+
+use futures::future::join_all;
+
+use super::consumer::Unsettled;
+use super::endpoint::{LinkId, Outcome};
+use super::error::{Condition, Error, ensure};
+use super::sender::{Parcel, Sender};
+use crate::state::Gateway;
+
+#[derive(Default)]
+pub struct Transaction {
+    pub coordinator: LinkId,
+    pub received: Vec<(Unsettled, Outcome)>,
+    sends: Vec<Parcel>,
+    bytes: usize,
+    /// Clients do not wait for the answer to a send in a transaction, so the commit must fail too.
+    failure: Option<Error>,
+}
+
+impl Transaction {
+    pub fn new(coordinator: LinkId) -> Transaction {
+        Transaction { coordinator, ..Transaction::default() }
+    }
+
+    pub fn send(&mut self, parcel: Result<Parcel, Error>, max_bytes: usize) -> Result<(), Error> {
+        let added = parcel.and_then(|parcel| self.add(parcel, max_bytes));
+        added.inspect_err(|error| _ = self.failure.get_or_insert_with(|| error.clone()))
+    }
+
+    /// # Errors
+    /// [`Condition::RolledBack`] if nothing is stored; with any other, that is unknown.
+    pub async fn commit(self, sender: &Sender) -> Result<(), Error> {
+        if let Err(error) = self.store(sender).await {
+            self.roll_back(&sender.gateway);
+            return Err(error);
+        }
+        let acks = self
+            .received
+            .into_iter()
+            .filter_map(|(message, outcome)| message.settle(&sender.gateway, outcome));
+        join_all(Vec::from_iter(acks)).await;
+        Ok(())
+    }
+
+    pub fn roll_back(self, gateway: &Gateway) {
+        for (message, _) in self.received {
+            message.settle(gateway, Outcome::Failed);
+        }
+    }
+
+    fn add(&mut self, parcel: Parcel, max_bytes: usize) -> Result<(), Error> {
+        self.bytes += parcel.size();
+        if let Some(first) = self.sends.first() {
+            let (one, other) = (&first.topic, &parcel.topic);
+            ensure!(
+                one == other,
+                NotImplemented,
+                "a transaction can send to one destination only, not to {one} and {other}"
+            );
+            ensure!(
+                !first.is_delayed() && !parcel.is_delayed(),
+                NotImplemented,
+                "a delayed message must be the only send of its transaction"
+            );
+            ensure!(
+                self.bytes <= max_bytes,
+                Limit,
+                "a transaction can send {max_bytes} bytes (maxMessageSize): commit more often"
+            );
+        }
+        self.sends.push(parcel);
+        Ok(())
+    }
+
+    async fn store(&self, sender: &Sender) -> Result<(), Error> {
+        if let Some(failure) = &self.failure {
+            return Err(Condition::RolledBack.because(&failure.description));
+        }
+        if let Some(Parcel { topic, .. }) = self.sends.first() {
+            sender
+                .gateway
+                .cluster
+                .topic(topic)
+                .await
+                .map_err(|refusal| Condition::RolledBack.because(refusal.message))?;
+        }
+        sender.store(&self.sends).await.map_err(|error| {
+            Condition::Internal
+                .because(format_args!("the outcome of the commit is unknown: {}", error.description))
+        })
+    }
+}
