@@ -1,0 +1,78 @@
+import jakarta.jms.*;
+import java.io.FileInputStream;
+import java.security.KeyStore;
+import java.security.cert.CertificateFactory;
+import java.util.*;
+import javax.net.ssl.SSLContext;
+import javax.net.ssl.TrustManagerFactory;
+
+/** The list of refusals in docs/jms.md, and rights. */
+public class Refusals extends Checks {
+    public void whatIsNotSupportedIsRefusedAndCostsNoMessage() throws Exception {
+        send("kept");
+        JMSContext jms = open(A + "?jms.validateSelector=false");
+        refused("selectors on queues", () -> jms.createConsumer(queue, "n = 1"));
+        refused("queue browsers", () -> jms.createBrowser(queue).getEnumeration());
+        refused("temporary destinations", jms::createTemporaryQueue);
+        refused("temporary destinations", jms::createTemporaryTopic);
+        refused("noLocal", () -> jms.createConsumer(topic, null, true));
+        refused("invalid at byte 6", () -> jms.createConsumer(topic, "n = 1 n"));
+        refused("InvalidDestination.*wildcards", () -> jms.createConsumer(jms.createTopic("a.*")));
+        refused("InvalidDestination.*Missing", () -> jms.createConsumer(jms.createQueue("Missing")));
+        refused("InvalidDestination.*Missing", () -> jms.createProducer().send(jms.createQueue("Missing"), "x"));
+        refused("brokers' own use", () -> jms.createConsumer(jms.createQueue("SCHEDULE_TOPIC_XXXX")));
+        refused("maxMessageSize", () -> jms.createProducer().send(queue, new byte[4 << 20]));
+        refused("properties of a message", () -> jms.createProducer().setProperty("p", "x".repeat(14_000)).send(queue, "x"));
+        refused("timer", () -> jms.createProducer().setDeliveryDelay(41 * 86_400_000L).send(queue, "x"));
+        receives(jms.createConsumer(queue), "kept");
+    }
+
+    public void aTransactionThatCannotBeAtomicIsRolledBack() throws Exception {
+        send("kept");
+        JMSContext jms = open(A, Session.SESSION_TRANSACTED);
+        JMSConsumer consumer = jms.createConsumer(queue);
+        Map<String, Step> cases = Map.of(
+            "one destination", () -> jms.createProducer().send(queue, "x").send(jms.createQueue("Other"), "x"),
+            "delayed message", () -> jms.createProducer().send(queue, "x").setDeliveryDelay(3_600_000).send(queue, "x"),
+            "commit more often", () -> jms.createProducer().send(queue, new byte[2 << 20]).send(queue, new byte[2 << 20]),
+            "Missing", () -> jms.createProducer().send(jms.createQueue("Missing"), "x"));
+        for (var one : cases.entrySet()) {
+            receives(consumer, "kept");
+            one.getValue().run();
+            refused("TransactionRolledBack.*" + one.getKey(), jms::commit);
+        }
+        receives(consumer, "kept");
+    }
+
+    public void usersNeedTlsTheirPasswordAndRights() throws Exception {
+        ask("user shop Topic:" + name + " Group:jms-queue-*");
+        var factory = factory(System.getProperty("secure"));
+        factory.setSslContext(trusting(System.getProperty("authority")));
+        refused("Security", factory::createContext);
+        refused("Security", () -> factory.createContext("shop", "wrong"));
+        String plain = System.getProperty("insecure");
+        refused("Security", () -> factory(plain).createContext("shop", "shop-password"));
+        refused("Security", () -> factory(plain + "?amqp.saslLayer=false").createContext().start());
+        JMSContext jms = factory.createContext("shop", "shop-password");
+        refused("Security", () -> jms.createProducer().send(jms.createQueue("Other"), "x"));
+        refused("Security", () -> jms.createConsumer(jms.createQueue("Other")));
+        refused("Security", () -> jms.createSharedDurableConsumer(topic, "s"));
+        refused("Security", () -> jms.unsubscribe("s"));
+        JMSConsumer consumer = jms.createConsumer(queue);
+        jms.createProducer().send(queue, TEXT.repeat(20_000));
+        receives(consumer, TEXT.repeat(20_000));
+        ask("revoke shop");
+        refused("(unauthorized|closed)", () -> until("the consumer to be closed", () -> consumer.receive(PATIENCE_MS) != null));
+    }
+
+    private static SSLContext trusting(String file) throws Exception {
+        KeyStore store = KeyStore.getInstance("PKCS12");
+        store.load(null);
+        store.setCertificateEntry("authority", CertificateFactory.getInstance("X.509").generateCertificate(new FileInputStream(file)));
+        var trust = TrustManagerFactory.getInstance("PKIX");
+        trust.init(store);
+        SSLContext context = SSLContext.getInstance("TLS");
+        context.init(null, trust.getTrustManagers(), null);
+        return context;
+    }
+}
