@@ -12,6 +12,8 @@ const SUITE_WITHIN_MS = 15 * 60_000;
 
 function fail(error) {
   console.error(error);
+  // Again on one line, for logs of which only the end is shown.
+  console.error(String(error).replace(/\s+/g, ' '));
   cleanUp().finally(() => process.exit(1));
 }
 

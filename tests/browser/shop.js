@@ -22,7 +22,12 @@ async function openShop(api) {
     return { id, master, ...sent };
   }
 
-  const eachQueue = (act) => Promise.all(masters.flatMap((master) => QUEUES.map((queueId) => act(master, { topic: 'orders', queueId }))));
+  // One after the other: of a group's first two commits at once, Apache's broker can lose one.
+  async function eachQueue(act) {
+    const answers = [];
+    for (const master of masters) for (const queueId of QUEUES) answers.push(await act(master, { topic: 'orders', queueId }));
+    return answers;
+  }
   const sum = async (code, fields) => (await eachQueue((master, queue) => master(code, { ...queue, ...fields }))).reduce((all, { offset }) => all + Number(offset), 0);
   const consumerDataSet = [{ groupName: 'billing', consumeType: 'CONSUME_PASSIVELY', messageModel: 'CLUSTERING', consumeFromWhere: 'CONSUME_FROM_FIRST_OFFSET', subscriptionDataSet: subscriptions }];
   const heartbeat = () => Promise.all(masters.map((master) => master(34, {}, { clientID: 'billing-0@1', consumerDataSet, producerDataSet: [{ groupName: 'checkout' }] })));
