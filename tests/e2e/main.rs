@@ -151,14 +151,15 @@ fn pass(kube: &Kube, scenario: &'static Scenario) -> Outcome {
         Err(panic) => panic.downcast_ref::<&str>().map_or("a panic without words", |text| *text).to_owned(),
     });
     match &figures {
-        Ok(figures) => {
-            say!(name, "ok: {figures}");
-            kube.ctl(&format!("delete namespace {namespace} --wait=false"));
-        }
+        Ok(figures) => say!(name, "ok: {figures}"),
         Err(why) => {
             say!(name, "FAILED: {why}");
             words::describe(kube, &namespace);
         }
+    }
+    // The load of a failed scenario would slow down those that follow until they fail too.
+    if figures.is_ok() || std::env::var_os("E2E_KEEP").is_none() {
+        kube.ctl(&format!("delete namespace {namespace} --wait=false"));
     }
     Outcome { name, figures, time: begin.elapsed() }
 }
