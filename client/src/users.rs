@@ -47,7 +47,6 @@ pub async fn get_user(
 /// Returns all users. Those from a Gantry broker's files have no password here.
 pub async fn list_users(client: &Client, timeout: Duration) -> Result<Vec<UserInfo>, RequestError> {
     let asked = Asked { client, code: RequestCode::LIST_USER, timeout };
-    // No filter rather than an empty one: Java rejects the signature of a request with an empty field.
     read(asked, &[]).await.map(Option::unwrap_or_default)
 }
 

@@ -215,6 +215,12 @@ impl SortedFields {
         std::str::from_utf8(self.find(name)?.value(&self.bytes)).ok()
     }
 
+    /// Returns a form of header in which every server accepts their signature: `wanted`, if possible. Java reads an empty value
+    /// of a binary header as null, and expects the word "null" to be signed.
+    pub fn form(&self, wanted: Serialization) -> Serialization {
+        if self.fields.iter().any(|field| field.middle == field.end) { Serialization::Json } else { wanted }
+    }
+
     /// Says, in constant time, whether a request with these fields was signed with `key`.
     pub fn is_signed_with(&self, key: &Key, code: RequestCode, body: &[u8]) -> bool {
         let mut given = [0; 24];

@@ -196,7 +196,7 @@ impl Client {
         body: &[u8],
         timeout: Duration,
     ) -> impl Future<Output = Result<Response, CallError>> + use<> {
-        self.signed(ext, body, |ext| self.start_verbatim(code, ext, body, timeout))
+        self.signed(ext, body, |form, ext| self.start(form, code, ext, body, timeout))
     }
 
     /// As [`Client::start_call`], but never signs: a forwarded request keeps its sender's signature, or its lack of one.
@@ -207,9 +207,20 @@ impl Client {
         body: &[u8],
         timeout: Duration,
     ) -> impl Future<Output = Result<Response, CallError>> + use<> {
+        self.start(self.inner.options.serialization, code, ext, body, timeout)
+    }
+
+    fn start(
+        &self,
+        form: Serialization,
+        code: RequestCode,
+        ext: &dyn EncodeExt,
+        body: &[u8],
+        timeout: Duration,
+    ) -> impl Future<Output = Result<Response, CallError>> + use<> {
         let opaque = self.inner.next.fetch_add(1, Ordering::Relaxed);
         let (tx, rx) = oneshot::channel();
-        let head = CommandHead::request(self.inner.options.serialization, code.0, opaque);
+        let head = CommandHead::request(form, code.0, opaque);
         let queued = self.queue(&head, ext, body, Some(tx)).map(|()| Forget { client: self.clone(), opaque });
         async move {
             let call = queued?;
@@ -225,15 +236,20 @@ impl Client {
     /// Sends a request that nobody answers.
     pub fn oneway(&self, code: RequestCode, ext: &impl EncodeExt, body: &[u8]) -> Result<(), CallError> {
         let opaque = self.inner.next.fetch_add(1, Ordering::Relaxed);
-        let head = CommandHead::request(self.inner.options.serialization, code.0, opaque).oneway();
-        self.signed(ext, body, |ext| self.queue(&head, ext, body, None))
+        let head = |form| CommandHead::request(form, code.0, opaque).oneway();
+        self.signed(ext, body, |form, ext| self.queue(&head(form), ext, body, None))
     }
 
-    fn signed<T>(&self, ext: &dyn EncodeExt, body: &[u8], send: impl FnOnce(&dyn EncodeExt) -> T) -> T {
-        match self.inner.options.signer.get() {
-            Some(credentials) => send(&signature::sign(ext, body, &credentials)),
-            None => send(ext),
-        }
+    fn signed<T>(
+        &self,
+        ext: &dyn EncodeExt,
+        body: &[u8],
+        send: impl FnOnce(Serialization, &dyn EncodeExt) -> T,
+    ) -> T {
+        let options = &self.inner.options;
+        let Some(credentials) = options.signer.get() else { return send(options.serialization, ext) };
+        let fields = signature::sign(ext, body, &credentials);
+        send(fields.form(options.serialization), &fields)
     }
 
     fn queue(
@@ -384,9 +400,26 @@ async fn exchange(stream: &mut Socket, inner: &Arc<Inner>) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use protocol::requests::NoFields;
+    use protocol::requests::{Fields, NoFields};
 
     use super::*;
+
+    #[tokio::test]
+    async fn a_signed_request_with_an_empty_field_has_a_json_header() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let signer = Signer::new(Some(signature::Credentials::new("ann", "secret")));
+        let options = ClientOptions { signer, ..ClientOptions::default() };
+        let client = Client::connect(&listener.local_addr().unwrap().to_string(), options).await.unwrap();
+        for (value, form) in [("", Serialization::Json), ("x", Serialization::Binary)] {
+            drop(client.start_call(RequestCode(1), &Fields(&[("filter", value)]), b"", Duration::ZERO));
+            let queued = std::mem::take(&mut client.inner.state.lock().out);
+            let frame::Decoded::Frame(sent, _) = frame::decode(&queued) else { panic!("no frame") };
+            assert_eq!(
+                (sent.header.serialization, sent.header.ext.get("filter")),
+                (form, Some(value.into()))
+            );
+        }
+    }
 
     #[tokio::test]
     async fn a_dropped_call_leaves_nothing_behind() {

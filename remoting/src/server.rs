@@ -94,20 +94,20 @@ pub async fn serve_tls(
     look.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         let accepted = tokio::select! {
-                    _ = shutdown.wait_for(|stop| *stop) => break,
-                    Some(ended) = door.connections.join_next_with_id(), if !door.connections.is_empty() => {
-                        // A panic of a handler ended one connection; it was reported by the panic hook.
-                        let id = ended.map_or_else(|panic| panic.id(), |(id, ())| id);
-                        door.guests.remove(&id);
-                        continue;
-                    }
-                    _ = look.tick() => {
-                        door.look();
-        door.enforce_tls();
-                        continue;
-                    }
-                    accepted = listener.accept() => accepted,
-                };
+            _ = shutdown.wait_for(|stop| *stop) => break,
+            Some(ended) = door.connections.join_next_with_id(), if !door.connections.is_empty() => {
+                // A panic of a handler ended one connection; it was reported by the panic hook.
+                let id = ended.map_or_else(|panic| panic.id(), |(id, ())| id);
+                door.guests.remove(&id);
+                continue;
+            }
+            _ = look.tick() => {
+                door.look();
+                door.enforce_tls();
+                continue;
+            }
+            accepted = listener.accept() => accepted,
+        };
         match accepted {
             Ok((socket, _)) => door.open(socket),
             Err(e) => {
