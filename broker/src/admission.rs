@@ -1,7 +1,7 @@
 //! The part of access control that needs a broker: requests that name a place in the log, who may follow the log, and
-//! who may see half messages. Everything else is judged by the gate, first thing in [`crate::session`].
+//! who may see half messages and replies. Everything else is judged by the gate, first thing in [`crate::session`].
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -23,6 +23,7 @@ use crate::handlers::admin::messages;
 use crate::later::park;
 use crate::owed::Answer;
 use crate::refusal::Refusal;
+use crate::tables::requesters::Claim;
 
 /// How long an address may open the log's port after the inner user has spoken from it. Java's slaves do so every 10 s.
 const VOUCHED_FOR: Duration = Duration::from_secs(60);
@@ -68,6 +69,30 @@ pub fn serve(
 /// Says whether the inner user has signed a request, in any mode.
 pub fn is_inner(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> bool {
     broker.access.identify(peer.socket_ip, frame).is_ok_and(|who| who.account.rank == Rank::Inner)
+}
+
+/// Returns who has signed a request, in any mode.
+pub fn user(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> Option<String> {
+    broker.access.identify(peer.socket_ip, frame).ok().map(|who| who.account.name.clone())
+}
+
+/// Returns the connection that gets a client's replies.
+///
+/// # Errors
+/// Two users claim the id. Clients choose their ids, so there is no telling whose it is; to favour the first would reward
+/// whoever waits for the other to reconnect.
+pub fn requester(broker: &Broker, client: &str) -> Result<Option<Claim>, Refusal> {
+    let (gate, mut claims) = (&broker.access.gate, broker.requesters.claims(client));
+    if gate.mode() == Mode::Enforce {
+        claims.retain(|claim| claim.user.as_ref().is_some_and(|user| gate.enabled(user).is_ok()));
+        let users = BTreeSet::from_iter(claims.iter().flat_map(|claim| &claim.user));
+        if users.len() > 1 {
+            return Err(Refusal::failed(format!(
+                "the users {users:?} all claim the client id <{client}>; give each client its own"
+            )));
+        }
+    }
+    Ok(claims.pop())
 }
 
 /// Says whether an address may follow the log without a member's certificate. That protocol has no credentials.

@@ -104,7 +104,7 @@ pub fn answer(
 
         RequestCode::HEART_BEAT => {
             let data = clients::read_heartbeat(text)?;
-            let (reply, promise) = clients::heartbeat(broker, peer, &frame.header, &data)?;
+            let (reply, promise) = clients::heartbeat(broker, peer, frame, &data)?;
             Answer::fields(reply).once(promise)
         }
         RequestCode::PROXIED_CLIENTS => {

@@ -14,7 +14,7 @@ use tests::server::Server;
 use tests::setting::setting;
 use tests::talk::{Answer, Talk, tester};
 use tests::wait::{until, until_ok};
-use tests::{http, ledger, requests, waiting};
+use tests::{http, ledger, replies, requests, waiting};
 
 use crate::LIMIT;
 use crate::group::{Group, Setup};
@@ -199,6 +199,34 @@ fn a_stranger_in_a_producer_group_neither_sees_nor_ends_its_transactions() {
     ];
     let refused = expect(REFUSED, || ask(&master, &users[1], Code::END_TRANSACTION, &verdict, ""));
     assert!(refused.remark.contains("Topic:Ann"), "{refused:?}");
+}
+
+#[test]
+fn a_user_who_claims_the_client_id_of_another_gets_none_of_its_replies() {
+    let rig = Rig::start("enforce", Setup { members: 2, ..Setup::default() });
+    let (ann, bob) = (rig.add_user("ann", &[("Topic:Ask", "Pub")]), rig.add_user("bob", &[]));
+    rig.send(&ann, "Ask");
+    let mut thief = None;
+    let start_reply = |master: &str| {
+        let [mut asks, mut answers] = [(); 2].map(|()| connect(master, Some(&ann)));
+        replies::request(&mut asks, "Ask", "anns").ok()?;
+        replies::reply(&mut answers, "Ask", "anns", b"private").ok().map(|()| (asks, answers))
+    };
+    // An election in between takes other connections.
+    until("the reply to be refused", LIMIT, || {
+        let master = rig.master();
+        let thief = thief.insert(connect(&master, Some(&bob)));
+        thief.call(Code::HEART_BEAT, &Fields(&[]), br#"{"clientID":"anns"}"#).ok()?;
+        let (_asks, mut answers) = start_reply(&master)?;
+        answers.receive().ok()?.1.remark.find(r#"{"ann", "bob"} all claim"#)
+    });
+    // Bob's connection stays open.
+    rig.change(Code::DELETE_USER, "bob", &Value::Null);
+    let pushed = until("ann to get her reply", LIMIT, || {
+        let (asks, _answers) = start_reply(&rig.master())?;
+        replies::take(&mut asks.waiting(LIMIT / 10).ok()?, ResponseCode::SUCCESS).ok()
+    });
+    assert_eq!(pushed.body, b"private");
 }
 
 #[test]

@@ -20,7 +20,7 @@ pub(super) fn note_requester(broker: &Broker, peer: &Peer, frame: &FrameView<'_>
     if is_send(code)
         && let Ok(send) = SendMessage::decode(code, &frame.header.ext)
     {
-        send_reply::note_requester(broker, peer, code, &send);
+        send_reply::note_requester(broker, peer, frame, &send);
     }
 }
 

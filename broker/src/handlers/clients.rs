@@ -9,11 +9,12 @@ use protocol::bodies::heartbeat::{ConsumerData, HeartbeatData};
 use protocol::bodies::proxied::ProxiedClients;
 use protocol::bodies::topic_config::{TopicConfig, topic_sys_flag};
 use protocol::codes::ResponseCode;
-use protocol::header::Header;
+use protocol::frame::FrameView;
 use protocol::json::JsonBody;
 use protocol::requests::{ConsumerGroup, HeartbeatReply, UnregisterClient};
 use remoting::Peer;
 
+use crate::admission;
 use crate::broker::Broker;
 use crate::reads::selector;
 use crate::refusal::Refusal;
@@ -44,15 +45,16 @@ pub fn read_heartbeat(text: &[u8]) -> Result<HeartbeatData, Refusal> {
 pub fn heartbeat(
     broker: &Broker,
     peer: &Peer,
-    header: &Header<'_>,
+    frame: &FrameView<'_>,
     data: &HeartbeatData,
 ) -> Result<(HeartbeatReply, Option<Promise>), Refusal> {
     let mut is_new = false;
     for consumer in data.consumer_data_set.iter().filter(|_| !data.without_sub) {
         is_new |= create_group(broker, consumer)?;
     }
-    broker.requesters.note(peer, &data.client_id, Proof::Heartbeat);
-    let sub_change = broker.clients.heartbeat(peer, header, data, |g| broker.notifies(g), Instant::now());
+    broker.requesters.note(peer, &data.client_id, Proof::Heartbeat, admission::user(broker, peer, frame));
+    let sub_change =
+        broker.clients.heartbeat(peer, &frame.header, data, |g| broker.notifies(g), Instant::now());
     let mut promise = if is_new && broker.terms.leads() { broker.metadata.promise(broker) } else { None };
     promise.iter_mut().for_each(|promise| promise.hurry(Instant::now() + LONGEST_WAIT));
     Ok((HeartbeatReply { heartbeat_v2: true, sub_change }, promise))

@@ -200,7 +200,7 @@ pub fn prepare(
         push_one(broker, queue, record, batch, &mut pending)?
     }
     if pending.names_requester {
-        send_reply::note_requester(broker, peer, caller.code, &request);
+        send_reply::note_requester(broker, peer, frame, &request);
     }
     pending.records.end = batch.len();
     Ok(pending)

@@ -14,6 +14,7 @@ use remoting::Peer;
 
 use super::first_send;
 use super::send_message::{LastTopic, check_limits};
+use crate::admission;
 use crate::broker::Broker;
 use crate::clock::now_ms;
 use crate::owed::{Answer, Held, Ticket, Waits};
@@ -28,13 +29,13 @@ pub fn is_reply(code: RequestCode) -> bool {
 
 /// Notes the way back, if a send asks for a reply.
 #[cold]
-pub fn note_requester(broker: &Broker, peer: &Peer, code: RequestCode, send: &SendMessage<'_>) {
+pub fn note_requester(broker: &Broker, peer: &Peer, frame: &FrameView<'_>, send: &SendMessage<'_>) {
     // Replies and retries name the requester too, but come from its consumers.
-    if !is_reply(code)
+    if !is_reply(RequestCode(frame.header.code))
         && !send.topic.starts_with(RETRY_PREFIX)
         && let Some(client) = properties::get(&send.properties, names::REPLY_TO_CLIENT)
     {
-        broker.requesters.note(peer, client, Proof::Request);
+        broker.requesters.note(peer, client, Proof::Request, admission::user(broker, peer, frame));
     }
 }
 
@@ -91,7 +92,10 @@ pub fn push(
 ) -> Result<Relayed, Refusal> {
     let client = properties::get(&reply.properties, names::REPLY_TO_CLIENT)
         .ok_or_else(|| Refusal::failed("reply message properties[REPLY_TO_CLIENT] is null"))?;
-    let found = broker.requesters.find(client).or(otherwise.map(|peer| (peer.id, peer.mailbox.clone())));
+    let claim = admission::requester(broker, client).map_err(not_pushed)?;
+    let found = claim
+        .map(|claim| (claim.connection, claim.mailbox))
+        .or(otherwise.map(|peer| (peer.id, peer.mailbox.clone())));
     let (connection, mailbox) = found.ok_or_else(|| {
         Refusal::failed(format!("push reply message fail, channel of <{client}> not found."))
     })?;

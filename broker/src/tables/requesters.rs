@@ -20,8 +20,19 @@ pub enum Proof {
     Heartbeat,
 }
 
+/// A connection that says it leads to a client.
+#[derive(Clone)]
+pub struct Claim {
+    /// Its number.
+    pub connection: u64,
+    /// The way into it.
+    pub mailbox: Arc<Mailbox>,
+    /// Who has signed for that, if anybody.
+    pub user: Option<String>,
+}
+
 /// The last is the best: connections are numbered as they come, and an older one may be dead without our knowing.
-type Connections = BTreeMap<(Proof, u64), Arc<Mailbox>>;
+type Connections = BTreeMap<(Proof, u64), Claim>;
 
 #[derive(Default)]
 struct Inner {
@@ -31,22 +42,22 @@ struct Inner {
 
 impl Requesters {
     /// Notes that a connection leads to a client, unless there is better proof of where it leads.
-    pub fn note(&self, peer: &Peer, client: &str, proof: Proof) {
+    pub fn note(&self, peer: &Peer, client: &str, proof: Proof, user: Option<String>) {
         let mut inner = self.0.lock();
-        let known = inner.of_connection.get(&peer.id);
-        if known.is_some_and(|(id, had)| *had > proof || (*had == proof && id == client)) {
-            return;
-        }
+        let proof = match inner.of_connection.get(&peer.id) {
+            Some((id, had)) if id == client => proof.max(*had),
+            Some((_, had)) if *had > proof => return,
+            _ => proof,
+        };
+        let claim = Claim { connection: peer.id, mailbox: peer.mailbox.clone(), user };
         inner.forget(peer.id);
         inner.of_connection.insert(peer.id, (client.to_owned(), proof));
-        inner.of_client.entry(client.to_owned()).or_default().insert((proof, peer.id), peer.mailbox.clone());
+        inner.of_client.entry(client.to_owned()).or_default().insert((proof, peer.id), claim);
     }
 
-    /// Returns the number and the mailbox of the best connection to a client.
-    pub fn find(&self, client: &str) -> Option<(u64, Arc<Mailbox>)> {
-        let inner = self.0.lock();
-        let ((_, connection), mailbox) = inner.of_client.get(client)?.last_key_value()?;
-        Some((*connection, mailbox.clone()))
+    /// Returns the claims to a client's id, the best one last.
+    pub fn claims(&self, client: &str) -> Vec<Claim> {
+        self.0.lock().of_client.get(client).into_iter().flat_map(Connections::values).cloned().collect()
     }
 
     /// Forgets a connection that is gone.
