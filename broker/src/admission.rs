@@ -25,7 +25,8 @@ use crate::owed::Answer;
 use crate::refusal::Refusal;
 use crate::tables::requesters::Claim;
 
-/// How long an address may open the log's port after the inner user has spoken from it. Java's slaves do so every 10 s.
+/// How long an address may open the log's port after the inner user has spoken from it. Our slaves do so every 2 s,
+/// Java's every 10 s.
 const VOUCHED_FOR: Duration = Duration::from_secs(60);
 /// How often passwords that could not be written are sealed again.
 const RESEAL_AGAIN: Duration = Duration::from_secs(10);
@@ -44,8 +45,12 @@ pub fn serve(
     handle: impl FnOnce() -> Result<Answer, Refusal>,
 ) -> Result<Answer, Refusal> {
     let (code, from) = (RequestCode(frame.header.code), source(broker, peer));
-    let is_of_slaves =
-        matches!(code, RequestCode::EXCHANGE_BROKER_HA_INFO | RequestCode::GET_ALL_CONSUMER_OFFSET);
+    let is_of_slaves = matches!(
+        code,
+        RequestCode::EXCHANGE_BROKER_HA_INFO
+            | RequestCode::GET_ALL_CONSUMER_OFFSET
+            | RequestCode::GET_BROKER_RUNTIME_INFO
+    );
     if is_of_slaves && is_inner(broker, peer, frame) {
         broker.callers.vouch_for(peer.socket_ip);
     }
@@ -95,12 +100,26 @@ pub fn requester(broker: &Broker, client: &str) -> Result<Option<Claim>, Refusal
     Ok(claims.pop())
 }
 
-/// Says whether an address may follow the log without a member's certificate. That protocol has no credentials.
-pub fn may_follow(broker: &Broker, from: IpAddr) -> bool {
-    let is_vouched_for =
-        || broker.callers.slaves.lock().get(&from).is_some_and(|at| at.elapsed() < VOUCHED_FOR);
+/// Decides whether an address may follow the log without a member's certificate; that protocol has no credentials. The future
+/// resolves if one that got in before rights were enforced turns out to be no member.
+pub fn admit_follower(broker: &Arc<Broker>, from: IpAddr) -> Option<impl Future<Output = ()> + use<>> {
+    let broker = broker.clone();
+    may_follow(&broker, from).then_some(async move {
+        while !broker.callers.is_vouched_for(from) {
+            // Nobody is vouched for while the gate is off, so slaves get a whole interval to speak.
+            let was_on = broker.access.gate.is_on();
+            tokio::time::sleep(broker.config.ha.housekeeping).await;
+            if was_on && !may_follow(&broker, from) {
+                return;
+            }
+        }
+        std::future::pending().await
+    })
+}
+
+fn may_follow(broker: &Broker, from: IpAddr) -> bool {
     !broker.access.gate.is_on()
-        || is_vouched_for()
+        || broker.callers.is_vouched_for(from)
         || !broker.access.refuses(&Refused::unsigned(), from, "FOLLOW_LOG")
 }
 
@@ -128,6 +147,10 @@ impl Callers {
     /// Forgets a connection that is gone.
     pub fn closed(&self, connection: u64) {
         self.heartbeats.lock().remove(&connection);
+    }
+
+    fn is_vouched_for(&self, address: IpAddr) -> bool {
+        self.slaves.lock().get(&address).is_some_and(|at| at.elapsed() < VOUCHED_FOR)
     }
 
     fn vouch_for(&self, address: IpAddr) {

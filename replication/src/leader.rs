@@ -118,17 +118,17 @@ impl Leader {
 
     /// As [`Leader::serve_with`], in plain text only.
     pub async fn serve(self: Arc<Self>, listener: Arc<TcpListener>, stop: watch::Receiver<bool>) {
-        self.serve_with(listener, Acceptor::default(), |_| true, stop).await;
+        self.serve_with(listener, Acceptor::default(), |_| Some(std::future::pending()), stop).await;
     }
 
     /// Serves followers until `stop` becomes true; they are disconnected then, and it may be called again. Needs a runtime
     /// of several threads, because what is not in memory is waited for on the spot.
-    /// `admits` decides about followers that show no certificate.
-    pub async fn serve_with(
+    /// `admits` decides about followers that show no certificate: one that may follow does so until the future resolves.
+    pub async fn serve_with<Expelled: Future<Output = ()> + Send + 'static>(
         self: Arc<Self>,
         listener: Arc<TcpListener>,
         acceptor: Acceptor,
-        admits: impl Fn(IpAddr) -> bool + Clone + Send + 'static,
+        admits: impl Fn(IpAddr) -> Option<Expelled> + Clone + Send + 'static,
         mut stop: watch::Receiver<bool>,
     ) {
         let mut connections = JoinSet::new();
@@ -179,11 +179,11 @@ impl Leader {
         self.moved.notify_waiters();
     }
 
-    async fn send_to(
+    async fn send_to<Expelled: Future<Output = ()>>(
         self: Arc<Self>,
         stream: TcpStream,
         acceptor: Acceptor,
-        admits: impl Fn(IpAddr) -> bool,
+        admits: impl Fn(IpAddr) -> Option<Expelled>,
         addr: SocketAddr,
         mut stop: watch::Receiver<bool>,
     ) {
@@ -202,16 +202,21 @@ impl Leader {
             Err(e) => return debug!(peer = %addr, "connection ended: {e}"),
         };
         let is_plain = socket.kind() == Kind::Plain;
-        if is_plain && !admits(addr.ip()) {
-            return;
-        }
         let (reader, writer) = tokio::io::split(socket);
+        let sending = self.send(reader, writer, addr, stop);
+        if !is_plain {
+            return sending.await;
+        }
+        let Some(expelled) = admits(addr.ip()) else { return };
         tokio::select! {
             biased;
-            () = acceptor.expels(Kind::Plain), if is_plain => {
+            () = acceptor.expels(Kind::Plain) => {
                 warn!(follower = %addr, "follower closed: it does not use TLS, and tls.internal.mode is enforcing");
             }
-            () = self.send(reader, writer, addr, stop) => {}
+            () = expelled => {
+                warn!(follower = %addr, "follower closed: rights are enforced, and it does not sign as the inner user");
+            }
+            () = sending => {}
         }
     }
 

@@ -311,6 +311,43 @@ fn modes_and_secrets_change_role_by_role_and_no_member_is_ever_refused() {
     rig.send(&ann, "Rotated");
 }
 
+#[test]
+fn a_stranger_that_followed_the_log_before_enforce_is_closed_and_a_member_is_not() {
+    let files = tempfile::tempdir().expect("a temporary folder");
+    let [acl, inner] = ["acl", "inner"].map(|name| files.path().join(name).display().to_string());
+    let write = |path: &str, text: &str| fs::write(path, text).expect("a file in our own folder");
+    write(&acl, "aclMode=report");
+    write(&inner, &format!("inner:inner-{MARK}"));
+    let config = &[
+        ("aclFile", &*acl),
+        ("innerUserFile", &*inner),
+        ("haSendHeartbeatInterval", "200"),
+        ("haHousekeepingInterval", "3000"),
+    ];
+    let group = tests::group::Group::without_slaves(&tests::group::Setup { config, ..Default::default() });
+    let master = &group.master;
+    let set_mode = |mode: &str, number| {
+        write(&acl, &format!("aclMode={mode}"));
+        until(mode, LIMIT, || master.metric("gantry_acl_mode", "").filter(|now| *now == number));
+    };
+    let is_expelled =
+        |ip: &str| master.log().lines().any(|line| line.contains("rights are enforced") && line.contains(ip));
+    // On a busy machine followers may be closed for their silence first.
+    until("the stranger to be closed", LIMIT, || {
+        set_mode("report", 1.0);
+        let follow = |ip| Talk::connect_from(ip, &beside(master, 1)).ok();
+        let (mut member, mut stranger) = (follow([127, 0, 0, 1])?, follow([127, 0, 0, 9])?);
+        ask(&master.addr(), &user("inner"), Code::GET_BROKER_RUNTIME_INFO, &[], "");
+        set_mode("enforce", 2.0);
+        until("its connection to end", LIMIT, || {
+            let _ = member.write(&[0; 8]);
+            stranger.write(&[0; 8]).err()
+        });
+        is_expelled("127.0.0.9").then_some(())
+    });
+    assert!(!is_expelled("127.0.0.1"));
+}
+
 struct Rig {
     group: Group,
     files: TempDir,

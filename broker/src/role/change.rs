@@ -121,7 +121,7 @@ async fn stream(
             match port {
                 Some(port) => {
                     let master = broker.clone();
-                    let admits = move |from| crate::admission::may_follow(&master, from);
+                    let admits = move |from| crate::admission::admit_follower(&master, from);
                     leader
                         .clone()
                         .serve_with(port.clone(), broker.tls.acceptor(Port::Members), admits, ended)
