@@ -4,17 +4,16 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::time::Instant;
 
 use protocol::message::{self, Decoded, NewRecord};
 use protocol::names::PROGRESS_TOPIC;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use store::{Batch, Entry, Queue, Store, Term};
+use store::{Entry, Queue, Store, Term};
 
 use crate::broker::Broker;
 use crate::clock::now_ms;
-use crate::writes::append::append;
+use crate::writes::append::append_own;
 
 /// Index entries looked at together.
 const BLOCK: usize = 512;
@@ -128,10 +127,10 @@ pub fn write<T: Progress>(broker: &Broker, term: Term, progress: &T) -> io::Resu
         store_host: address,
         ..NewRecord::of(PROGRESS_TOPIC, T::QUEUE as i32, &body)
     };
-    let mut batch = Batch::that_frees_space();
-    batch.prepare_in(term);
-    batch.push(queue, &record, 0, std::iter::empty());
-    append(broker, &mut batch, Instant::now()).failure.map_or(Ok(()), |e| Err(io::Error::other(e)))
+    append_own(broker, term, |batch| {
+        batch.push(queue, &record, 0, std::iter::empty());
+        Ok(())
+    })
 }
 
 /// Returns the physical offsets that are named by records from a place on, sorted.

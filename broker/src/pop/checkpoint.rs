@@ -12,17 +12,16 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::time::Instant;
 
 use protocol::message::{self, Decoded, NewRecord};
 use protocol::names::PROGRESS_TOPIC;
 use serde::{Deserialize, Serialize};
-use store::{Batch, Entry, Store, Term};
+use store::{Entry, Store, Term};
 
 use super::share::{Delta, Share};
 use crate::broker::Broker;
 use crate::clock::now_ms;
-use crate::writes::append::append;
+use crate::writes::append::append_own;
 
 const QUEUE: u32 = 4;
 const FIRST: u8 = 1;
@@ -110,13 +109,10 @@ impl Journal {
                 store_host: host,
                 ..NewRecord::of(PROGRESS_TOPIC, QUEUE as i32, &body)
             };
-            // Consumers go on when the disk is too full for sends.
-            let mut batch = Batch::that_frees_space();
-            batch.prepare_in(term);
-            batch.push(queue.clone(), &record, 0, std::iter::empty());
-            append(broker, &mut batch, Instant::now())
-                .failure
-                .map_or(Ok(()), |e| Err(io::Error::other(e)))?;
+            append_own(broker, term, |batch| {
+                batch.push(queue.clone(), &record, 0, std::iter::empty());
+                Ok(())
+            })?;
         }
         *self = match is_snapshot {
             true => Journal { base: Some(first), base_physical: Some(physical), room: text.len() + SLACK },

@@ -11,14 +11,11 @@ pub mod delivered;
 pub mod position;
 
 use std::io;
-use std::time::Instant;
 
-use store::Batch;
 use tracing::info;
 
 use self::position::Position;
 use crate::broker::Broker;
-use crate::writes::append::append;
 use crate::{later, pop, transactions};
 
 /// Takes over if this broker followed a Java master until it was started. Runs before anybody is served. Each step can be
@@ -53,12 +50,4 @@ pub fn run(broker: &Broker) -> io::Result<()> {
     Position::remove(&broker.config)?;
     info!(delayed, timers, transactions, popped, "took over from a Java master");
     Ok(())
-}
-
-/// Appends what `fill` puts into a batch.
-pub(crate) fn write(broker: &Broker, fill: impl FnOnce(&mut Batch) -> io::Result<()>) -> io::Result<()> {
-    let mut batch = Batch::that_frees_space();
-    batch.prepare_in(broker.store.term());
-    fill(&mut batch)?;
-    append(broker, &mut batch, Instant::now()).failure.map_or(Ok(()), |e| Err(io::Error::other(e)))
 }

@@ -12,7 +12,7 @@ use crate::later::progress;
 use crate::reads::cursor::{each_record, with_record};
 use crate::takeover::delivered::{Delivered, Fingerprint};
 use crate::takeover::position::Position;
-use crate::takeover::write;
+use crate::writes::append::append_own;
 
 /// Offsets in one record of verdicts.
 const PER_RECORD: usize = 1_000;
@@ -41,6 +41,8 @@ pub fn adopt(broker: &Broker, position: &Position) -> io::Result<usize> {
         }
         Ok(())
     })?;
-    spent.chunks(PER_RECORD).try_for_each(|offsets| write(broker, |batch| list(broker, batch, offsets)))?;
+    spent
+        .chunks(PER_RECORD)
+        .try_for_each(|offsets| append_own(broker, store.term(), |batch| list(broker, batch, offsets)))?;
     progress::write(broker, store.term(), &Settled { from, ..Settled::default() }).map(|()| open.len())
 }

@@ -321,11 +321,7 @@ impl Halves {
     /// Writes down where this is, behind the list of what that counts as settled.
     fn note(&mut self, broker: &Broker, now_ms: i64) -> io::Result<()> {
         if !self.unlisted.is_empty() {
-            let mut batch = new_batch(self.term);
-            list(broker, &mut batch, &self.unlisted)?;
-            append(broker, &mut batch, Instant::now())
-                .failure
-                .map_or(Ok(()), |e| Err(io::Error::other(e)))?;
+            append::append_own(broker, self.term, |batch| list(broker, batch, &self.unlisted))?;
             self.unlisted.clear();
         }
         let progress = self.progress();

@@ -1,6 +1,7 @@
 //! The one door to the log: whoever appends, for a client or of the broker's own accord, does it here. What was appended
 //! is counted, whoever waits for it is woken, and the promise says when it is safe.
 
+use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
@@ -8,7 +9,7 @@ use std::time::Instant;
 use protocol::message::NewRecord;
 use protocol::properties;
 use store::index::keys;
-use store::{AppendError, Batch, Queue};
+use store::{AppendError, Batch, Queue, Term};
 
 use crate::broker::Broker;
 use crate::clock::now_ms;
@@ -32,6 +33,21 @@ pub fn push(batch: &mut Batch, queue: Arc<Queue>, record: &NewRecord<'_>) -> usi
     let reserved = properties::reserved(record.properties);
     let hashes = keys::of_record(reserved.uniq_key, reserved.keys).map(|key| keys::hash(record.topic, key));
     batch.push(queue, record, properties::tags_code(reserved.tags), hashes)
+}
+
+/// Appends what `fill` puts into a batch: the broker's own bookkeeping, which goes on when the disk is too full for sends.
+///
+/// # Errors
+/// Those of `fill`; and the log takes nothing now.
+pub fn append_own(
+    broker: &Broker,
+    term: Term,
+    fill: impl FnOnce(&mut Batch) -> io::Result<()>,
+) -> io::Result<()> {
+    let mut batch = Batch::that_frees_space();
+    batch.prepare_in(term);
+    fill(&mut batch)?;
+    append(broker, &mut batch, Instant::now()).failure.map_or(Ok(()), |e| Err(io::Error::other(e)))
 }
 
 /// Appends a batch whose first record came at `begun`. Costs one write. Whoever prepares one notes the term before it

@@ -16,7 +16,7 @@ use crate::later::{park, progress};
 use crate::pop::adopt::is_revive_topic;
 use crate::takeover::delivered::{Delivered, Fingerprint};
 use crate::takeover::position::Position;
-use crate::takeover::write;
+use crate::writes::append::append_own;
 
 /// Writes the progress record; returns how many timers wait. `on_pop` gets those for the revive topic.
 pub fn adopt(
@@ -48,7 +48,7 @@ pub fn adopt(
     }
     frontier.from = last_spent.map_or(0, |physical| physical + 1);
     for timer in pending.iter().rev().take_while(|timer| timer.physical < frontier.from) {
-        write(broker, |batch| {
+        append_own(broker, store.term(), |batch| {
             queue.with_record(*timer, |source| {
                 queue.push(batch, &record::copy(source, &record::copied(source, seen), broker.address()));
             })
