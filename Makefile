@@ -42,6 +42,7 @@ fuzz: ## ten minutes of every decoder
 chaos: ## the rings `wire`, `crash`, `replication`, `waiting`, `failover`, `migrate`, both models and the kills of `e2e`, long: ten times the frames, the kills and the faults
 	WIRE_FRAMES=100000 CRASH_KILLS=200 REPLICATION_KILLS=30 SLAVE_FAULTS=10 MESSAGES=200000 CUTS=10 WAITING_KILLS=20 POP_KILLS=20 \
 	  cargo test --workspace --test wire --test crash --test replication --test waiting -- --nocapture
+	cargo test --workspace --test waiting -- --ignored takeover
 	FAILOVER_KILLS=50 FAILOVER_ROUNDS=5 FAILOVER_SWITCHOVERS=100 FAILOVER_TABLES=200 FAILOVER_FAULTS=150 FAILOVER_RATE=5000 \
 	  FAILOVER_MESSAGES=3500 FAILOVER_USERS=200 cargo test --workspace --test failover -- --nocapture --test-threads 1
 	FEATURES_SEEDS=10000 LOST_MASTERS=20 cargo test --package broker --test features --test lost_master -- --nocapture

@@ -151,14 +151,15 @@ impl Popped {
     }
 }
 
-fn send(talk: &mut Talk, topic: &str, id: u64, properties: &str) -> Answer {
+/// Sends a message with a unique key.
+pub fn send(talk: &mut Talk, topic: &str, id: u64, properties: &str) -> Answer {
     let answer = put(talk, topic, id, &format!("{properties}UNIQ_KEY\x01{id:032X}\x02")).expect("an answer");
     assert_eq!(answer.code, ResponseCode::SUCCESS, "{}", answer.remark);
     answer
 }
 
-/// Returns the pop time and the ids.
-fn pop_once(talk: &mut Talk, invisible_ms: i64) -> (i64, Vec<u64>) {
+/// Pops topic `Work` for group `G`. Returns the pop time and the ids.
+pub fn pop_once(talk: &mut Talk, invisible_ms: i64) -> (i64, Vec<u64>) {
     let [invisible_ms, now] = [invisible_ms, now_ms()].map(|ms| ms.to_string());
     let fields =
         [&pop("Work", "G", &invisible_ms, "300")[..], &[("bornTime", &now), ("initMode", "0")]].concat();

@@ -20,6 +20,8 @@ const LEVELS: &str = "messageDelayLevel";
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Position {
+    /// The slave has never had all of the master's log, or the master has never told its settings.
+    pub incomplete: bool,
     /// The master was asked no earlier than this, ms since 1970 by its own clock.
     pub asked_ms: i64,
     /// The next offset of each delay level.
@@ -47,6 +49,11 @@ impl Position {
 
     /// Returns why a takeover would lose messages or deliver them at the wrong time, with the remedy.
     pub fn obstacle(&self, config: &Config) -> Option<String> {
+        if self.incomplete {
+            return Some(
+                "this broker had not caught up with it yet, so messages may be missing or in its RocksDB; let this broker \
+                 follow it as a slave again until it has been ready for a minute".to_owned());
+        }
         if let Some(key) =
             IN_ROCKSDB.iter().find(|key| self.settings.get(**key).is_some_and(|on| on == "true"))
         {

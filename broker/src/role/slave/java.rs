@@ -34,6 +34,7 @@ impl JavaMaster {
             if is_on("timerWheelEnable") { replica::timers(client).await? } else { Default::default() };
         settings.retain(|key, _| Position::needs_setting(key));
         let position = Position {
+            incomplete: false,
             asked_ms,
             delay_offsets: replica::delay_offsets(client).await?,
             timer_offset: timers.master_timer_queue_offset.max(0) as u64,

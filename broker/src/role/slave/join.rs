@@ -133,7 +133,7 @@ pub(super) async fn join(
     blocking(|| match kind {
         Kind::Gantry => Position::remove(&broker.config),
         Kind::Java if Position::exists(&broker.config) && !broker.store.is_empty_log() => Ok(()),
-        Kind::Java => Position::default().save(&broker.config),
+        Kind::Java => Position { incomplete: true, ..Position::default() }.save(&broker.config),
     })
     .map_err(disk("note what kind of master is followed"))?;
     if kind == Kind::Java && broker.store.is_empty_log() {
