@@ -199,6 +199,8 @@ fn check_finds_what_clients_would_notice() {
             (both("flushDiskType", "SYNC_FLUSH", "ASYNC_FLUSH"), "refuse…flush.mode"),
             (both("brokerRole", "SYNC_MASTER", "ASYNC_MASTER"), "refuse…replication.mode"),
             (fresh().set(Old, "enableLmq", "true"), "refuse…cannot count"),
+            (fresh().set(Old, "timerRocksDBEnable", "true"), "refuse…cannot count timer"),
+            (fresh().set(Old, "transRocksDBEnable", "true"), "refuse…cannot count open"),
             (fresh().set(Old, "namesrvAddr", "a:1;b:1"), "refuse…all of them in --from"),
             (fresh().set(New, "externalListener", "out"), "refuse…no address for listener out"),
             (fresh().with(|w| w.group(Old).static_topics.insert("T".into())), "refuse…logical queues"),

@@ -31,9 +31,11 @@ const SETTINGS: [(&str, Rule, &str); 11] = [
     ("traceTopicEnable", Rule::Keeps("true"), CONFIG),
 ];
 /// Features of the old brokers that hide messages from a drain.
-const UNCOUNTED: [(&str, &str); 2] = [
+const UNCOUNTED: [(&str, &str); 4] = [
     ("enableLmq", "unread messages of light message queues"),
     ("popConsumerKVServiceEnable", "popped messages that are not acknowledged"),
+    ("timerRocksDBEnable", "timer messages that are not due"),
+    ("transRocksDBEnable", "open transactions"),
 ];
 /// Attributes of topics with the only value that Gantry supports.
 const ATTRIBUTES: [(&str, &str); 3] =
