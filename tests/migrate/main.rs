@@ -3,6 +3,7 @@
 //! `MIGRATE_FROM` lists the Java versions, `5.3` and `4.9`, with commas. More variables: `tests/src/migration.rs`.
 #![allow(clippy::unwrap_used)]
 
+mod printed;
 mod rights;
 
 use std::process::Command;
