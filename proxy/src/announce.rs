@@ -79,7 +79,7 @@ async fn tell(
     clients: Vec<Arc<Profile>>,
     own_id: &str,
 ) -> Option<(String, Link)> {
-    let mut link = match link.filter(|link| !link.client.is_lost()) {
+    let mut link = match link.filter(|link| !link.client.is_lost() && !link.client.is_outdated()) {
         _ if clients.is_empty() => return None,
         Some(link) => link,
         None => {

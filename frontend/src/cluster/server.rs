@@ -101,7 +101,7 @@ struct Lane {
 
 impl Lane {
     fn open(&self) -> Option<Client> {
-        self.open.lock().clone().filter(|client| !client.is_lost())
+        self.open.lock().clone().filter(|client| !client.is_lost() && !client.is_outdated())
     }
 }
 

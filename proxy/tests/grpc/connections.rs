@@ -74,3 +74,29 @@ async fn a_configured_certificate_replaces_the_self_signed_one_and_can_be_enforc
     let plain = async { Channel::connect(&w.addr, "plain").await?.start("Heartbeat", ()).await };
     assert!(plain.await.is_err());
 }
+
+#[tokio::test]
+async fn plain_connections_to_brokers_are_given_up_when_members_must_use_tls() {
+    let (folder, authority) = (tempfile::tempdir().unwrap(), tls::testing::Authority::new("test"));
+    let write = |name: &str, text: &str| std::fs::write(folder.path().join(name), text).unwrap();
+    let issued = authority.issue(&[tls::MEMBER_NAME]);
+    write("crt", &issued.certificate);
+    write("key", &issued.key);
+    write("ca", &authority.pem());
+    write("tls", "");
+    let mut w = World::start(&[("tls.config.file", folder.path().join("tls").to_str().unwrap())]).await;
+    w.always_refuse(SEND, protocol::codes::ResponseCode::SYSTEM_BUSY);
+    assert_eq!(w.send(|_| ()).await.unwrap(), Code::TooManyRequests);
+    write(
+        "tls",
+        "tls.internal.mode=enforcing\ntls.internal.certPath=crt\ntls.internal.keyPath=key\ntls.internal.trustCertPath=ca",
+    );
+    // The broker has no TLS, so it must become unreachable.
+    w.channel.timeout = std::time::Duration::from_secs(2);
+    let request = || SendMessageRequest { messages: vec![message(|_| ())] };
+    until(async || {
+        let response: SendMessageResponse = w.call("SendMessage", request()).await.unwrap();
+        response.status.unwrap().message.contains("connect to")
+    })
+    .await;
+}
