@@ -24,7 +24,10 @@ use crate::v2::{
 pub async fn agree(call: &Call, settings: &mut Settings) -> Result<Profile, Refusal> {
     let (mut profile, config) = (profile(call, settings)?, &call.proxy().config);
     require!(profile.topics().count() <= MAX_TOPICS, BadRequest, "a client may name {MAX_TOPICS} topics");
-    authorize(call, call.account.as_deref(), &profile)?;
+    // The stream may be older than the user's rights, or than their enforcement.
+    let account =
+        if call.proxy().rights.are_enforced() { call.authenticate().await? } else { call.account.clone() };
+    authorize(call, account.as_deref(), &profile)?;
     settings.metric = Some(Metric::default());
     if let Some(PubSub::Publishing(publishing)) = &mut settings.pub_sub {
         publishing.max_body_size = config.max_message_size as i32;

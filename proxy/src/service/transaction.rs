@@ -4,6 +4,7 @@ use protocol::codes::RequestCode;
 use protocol::message::{SYS_COMMITTED, SYS_TRANSACTION};
 use protocol::properties::MAX_PROPERTIES;
 use protocol::requests::EndTransaction;
+use protocol::signature::ON_BEHALF_OF;
 
 use crate::call::Call;
 use crate::cluster::server::Request;
@@ -30,7 +31,6 @@ pub async fn end(call: &Call, request: EndTransactionRequest) -> Result<EndTrans
         TransactionResolution::Unspecified => return Ok(Default::default()),
     };
     let fields = EndTransaction {
-        // The broker compares it with the half message's, so an id cannot end a transaction of another topic's producers.
         producer_group: topic.into(),
         tran_state_table_offset: id.queue_offset,
         commit_log_offset: id.physical,
@@ -39,8 +39,11 @@ pub async fn end(call: &Call, request: EndTransactionRequest) -> Result<EndTrans
         transaction_id: Some(id.message_id.into()),
     };
     let was_asked = (request.source() == TransactionSource::SourceServerCheck).to_string();
-    let more = &[("topic", topic), ("fromTransactionCheck", &was_asked)];
-    let end = Request { more, ..Request::new(RequestCode::END_TRANSACTION, &fields) };
+    let mut more = vec![("topic", topic), ("fromTransactionCheck", &was_asked)];
+    // The id may point at a half message of another topic, from a producer group that is named like this one. Only the broker can tell.
+    let user = call.account.as_ref().map(|user| format!("{}@{}", user.name, call.connection.source));
+    more.extend(user.as_deref().map(|user| (ON_BEHALF_OF, user)));
+    let end = Request { more: &more, ..Request::new(RequestCode::END_TRANSACTION, &fields) };
     call.cluster().insist(id.broker_name, end, call.deadline).await?;
     Ok(Default::default())
 }

@@ -123,3 +123,30 @@ async fn report_mode_counts_and_serves() {
     assert_eq!(route(&w).await, Code::Ok);
     w.until_shown("/metrics", "gantry_refused_requests_total{reason=\"no_right\"} 1").await;
 }
+
+#[tokio::test]
+async fn brokers_judge_the_end_of_a_transaction_by_the_clients_rights() {
+    let mut w = start("enforce", &[("Topic:T", "Pub")]).await;
+    let mut end =
+        EndTransactionRequest { topic: name("T"), transaction_id: "a 5 900 ID".into(), ..Default::default() };
+    end.set_resolution(TransactionResolution::Rollback);
+    let (ended, asked) = (w.code("EndTransaction", end), w.one.expect(RequestCode::END_TRANSACTION).await);
+    assert_eq!(asked.fields(["onBehalfOf"]), ["app@127.0.0.1"]);
+    asked.refuse(ResponseCode::NO_PERMISSION);
+    assert_eq!(ended.await.unwrap(), Code::Forbidden);
+}
+
+#[tokio::test]
+async fn new_settings_on_an_old_stream_are_judged_by_the_current_rights() {
+    let w = start("enforce", &[("Topic:T", "Pub")]).await;
+    let (requests, mut commands) =
+        w.introduce(settings::PubSub::Publishing(Publishing::default())).await.unwrap();
+    grant(&w, &[("Topic:Other", "Pub")]);
+    until(async || route(&w).await == Code::Unauthorized).await;
+    let settings = Settings { pub_sub: Some(producer()), ..Default::default() };
+    let command = Some(telemetry_command::Command::Settings(settings));
+    requests.send(TelemetryCommand { status: None, command }).await.unwrap();
+    assert!(
+        soon(commands.next::<TelemetryCommand>()).await.unwrap_err().to_string().contains("no permission")
+    );
+}
