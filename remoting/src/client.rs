@@ -196,7 +196,7 @@ impl Client {
         body: &[u8],
         timeout: Duration,
     ) -> impl Future<Output = Result<Response, CallError>> + use<> {
-        self.signed(ext, body, |form, ext| self.start(form, code, ext, body, timeout))
+        self.signed(code, ext, body, |form, ext| self.start(form, code, ext, body, timeout))
     }
 
     /// As [`Client::start_call`], but never signs: a forwarded request keeps its sender's signature, or its lack of one.
@@ -237,19 +237,22 @@ impl Client {
     pub fn oneway(&self, code: RequestCode, ext: &impl EncodeExt, body: &[u8]) -> Result<(), CallError> {
         let opaque = self.inner.next.fetch_add(1, Ordering::Relaxed);
         let head = |form| CommandHead::request(form, code.0, opaque).oneway();
-        self.signed(ext, body, |form, ext| self.queue(&head(form), ext, body, None))
+        self.signed(code, ext, body, |form, ext| self.queue(&head(form), ext, body, None))
     }
 
+    /// Signs, and chooses a header that Java can read too: a binary one has 16 bits for the code.
     fn signed<T>(
         &self,
+        code: RequestCode,
         ext: &dyn EncodeExt,
         body: &[u8],
         send: impl FnOnce(Serialization, &dyn EncodeExt) -> T,
     ) -> T {
         let options = &self.inner.options;
-        let Some(credentials) = options.signer.get() else { return send(options.serialization, ext) };
+        let form = if i16::try_from(code.0).is_ok() { options.serialization } else { Serialization::Json };
+        let Some(credentials) = options.signer.get() else { return send(form, ext) };
         let fields = signature::sign(ext, body, &credentials);
-        send(fields.form(options.serialization), &fields)
+        send(fields.form(form), &fields)
     }
 
     fn queue(
@@ -405,13 +408,17 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_signed_request_with_an_empty_field_has_a_json_header() {
+    async fn a_signed_empty_field_and_a_long_code_go_in_a_json_header() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let signer = Signer::new(Some(signature::Credentials::new("ann", "secret")));
         let options = ClientOptions { signer, ..ClientOptions::default() };
         let client = Client::connect(&listener.local_addr().unwrap().to_string(), options).await.unwrap();
-        for (value, form) in [("", Serialization::Json), ("x", Serialization::Binary)] {
-            drop(client.start_call(RequestCode(1), &Fields(&[("filter", value)]), b"", Duration::ZERO));
+        for (code, value, form) in [
+            (1, "", Serialization::Json),
+            (1, "x", Serialization::Binary),
+            (200_056, "x", Serialization::Json),
+        ] {
+            drop(client.start_call(RequestCode(code), &Fields(&[("filter", value)]), b"", Duration::ZERO));
             let queued = std::mem::take(&mut client.inner.state.lock().out);
             let frame::Decoded::Frame(sent, _) = frame::decode(&queued) else { panic!("no frame") };
             assert_eq!(
