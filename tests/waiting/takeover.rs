@@ -30,7 +30,9 @@ fn everything_that_waits_on_a_java_master_comes_once_after_a_takeover() {
     let pending = Pending::on(&group.master.addr(), || group.slave().start_and_wait());
     let store = group.slave().store();
     let position = position_with(group.slave(), "Work@G");
-    group.wait_until_linked();
+    // Java writes every second, so on a busy machine the two ends are never found equal.
+    let (_, sent) = until("the master's end", LIMIT, || tests::replica::bounds(&group.master.addr()).ok());
+    until("the slave to have all that was sent", LIMIT, || (group.slave().end() >= sent).then_some(()));
     group.master.kill();
     let end = group.slave().end();
     assert!(group.slave().stop());
