@@ -18,9 +18,9 @@ use crate::servers::{Group, Place, create_topic, log_end};
 
 /// What `catchup` asks for.
 #[derive(Args, Clone, Copy, Debug)]
-#[command(next_help_heading = "Options of catchup")]
+#[command(next_help_heading = "Options of catchup, cold and groups")]
 pub struct CatchUpOptions {
-    /// MiB of log that the slave lacks
+    /// MiB of log that the slave lacks, or that `cold` reads
     #[arg(long, default_value_t = 1024, value_parser = clap::value_parser!(u64).range(1..=65_536))]
     pub backlog: u64,
     /// Messages sent per second meanwhile
@@ -65,7 +65,7 @@ pub struct Sends {
 
 const MIB: u64 = 1 << 20;
 /// Bytes of a record that are not its body: the fixed fields, the topic and the properties.
-const BESIDE_THE_BODY: u64 = 91 + 13 + 52;
+pub(crate) const BESIDE_THE_BODY: u64 = 91 + 13 + 52;
 /// Messages in flight while the backlog is written, and the most that may be late while the rate is kept.
 const WINDOW: usize = 1024;
 /// How long the load runs between two looks at whether the slave has caught up.

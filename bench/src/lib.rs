@@ -11,6 +11,9 @@
 //! | [`servers`]      | servers as processes: pinned, ready, stopped, their files removed          |
 //! | [`catchup`]      | what sends notice while a slave catches up; only reported                  |
 //! | [`topics`]       | what 10,000 topics and 1,000 groups cost a send and a start                |
+//! | [`scale`]        | many groups, a cold backlog, a very long one, very many connections        |
+//! | [`comparison`]   | the figures of those two beside their baselines and bars                   |
+//! | [`cluster`]      | a chosen load on a cluster that is already running                         |
 //! | [`access`]       | what TLS and rights cost, and how soon changes of them take effect         |
 //! | [`instructions`] | user instructions per send, by callgrind: the only figure that gates       |
 //! | [`limits`]       | what this machine can do at most                                           |
@@ -22,6 +25,8 @@
 
 pub mod access;
 pub mod catchup;
+pub mod cluster;
+pub mod comparison;
 pub mod cpu;
 pub mod instructions;
 pub mod limits;
@@ -31,6 +36,7 @@ pub mod options;
 pub mod pairs;
 pub mod procfs;
 pub mod report;
+pub mod scale;
 pub mod scenarios;
 pub mod servers;
 pub mod topics;
@@ -74,6 +80,17 @@ pub fn run(options: &Options) -> Result<()> {
     }
     if names.contains(&Name::Topics) {
         report.add_topics(topics::measure(&place, options).context("measure many topics")?);
+    }
+    for name in &names {
+        report.add_findings(match name {
+            Name::Groups => scale::groups::measure(&place, options).context("measure many groups")?,
+            Name::Cold => scale::cold::measure(&place, options).context("measure a cold backlog")?,
+            Name::Backlog => scale::backlog::measure(&place, options).context("measure a long backlog")?,
+            Name::Connections => {
+                scale::connections::measure(&place, options).context("measure many connections")?
+            }
+            _ => continue,
+        });
     }
     if names.contains(&Name::Access) {
         report.add_access(access::measure(&place, options).context("measure TLS and rights")?);

@@ -19,9 +19,12 @@ use crate::servers::Protection;
 #[derive(Args, Clone, Debug)]
 #[command(args_conflicts_with_subcommands = true)]
 pub struct Options {
-    /// What to measure; everything if nothing is named
+    /// What to measure; `all` if nothing is named
     #[arg(value_enum)]
     pub names: Vec<Name>,
+    /// For a to e: only these of their scenarios
+    #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = crate::scenarios::ids())]
+    pub only: Vec<String>,
     /// What to measure beside Gantry
     #[arg(long, value_enum, default_value_t = Against::Mock)]
     pub against: Against,
@@ -57,9 +60,18 @@ pub struct Options {
     /// For `topics`: how many, with a consumer group for every ten
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..=50_000))]
     pub topics: u32,
-    /// For `topics`: sends of each run; the default fills about one segment of the log
+    /// For `topics`, `backlog` and `connections`: sends of each run; the default fills about one segment of the log
     #[arg(long, default_value_t = 870_000, value_parser = clap::value_parser!(u64).range(1..))]
     pub sends: u64,
+    /// For `groups`: how many
+    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u16).range(1..=1_000))]
+    pub groups: u16,
+    /// For `backlog`: its length
+    #[arg(long, default_value_t = 100_000_000, value_parser = clap::value_parser!(u64).range(1_000..=10_000_000_000))]
+    pub messages: u64,
+    /// For `connections`: how many
+    #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..=19_000))]
+    pub connections: u32,
     #[command(flatten)]
     pub catch_up: CatchUpOptions,
     #[command(subcommand)]
@@ -69,7 +81,7 @@ pub struct Options {
 /// A measurement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Name {
-    /// Everything
+    /// Everything but `backlog`
     All,
     /// One synchronous producer
     A,
@@ -85,6 +97,14 @@ pub enum Name {
     Catchup,
     /// What very many topics and groups cost a send and a start
     Topics,
+    /// What sends notice while many consumer groups follow their topic
+    Groups,
+    /// How fast a backlog is read from the disk, and what sends notice
+    Cold,
+    /// What a very long backlog costs sends, pulls, memory and a start; needs 20 GB of disk
+    Backlog,
+    /// What very many open connections cost sends and memory
+    Connections,
     /// What TLS and rights cost, and how soon changes of them take effect
     Access,
     /// User instructions per send, counted by callgrind
@@ -136,7 +156,8 @@ impl Options {
     /// Returns what to measure.
     pub fn names(&self) -> Vec<Name> {
         if self.names.is_empty() || self.names.contains(&Name::All) {
-            Name::value_variants().to_vec()
+            let is_meant = |name: &Name| *name != Name::Backlog || self.names.contains(name);
+            Name::value_variants().iter().copied().filter(is_meant).collect()
         } else {
             self.names.clone()
         }

@@ -16,7 +16,7 @@ use crate::servers::{Place, Server, Side};
 const PULLED_MESSAGES: u64 = 48_000;
 
 /// A run during which other processes had more than this share of all CPUs is measured again.
-const FOREIGN_CPU_LIMIT: f64 = 0.15;
+pub(crate) const FOREIGN_CPU_LIMIT: f64 = 0.15;
 
 /// What one run showed.
 #[derive(Clone, Debug, Serialize)]
@@ -135,22 +135,22 @@ fn fill(server: &Server, scenario: &Scenario) -> Result<()> {
 }
 
 /// Everything that is counted up by the system, at one moment.
-struct Reading {
+pub(crate) struct Reading {
     at: Instant,
     members: Vec<Usage>,
     load: Usage,
     machine_cpu_seconds: f64,
 }
 
-struct Used {
+pub(crate) struct Used {
     elapsed: Duration,
     // The server's, then its replica's.
-    members: Vec<Usage>,
-    foreign_cpu: f64,
+    pub members: Vec<Usage>,
+    pub foreign_cpu: f64,
 }
 
 impl Reading {
-    fn take(members: &[u32]) -> Result<Self> {
+    pub fn take(members: &[u32]) -> Result<Self> {
         Ok(Self {
             at: Instant::now(),
             members: members.iter().map(|pid| procfs::usage(*pid)).collect::<Result<_>>()?,

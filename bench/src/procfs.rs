@@ -52,6 +52,16 @@ pub fn resident(pid: u32) -> Result<(u64, u64)> {
     Ok((kib("VmRSS:")? * 1024, kib("VmHWM:")? * 1024))
 }
 
+/// Returns how many bytes a process has had read from a device.
+pub fn read_bytes(pid: u32) -> Result<u64> {
+    number_after(&read(&format!("/proc/{pid}/io"))?, "read_bytes:").context("find read_bytes in procfs")
+}
+
+/// Returns how many files and sockets a process has open.
+pub fn open_files(pid: u32) -> Result<usize> {
+    Ok(fs::read_dir(format!("/proc/{pid}/fd")).with_context(|| format!("list /proc/{pid}/fd"))?.count())
+}
+
 /// Returns the CPU time that the whole machine has used, in seconds, idle time not counted.
 pub fn machine_cpu_seconds() -> Result<f64> {
     let stat = read("/proc/stat")?;

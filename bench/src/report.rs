@@ -11,13 +11,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::access::Access;
 use crate::catchup::CatchUp;
+use crate::comparison::Findings;
 use crate::instructions::Instructions;
 use crate::limits::Limit;
 use crate::options::Options;
 use crate::pairs::{Pair, Run};
 use crate::procfs;
 use crate::scenarios::{Bar, Scenario};
-use crate::topics::{ManyTopics, Round};
+use crate::topics::ManyTopics;
 
 /// Everything that was measured.
 #[derive(Debug, Serialize)]
@@ -31,6 +32,7 @@ pub struct Report {
     scenarios: Vec<Measured>,
     catch_ups: Vec<CatchUp>,
     topics: Option<ManyTopics>,
+    findings: Vec<Findings>,
     access: Option<Access>,
     instructions: Option<Instructions>,
     limits: Vec<Limit>,
@@ -93,6 +95,7 @@ impl Report {
             scenarios: Vec::new(),
             catch_ups: Vec::new(),
             topics: None,
+            findings: Vec::new(),
             access: None,
             instructions: None,
             limits: Vec::new(),
@@ -142,23 +145,14 @@ impl Report {
 
     /// Adds and prints what many topics cost.
     pub fn add_topics(&mut self, topics: ManyTopics) {
-        let ManyTopics { set_up_seconds, rounds, rss_mib, log_gib, start_seconds, scan_seconds } = &topics;
-        let row = |name: &str, cpu_us: fn(&Round) -> f64| {
-            let ratios: Vec<f64> = rounds.iter().map(|round| cpu_us(round) / round.one_topic_us).collect();
-            let us = median(rounds.iter().map(cpu_us).collect());
-            println!("{name:<26}{us:>10.2}  {:.2} {ratios:.2?}", median(ratios.clone()));
-        };
-        println!("{:<26}cpu us/msg  ratio, bar <= 1.20", "sends");
-        row("to the only topic", |round| round.one_topic_us);
-        row("to one of many", |round| round.one_of_many_us);
-        row("spread over all queues", |round| round.spread_us);
-        println!("set up in {set_up_seconds:.1} s; {rss_mib:.0} MiB resident with a log of {log_gib:.2} GiB");
-        println!("start after a kill {start_seconds:.2} s");
-        println!(
-            "start without indexes {scan_seconds:.2} s: {:.2} s per GiB, bar <= 1",
-            scan_seconds / log_gib
-        );
+        self.add_findings(topics.findings());
         self.topics = Some(topics);
+    }
+
+    /// Adds and prints a scenario that compares Gantry with itself.
+    pub fn add_findings(&mut self, findings: Findings) {
+        print!("{findings}");
+        self.findings.push(findings);
     }
 
     /// Adds and prints what TLS and rights cost.
@@ -272,19 +266,22 @@ impl Ratio {
         let Ratio { of, median, min, max, .. } = self;
         let mut text = format!("gantry/mock {of} {median:.2} ({min:.2}-{max:.2} over {pairs} pairs)");
         if let (Some(bar), Some(verdict)) = (&self.bar, self.verdict) {
-            let verdict = match verdict {
-                Verdict::Reached => "reached",
-                Verdict::Missed => "MISSED",
-                Verdict::Undecided => "undecided",
-            };
-            text.push_str(&format!(" {bar} {verdict}"));
+            text.push_str(&format!(" {bar} {}", verdict.word()));
         }
         text
     }
 }
 
 impl Verdict {
-    fn new(bar: Bar, min: f64, max: f64) -> Self {
+    pub(crate) fn word(self) -> &'static str {
+        match self {
+            Verdict::Reached => "reached",
+            Verdict::Missed => "MISSED",
+            Verdict::Undecided => "undecided",
+        }
+    }
+
+    pub(crate) fn new(bar: Bar, min: f64, max: f64) -> Self {
         let (worst_reaches, best_reaches) = match bar {
             Bar::Throughput(bar) => (min >= bar, max >= bar),
             Bar::Latency(bar) => (max <= bar, min <= bar),

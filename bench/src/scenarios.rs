@@ -44,12 +44,12 @@ pub enum Kind {
     Pull,
 }
 
-/// A bar on a ratio of Gantry to mock.
+/// A bar on a ratio of Gantry to the mock or another baseline.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Bar {
     /// Of the throughput, which must be at least this.
     Throughput(f64),
-    /// Of the median latency, which must be at most this.
+    /// Of a latency or another cost, which must be at most this.
     Latency(f64),
 }
 
@@ -91,6 +91,11 @@ const ROWS: [Row; 15] = [
     row(Name::E, "e-4", 4, Some(Bar::Throughput(0.6))),
 ];
 
+/// Returns the short names of all scenarios.
+pub fn ids() -> [&'static str; ROWS.len()] {
+    ROWS.map(|row| row.id)
+}
+
 impl Scenario {
     /// Returns the scenarios of the chosen names, with the load that the options ask for. A load that is
     /// not the standard one has no bars.
@@ -106,7 +111,8 @@ impl Scenario {
             protection: options.protection,
             bar: row.bar.filter(|_| options.has_standard_load()),
         };
-        ROWS.iter().filter(|row| names.contains(&row.name)).map(scenario).collect()
+        let is_wanted = |row: &&Row| options.only.is_empty() || options.only.iter().any(|id| id == row.id);
+        ROWS.iter().filter(|row| names.contains(&row.name)).filter(is_wanted).map(scenario).collect()
     }
 
     /// Returns the conditions in one line.

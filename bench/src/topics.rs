@@ -5,18 +5,20 @@ use std::net::SocketAddr;
 use std::process::Command;
 use std::time::Instant;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 use protocol::bodies::subscription_group::{SubscriptionGroupConfig, SubscriptionGroupList};
 use protocol::bodies::topic_config::{CreateTopicList, TopicConfig};
-use protocol::codes::{RequestCode, ResponseCode};
+use protocol::codes::RequestCode;
 use protocol::frame::{self, CommandHead, FrameView};
 use protocol::header::Serialization;
 use protocol::requests::Fields;
 use serde::Serialize;
 
-use crate::load::{self, Call, Goal, Messages, Outcome, Pace, Sender, Shape, Workload, Writes};
+use crate::comparison::{Comparison, Figure, Findings, GROWTH};
+use crate::load::{self, Call, Goal, Messages, Sender, Shape, Workload, Writes};
 use crate::mock::Ack;
 use crate::options::Options;
+use crate::pairs::Reading;
 use crate::procfs;
 use crate::scenarios::QUEUES;
 use crate::servers::{self, Group, Place, Process};
@@ -24,7 +26,7 @@ use crate::servers::{self, Group, Place, Process};
 /// Topics that one consumer group has offsets for.
 const TOPICS_PER_GROUP: usize = 10;
 /// That of scenario b-64.
-const SHAPE: Shape = Shape { connections: 1, window: 64, writes: Writes::Coalesced, pace: Pace::Window };
+const SHAPE: Shape = Shape::pipelined(1, 64);
 
 /// What was measured.
 #[derive(Debug, Serialize)]
@@ -35,6 +37,10 @@ pub struct ManyTopics {
     pub rounds: Vec<Round>,
     /// The broker's resident memory after the last round.
     pub rss_mib: f64,
+    /// What 1,000 topics with their groups add to it, with one message in each queue.
+    pub rss_mib_per_1000: f64,
+    /// Open files that all topics add.
+    pub more_open_files: f64,
     /// Its log by then.
     pub log_gib: f64,
     /// From the start of the process until it is ready, after a kill.
@@ -52,34 +58,71 @@ pub struct Round {
     pub one_of_many_us: f64,
     /// When no two sends in a row go to the same topic, and all queues get their share.
     pub spread_us: f64,
+    /// When they are spread by Zipf's law.
+    pub zipf_us: f64,
+    /// Share of all CPUs that other processes had.
+    pub foreign_cpu: f64,
+}
+
+impl ManyTopics {
+    /// Returns the figures beside those of the broker with one topic.
+    pub fn findings(&self) -> Findings {
+        let compare = |of, cpu_us: fn(&Round) -> f64| {
+            let pair = |round: &Round| {
+                [round.one_topic_us, cpu_us(round)]
+                    .map(|value| Figure { value, foreign_cpu: round.foreign_cpu })
+            };
+            Comparison::new(of, GROWTH, self.rounds.iter().map(pair))
+        };
+        let comparisons = vec![
+            compare("cpu per send to one of the topics, us", |round| round.one_of_many_us),
+            compare("cpu per send, spread over all queues, us", |round| round.spread_us),
+            compare("cpu per send, spread by Zipf's law, us", |round| round.zipf_us),
+        ];
+        let facts = vec![
+            ("set up, s", self.set_up_seconds),
+            ("resident per 1,000 topics, MiB", self.rss_mib_per_1000),
+            ("open files more than with one topic", self.more_open_files),
+            ("resident at the end, MiB", self.rss_mib),
+            ("log, GiB", self.log_gib),
+            ("start after a kill, s", self.start_seconds),
+            ("start without indexes, s per GiB (bar: 1)", self.scan_seconds / self.log_gib),
+        ];
+        Findings { name: "topics", comparisons, facts }
+    }
 }
 
 /// Measures.
 pub fn measure(place: &Place, options: &Options) -> Result<ManyTopics> {
     let topics = options.topics as usize;
     println!("\ntopics: {topics} of {QUEUES} queues, {} groups", topics.div_ceil(TOPICS_PER_GROUP));
-    let beside = Place { data: place.fresh_directory("one-topic")?, ..place.clone() };
     let start = |group: &Group<'_>| group.start_master(Ack::Written, Command::new(&place.program));
-    let small = Group::start(&beside)?;
+    let small = Group::start_in(place, "one-topic")?;
     let small_broker = start(&small)?;
     set_up(small.master_address(), 1)?;
     let large = Group::start(place)?;
     let (broker, address, begun) = (start(&large)?, large.master_address(), Instant::now());
     set_up(address, topics)?;
     let set_up_seconds = begun.elapsed().as_secs_f64();
+    let pids = [small_broker.pid(), broker.pid()];
+    let resident_mib = |pid| procfs::resident(pid).map(|(now, _)| now as f64 / f64::from(1 << 20));
+    let rss_mib_per_1000 = (resident_mib(pids[1])? - resident_mib(pids[0])?) * 1000.0 / topics as f64;
+    let more_open_files = procfs::open_files(pids[1])? as f64 - procfs::open_files(pids[0])? as f64;
 
     let round = |_| {
+        let before = Reading::take(&pids)?;
         Ok(Round {
-            one_topic_us: cpu_us(&small_broker, small.master_address(), 1, options)?,
-            one_of_many_us: cpu_us(&broker, address, 1, options)?,
-            spread_us: cpu_us(&broker, address, topics, options)?,
+            one_topic_us: cpu_us(&small_broker, small.master_address(), options, |sender| sender)?,
+            one_of_many_us: cpu_us(&broker, address, options, |sender| sender)?,
+            spread_us: cpu_us(&broker, address, options, |sender| sender.spread_over(topics))?,
+            zipf_us: cpu_us(&broker, address, options, |sender| sender.skewed_over(topics))?,
+            foreign_cpu: (&Reading::take(&pids)? - &before).foreign_cpu,
         })
     };
     let rounds = (0..options.pairs).map(round).collect::<Result<_>>()?;
-    let rss_mib = procfs::resident(broker.pid())?.0 as f64 / f64::from(1 << 20);
+    let rss_mib = resident_mib(broker.pid())?;
     let log_gib = servers::log_end(address)? as f64 / f64::from(1 << 30);
     drop((small_broker, small, broker));
-    std::fs::remove_dir(&beside.data).context("remove the folder of the broker with one topic")?;
 
     let timed_start = || {
         let begun = Instant::now();
@@ -87,7 +130,16 @@ pub fn measure(place: &Place, options: &Options) -> Result<ManyTopics> {
     };
     let start_seconds = timed_start()?;
     large.remove_indexes()?;
-    Ok(ManyTopics { set_up_seconds, rounds, rss_mib, log_gib, start_seconds, scan_seconds: timed_start()? })
+    Ok(ManyTopics {
+        set_up_seconds,
+        rounds,
+        rss_mib,
+        rss_mib_per_1000,
+        more_open_files,
+        log_gib,
+        start_seconds,
+        scan_seconds: timed_start()?,
+    })
 }
 
 /// As long as the topic of the other scenarios.
@@ -116,33 +168,27 @@ fn set_up(address: SocketAddr, topics: usize) -> Result<()> {
         .context("create the groups")?;
     let each_queue = Goal::Requests((topics * QUEUES) as u64);
     let messages = Messages { topic: topic_name(0), queues: QUEUES, body: 1, header: Serialization::Binary };
-    served(load::run(
-        address,
-        SHAPE,
-        each_queue,
-        |_| Sender::new(&messages, 0).spread_over(topics),
-        || Ok(()),
-    )?)?;
-    served(load::run(address, SHAPE, each_queue, |_| Committer(0), || Ok(()))?).map(drop)
+    let sender = |_| Sender::new(&messages, 0).spread_over(topics);
+    load::run(address, SHAPE, each_queue, sender, || Ok(()))?.served()?;
+    load::run(address, SHAPE, each_queue, |_| Committer(0), || Ok(()))?.served().map(drop)
 }
 
-fn cpu_us(broker: &Process, address: SocketAddr, topics: usize, options: &Options) -> Result<f64> {
+fn cpu_us(
+    broker: &Process,
+    address: SocketAddr,
+    options: &Options,
+    spread: impl Fn(Sender) -> Sender,
+) -> Result<f64> {
     let (body, header) = (options.body as usize, options.header.into());
     let messages = Messages { topic: topic_name(0), queues: QUEUES, body, header };
     let shape = if options.per_frame { Shape { writes: Writes::PerFrame, ..SHAPE } } else { SHAPE };
-    let sender = |_| Sender::new(&messages, 0).spread_over(topics);
+    let sender = |_| spread(Sender::new(&messages, 0));
     let before = procfs::usage(broker.pid())?;
-    let sent = served(load::run(address, shape, Goal::Requests(options.sends), sender, || Ok(()))?)?;
+    let sent =
+        load::run(address, shape, Goal::Requests(options.sends), sender, || Ok(()))?.served()?.messages;
     // Flushing and sealing go on in the background, and belong to this run.
     std::thread::sleep(options.warm_up());
     Ok((procfs::usage(broker.pid())? - before).cpu_seconds * 1e6 / sent as f64)
-}
-
-fn served(outcome: Outcome) -> Result<u64> {
-    match outcome.first_error {
-        None => Ok(outcome.messages),
-        Some(refusal) => bail!("{} requests were refused, the first with {refusal}", outcome.errors),
-    }
 }
 
 /// Commits an offset for one queue after the other.
@@ -161,9 +207,6 @@ impl Workload for Committer {
     }
 
     fn answer(&mut self, _: Call, answer: &FrameView<'_>) -> Result<u64, String> {
-        match ResponseCode(answer.header.code) {
-            ResponseCode::SUCCESS => Ok(1),
-            code => Err(format!("{code}: {}", answer.header.remark.as_deref().unwrap_or_default())),
-        }
+        load::success(answer).map(|()| 1)
     }
 }

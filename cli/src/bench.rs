@@ -1,8 +1,80 @@
-//! `gantry bench`: how fast a broker is on this machine, and what that costs it. The crate `bench` does the work.
+//! `gantry bench`: how fast a broker is on this machine, or a running cluster. The crate `bench` does the work.
 
-pub use ::bench::options::Options as Arguments;
+use std::path::PathBuf;
+
+use ::bench::cluster::{self, Ended, Load, Summary};
+use anyhow::{Context, anyhow};
+use clap::{Args, Subcommand};
+use tokio::signal::unix::{SignalKind, signal};
+
+use crate::output::{self, Format};
+use crate::{exit, whom};
+
+#[derive(Args)]
+pub struct Arguments {
+    #[command(flatten)]
+    options: ::bench::options::Options,
+    #[command(subcommand)]
+    command: Option<Command>,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    Cluster(Box<Cluster>),
+}
+
+/// Measures a running cluster under a load of your choice.
+///
+/// Creates a topic and a consumer group with a random name, and deletes both at the end, also after Ctrl-C. The messages
+/// take up disk space until the brokers' retention removes that part of the log.
+#[derive(Args)]
+struct Cluster {
+    #[command(flatten)]
+    load: Load,
+    /// Also writes the latency plots as a web page
+    #[arg(long, value_name = "FILE")]
+    html: Option<PathBuf>,
+    /// Writes a plot and totals for people, or one JSON object with every second
+    #[arg(long, value_enum, default_value_t = Format::Text)]
+    output: Format,
+    #[command(flatten)]
+    whom: whom::Arguments,
+}
 
 /// Measures what was asked for.
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    ::bench::run(arguments)
+    let Some(Command::Cluster(arguments)) = &arguments.command else {
+        return ::bench::run(&arguments.options);
+    };
+    let runtime = tokio::runtime::Runtime::new().context("start the runtime")?;
+    let Ended { summary, cleanup } = runtime.block_on(async {
+        let interrupt = interrupt().context("listen for signals")?;
+        cluster::run(arguments.load, async || arguments.whom.routes().await, interrupt, output::note).await
+    })?;
+    let reported = summary.and_then(|summary| report(arguments, &summary));
+    if let (Err(error), Err(_)) = (&reported, &cleanup) {
+        output::note(&format!("gantry: {}", exit::in_words(error)));
+    }
+    cleanup.and(reported)
+}
+
+/// From this call on, none of the three signals ends the process before it has cleaned up.
+fn interrupt() -> std::io::Result<impl Future<Output = ()>> {
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut hangup = signal(SignalKind::hangup())?;
+    Ok(async move {
+        tokio::select! { _ = interrupt.recv() => {}, _ = terminate.recv() => {}, _ = hangup.recv() => {} }
+    })
+}
+
+fn report(arguments: &Cluster, summary: &Summary) -> anyhow::Result<()> {
+    let printed = match arguments.output {
+        Format::Text => output::line(&summary.text()),
+        Format::Json => output::json(summary),
+    };
+    if let Some(path) = &arguments.html {
+        std::fs::write(path, summary.html()).with_context(|| format!("write {}", path.display()))?;
+    }
+    summary.problem().map_or(printed.map_err(Into::into), |problem| Err(anyhow!(problem)))
 }

@@ -2,6 +2,7 @@
 //! change with and without a restart, and what cannot be is refused while the cluster goes on.
 #![allow(clippy::unwrap_used)]
 
+mod benchmarks;
 mod documents;
 mod place;
 mod secured;

@@ -55,6 +55,8 @@ pub struct Connection<W> {
     schedule: Schedule,
     free: Vec<Call>,
     sent_at: Vec<Option<Instant>>,
+    /// Places of the window that the workload still uses.
+    places: usize,
     left: u64,
     outcome: Outcome,
 }
@@ -70,6 +72,7 @@ impl<W: Workload> Connection<W> {
             schedule: Schedule::new(shape.pace, Instant::now()),
             free: (0..shape.window).rev().map(Call).collect(),
             sent_at: vec![None; shape.window],
+            places: shape.window,
             left: limit,
             outcome: Outcome::empty(),
         })
@@ -85,7 +88,7 @@ impl<W: Workload> Connection<W> {
                 self.left = 0;
             }
             self.send_what_may_go(&mut out)?;
-            if self.left == 0 && self.free.len() == self.sent_at.len() {
+            if self.places == 0 || (self.left == 0 && self.free.len() == self.places) {
                 return Ok(self.outcome);
             }
             if self.is_next_due_before_an_answer()? {
@@ -162,7 +165,6 @@ impl<W: Workload> Connection<W> {
         let Some((call, sent_at)) = call.and_then(|call| Some((call, self.sent_at[call.0].take()?))) else {
             bail!("an answer to a request that was not made, opaque {opaque}");
         };
-        self.free.push(call);
         match self.workload.answer(call, answer) {
             Ok(messages) if measured => {
                 self.outcome.messages += messages;
@@ -173,6 +175,11 @@ impl<W: Workload> Connection<W> {
                 self.outcome.errors += 1;
                 self.outcome.first_error.get_or_insert(refusal);
             }
+        }
+        if self.workload.is_done(call) {
+            self.places -= 1;
+        } else {
+            self.free.push(call);
         }
         Ok(())
     }

@@ -5,6 +5,7 @@
 mod connection;
 mod pace;
 mod pull;
+mod read;
 mod send;
 mod target;
 
@@ -13,11 +14,14 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 use hdrhistogram::Histogram;
+use protocol::codes::ResponseCode;
+use protocol::frame::FrameView;
 
 pub use connection::{Call, Connection};
 pub use pace::Pace;
-pub use pull::Puller;
-pub use send::{Messages, Sender};
+pub use pull::{Puller, pull_header};
+pub use read::Reader;
+pub use send::{Messages, Sender, send_header};
 pub use target::{Stream, Target};
 
 /// How the frames of a load reach the socket.
@@ -40,6 +44,13 @@ pub struct Shape {
     pub writes: Writes,
     /// How fast each connection asks.
     pub pace: Pace,
+}
+
+impl Shape {
+    /// Returns a closed loop with coalesced writes.
+    pub const fn pipelined(connections: usize, window: usize) -> Self {
+        Self { connections, window, writes: Writes::Coalesced, pace: Pace::Window }
+    }
 }
 
 /// When a load ends.
@@ -65,7 +76,20 @@ pub trait Workload: Send {
     ///
     /// # Errors
     /// The answer is a refusal or does not make sense; it counts as an error, and the load goes on.
-    fn answer(&mut self, call: Call, answer: &protocol::frame::FrameView<'_>) -> Result<u64, String>;
+    fn answer(&mut self, call: Call, answer: &FrameView<'_>) -> Result<u64, String>;
+
+    /// Says after an answer whether this place of the window has nothing more to ask. A connection ends with its last place.
+    fn is_done(&self, _: Call) -> bool {
+        false
+    }
+}
+
+/// Returns any answer but success in words.
+pub fn success(answer: &FrameView<'_>) -> Result<(), String> {
+    match ResponseCode(answer.header.code) {
+        ResponseCode::SUCCESS => Ok(()),
+        code => Err(format!("{code}: {}", answer.header.remark.as_deref().unwrap_or_default())),
+    }
 }
 
 /// What came out of a load.
@@ -83,6 +107,14 @@ pub struct Outcome {
 }
 
 impl Outcome {
+    /// Fails if a request was refused.
+    pub fn served(self) -> Result<Self> {
+        match &self.first_error {
+            None => Ok(self),
+            Some(refusal) => bail!("{} requests were refused, the first with {refusal}", self.errors),
+        }
+    }
+
     /// Returns the throughput.
     pub fn per_second(&self) -> f64 {
         self.messages as f64 / self.elapsed.as_secs_f64()
@@ -97,17 +129,19 @@ impl Outcome {
 const WARM_UP: u8 = 0;
 const MEASURE: u8 = 1;
 const STOP: u8 = 2;
+/// Nothing more is asked, and the answers still count: they may be the slowest.
+const DRAIN: u8 = 3;
 
 /// Which part of a load all its threads are in.
 pub(crate) struct Phase(AtomicU8);
 
 impl Phase {
     fn is_measured(&self) -> bool {
-        self.0.load(Ordering::Relaxed) == MEASURE
+        matches!(self.0.load(Ordering::Relaxed), MEASURE | DRAIN)
     }
 
     fn is_over(&self) -> bool {
-        self.0.load(Ordering::Relaxed) == STOP
+        matches!(self.0.load(Ordering::Relaxed), STOP | DRAIN)
     }
 }
 
@@ -156,6 +190,27 @@ pub fn run<W: Workload>(
             }
         };
         Ok(total)
+    })
+}
+
+/// Runs a load on one connection for as long as `other` works.
+///
+/// # Errors
+/// The connection failed, or `other` did.
+pub fn during(
+    target: impl Into<Target>,
+    shape: Shape,
+    workload: impl Workload,
+    other: impl FnOnce() -> Result<()>,
+) -> Result<Outcome> {
+    let (phase, begun) = (Phase(AtomicU8::new(MEASURE)), Instant::now());
+    let connection = Connection::open(&target.into(), shape, u64::MAX, workload)?;
+    std::thread::scope(|scope| {
+        let thread = scope.spawn(|| connection.run(&phase));
+        let worked = other();
+        phase.0.store(DRAIN, Ordering::Relaxed);
+        let outcome = thread.join().unwrap_or_else(|_| bail!("a load thread panicked"))?;
+        worked.map(|()| Outcome { elapsed: begun.elapsed(), ..outcome })
     })
 }
 

@@ -30,7 +30,12 @@ impl Puller {
 impl Workload for Puller {
     fn request(&mut self, call: Call, out: &mut Vec<u8>) {
         let head = CommandHead::request(self.header, RequestCode::PULL_MESSAGE.0, call.opaque());
-        frame::encode(out, &head, &request(&self.topic, call.place(), self.next_offsets[call.place()]), &[]);
+        frame::encode(
+            out,
+            &head,
+            &pull_header(&self.topic, call.place(), self.next_offsets[call.place()]),
+            &[],
+        );
     }
 
     fn answer(&mut self, call: Call, answer: &FrameView<'_>) -> Result<u64, String> {
@@ -51,7 +56,8 @@ impl Workload for Puller {
     }
 }
 
-fn request(topic: &str, queue: usize, offset: i64) -> PullMessage<'_> {
+/// Returns the fields of a pull that neither commits nor waits.
+pub fn pull_header(topic: &str, queue: usize, offset: i64) -> PullMessage<'_> {
     PullMessage {
         consumer_group: Cow::Borrowed("BenchmarkConsumer"),
         topic: Cow::Borrowed(topic),
@@ -70,7 +76,7 @@ fn request(topic: &str, queue: usize, offset: i64) -> PullMessage<'_> {
     }
 }
 
-fn count_records(mut body: &[u8]) -> Option<u64> {
+pub(super) fn count_records(mut body: &[u8]) -> Option<u64> {
     let mut count = 0;
     while let Some((size, _)) = body.split_first_chunk::<4>() {
         let size = usize::try_from(u32::from_be_bytes(*size)).ok().filter(|size| *size >= 4)?;

@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use protocol::codes::{RequestCode, ResponseCode};
+use protocol::codes::RequestCode;
 use protocol::frame::{self, CommandHead, FrameView};
 use protocol::header::{FieldValue, Serialization};
 use protocol::requests::SendMessage;
@@ -32,6 +32,7 @@ pub struct Sender {
     templates: Vec<Template>,
     next: u32,
     topics: usize,
+    is_skewed: bool,
 }
 
 struct Template {
@@ -51,7 +52,7 @@ impl Sender {
     pub fn new(messages: &Messages, seed: usize) -> Self {
         let templates = (0..messages.queues).map(|queue| Template::new(messages, queue)).collect();
         // Connections start far apart in the keys, and at different queues.
-        Self { templates, next: (seed as u32) << 28 | seed as u32, topics: 1 }
+        Self { templates, next: (seed as u32) << 28 | seed as u32, topics: 1, is_skewed: false }
     }
 
     /// Spreads the sends evenly over so many topics, whose names end in their number in six digits.
@@ -59,9 +60,19 @@ impl Sender {
         Self { topics, ..self }
     }
 
+    /// Spreads them by Zipf's law instead: the topic of rank k gets a share of about 1 / k.
+    pub fn skewed_over(self, topics: usize) -> Self {
+        Self { topics, is_skewed: true, ..self }
+    }
+
     /// Scatters: neighbours in the order of creation are neighbours in the broker's memory.
     fn next_topic(&self) -> u32 {
         const PRIME: usize = 1_046_527;
+        if self.is_skewed {
+            // Multiples of the golden ratio cover 0..1 evenly.
+            let uniform = f64::from(self.next.wrapping_mul(0x9E37_79B9)) / 2f64.powi(32);
+            return (((self.topics + 1) as f64).powf(uniform) as usize * PRIME % self.topics) as u32;
+        }
         let queues = self.templates.len();
         let (turn, queue) = (self.next as usize / queues, self.next as usize % queues);
         ((turn + queue * self.topics / queues) * PRIME % self.topics) as u32
@@ -80,30 +91,33 @@ impl Workload for Sender {
     }
 
     fn answer(&mut self, _: Call, answer: &FrameView<'_>) -> Result<u64, String> {
-        match ResponseCode(answer.header.code) {
-            ResponseCode::SUCCESS => Ok(1),
-            code => Err(format!("{code}: {}", answer.header.remark.as_deref().unwrap_or_default())),
-        }
+        super::success(answer).map(|()| 1)
+    }
+}
+
+/// Returns the fields of a plain send.
+pub fn send_header<'a>(topic: &'a str, queue: usize, properties: &'a str) -> SendMessage<'a> {
+    SendMessage {
+        producer_group: FieldValue::of("BenchmarkProducer"),
+        topic: Cow::Borrowed(topic),
+        default_topic: FieldValue::of("TBW102"),
+        default_topic_queue_nums: 4,
+        queue_id: queue as i32,
+        sys_flag: 0,
+        born_timestamp: now_ms(),
+        flag: 0,
+        properties: Cow::Borrowed(properties),
+        reconsume_times: 0,
+        unit_mode: false,
+        max_reconsume_times: None,
+        batch: false,
     }
 }
 
 impl Template {
     fn new(messages: &Messages, queue: usize) -> Self {
-        let request = SendMessage {
-            producer_group: FieldValue::of("BenchmarkProducer"),
-            topic: Cow::Borrowed(&messages.topic),
-            default_topic: FieldValue::of("TBW102"),
-            default_topic_queue_nums: 4,
-            queue_id: queue as i32,
-            sys_flag: 0,
-            born_timestamp: now_ms(),
-            flag: 0,
-            properties: Cow::Owned(format!("UNIQ_KEY\u{1}{KEY_START}00000000\u{2}WAIT\u{1}true\u{2}")),
-            reconsume_times: 0,
-            unit_mode: false,
-            max_reconsume_times: None,
-            batch: false,
-        };
+        let properties = format!("UNIQ_KEY\u{1}{KEY_START}00000000\u{2}WAIT\u{1}true\u{2}");
+        let request = send_header(&messages.topic, queue, &properties);
         let opaque = Call::at(0).opaque();
         let head = CommandHead::request(messages.header, RequestCode::SEND_MESSAGE_V2.0, opaque);
         let body: Vec<u8> = (0..messages.body).map(|i| b'a' + (i % 26) as u8).collect();

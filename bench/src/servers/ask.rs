@@ -8,7 +8,7 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{self, CommandHead, Decoded, OwnedFrame};
 use protocol::header::Serialization;
 use protocol::json::JsonBody;
-use protocol::requests::{CreateTopic, EncodeExt, NoFields};
+use protocol::requests::{CreateTopic, DecodeExt, EncodeExt, NoFields, OffsetReply, QueueBound};
 use protocol::signature::{self, Credentials};
 
 use super::process::START_LIMIT;
@@ -44,6 +44,14 @@ pub fn log_end(address: SocketAddr) -> Result<u64> {
     let facts = KvTable::decode(&body).context("read what the broker says of itself")?;
     let end = facts.table.get("commitLogMaxOffset").context("the broker does not say where its log ends")?;
     end.parse().with_context(|| format!("read where the log ends from {end:?}"))
+}
+
+/// Returns the next offset of a queue of the topic that is loaded.
+pub fn queue_end(address: SocketAddr, queue: usize) -> Result<i64> {
+    let mut stream = Target::from(address).connect(START_LIMIT)?;
+    let fields = QueueBound { topic: TOPIC.into(), queue_id: queue as i32 };
+    let answer = exchange(&mut stream, None, RequestCode::GET_MAX_OFFSET, &fields, b"")?;
+    Ok(OffsetReply::decode(&answer.view().header.ext).context("read where a queue ends")?.offset)
 }
 
 /// Returns the body of the answer. Signed, which a server without rights ignores.

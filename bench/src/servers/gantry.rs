@@ -44,7 +44,12 @@ type Settings = Vec<(&'static str, String)>;
 impl<'a> Group<'a> {
     /// Starts the name server.
     pub fn start(place: &'a Place) -> Result<Self> {
-        let directory = Directory(place.fresh_directory("gantry")?);
+        Self::start_in(place, "gantry")
+    }
+
+    /// The same in a folder with another name, so that two groups can run at once.
+    pub fn start_in(place: &'a Place, folder: &str) -> Result<Self> {
+        let directory = Directory(place.fresh_directory(folder)?);
         place.protection.write_files(&directory.0)?;
         let ports = FreePorts::find()?;
         let settings = vec![
@@ -86,9 +91,14 @@ impl<'a> Group<'a> {
         self.start_broker("slave", self.ports.slave, settings, Command::new(&self.place.program))
     }
 
+    /// Returns the folder of the master's store.
+    pub fn store(&self) -> PathBuf {
+        self.directory.0.join("store")
+    }
+
     /// Removes the index files of the master, which must not run.
     pub fn remove_indexes(&self) -> Result<()> {
-        let folder = self.directory.0.join("store/index");
+        let folder = self.store().join("index");
         fs::remove_dir_all(&folder).with_context(|| format!("remove {}", folder.display()))
     }
 

@@ -18,7 +18,7 @@ use anyhow::{Context, Result};
 use crate::cpu;
 use crate::load::Target;
 use crate::mock::Ack;
-pub use ask::{create_topic, exchange, log_end, put};
+pub use ask::{create_topic, exchange, log_end, put, queue_end};
 pub use gantry::Group;
 pub use process::Process;
 pub use protection::{Protection, set_rights};

@@ -24,7 +24,8 @@ pub struct Protection {
     #[arg(long)]
     pub tls: bool,
     /// For a to e: enforce rights, and sign each request as an ordinary user
-    #[arg(long)]
+    // Its own id, because the global `--user NAME` of `bench cluster` is passed up to this command.
+    #[arg(id = "signed", long = "user")]
     pub user: bool,
 }
 

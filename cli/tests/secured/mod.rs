@@ -16,7 +16,7 @@ use serde_json::Value;
 use crate::block_on;
 use crate::place::{DEADLINE, Place, Up};
 
-const SECURED: &str = "tls: { internal: Required }, acl: { enabled: true, superUserSecretRef: { name: admin } }, \
+pub const SECURED: &str = "tls: { internal: Required }, acl: { enabled: true, superUserSecretRef: { name: admin } }, \
                        listeners: [{ name: internal, type: PodService, port: 10911, tls: { mode: Required } }],";
 const PASSWORD: &str = "correct-horse";
 
@@ -87,7 +87,7 @@ fn a_group_that_joins_gets_the_users_and_they_outlive_the_runner() {
     assert!(up.stop(Signal::TERM).0.success());
 }
 
-fn manifest(more: &str, brokers: &str) -> String {
+pub fn manifest(more: &str, brokers: &str) -> String {
     format!(
         "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: dev }}\n\
          spec: {{ version: {}, {more} nameServers: {{ replicas: 1 }}, brokers: {{ {brokers}, autoCreateTopics: true, \
@@ -97,7 +97,7 @@ fn manifest(more: &str, brokers: &str) -> String {
     )
 }
 
-fn with_admin(place: &Place) -> Command {
+pub fn with_admin(place: &Place) -> Command {
     let folder = place.file().with_file_name("admin");
     fs::create_dir_all(&folder).unwrap();
     fs::write(folder.join("username"), "admin\n").unwrap();

@@ -1,0 +1,180 @@
+//! Counts and latencies of a run, by the second and in all. Pure.
+
+use std::fmt;
+use std::time::Duration;
+
+use hdrhistogram::Histogram;
+use serde::Serialize;
+
+use super::Load;
+use crate::load::new_histogram;
+
+/// A whole run.
+#[derive(Debug, Serialize)]
+pub struct Summary {
+    pub(super) load: Load,
+    pub(super) seconds: f64,
+    pub(super) interrupted: bool,
+    /// Until the acknowledgement.
+    pub(super) sent: Latencies,
+    /// From the send until a consumer has the message.
+    pub(super) received: Latencies,
+    pub(super) failed: u64,
+    first_failure: Option<String>,
+    pub(super) timeline: Vec<Second>,
+}
+
+/// One second of a run.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub struct Second {
+    pub(super) sent: Latencies,
+    pub(super) received: Latencies,
+    failed: u64,
+}
+
+#[derive(Clone, Copy, Debug, Serialize)]
+pub struct Latencies {
+    pub messages: u64,
+    pub p50_ms: f64,
+    pub p99_ms: f64,
+    pub p999_ms: f64,
+    pub max_ms: f64,
+}
+
+#[derive(Default)]
+pub struct Tally {
+    pub sent: Series,
+    pub received: Series,
+    failed_this_second: u64,
+    first_failure: Option<String>,
+    timeline: Vec<Second>,
+}
+
+pub struct Series {
+    second: Histogram<u64>,
+    all: Histogram<u64>,
+}
+
+impl Summary {
+    /// Says what went wrong, if anything did.
+    pub fn problem(&self) -> Option<String> {
+        if let Some(first) = &self.first_failure {
+            return Some(format!("{} requests failed, the first with: {first}", self.failed));
+        }
+        let (missing, waited) =
+            (self.sent.messages.saturating_sub(self.received.messages), self.load.timeout_secs);
+        (missing > 0 && self.load.consumers > 0 && !self.interrupted).then(|| {
+            format!("{missing} acknowledged messages were not received within {waited} s; if the consumers were behind, raise --timeout-secs")
+        })
+    }
+}
+
+impl Tally {
+    pub fn fail(&mut self, why: String) {
+        self.failed_this_second += 1;
+        self.first_failure.get_or_insert(why);
+    }
+
+    pub fn is_drained(&self) -> bool {
+        self.received.all.len() >= self.sent.all.len()
+    }
+
+    pub fn close_second(&mut self) -> Second {
+        let failed = std::mem::take(&mut self.failed_this_second);
+        let second =
+            Second { sent: self.sent.close_second(), received: self.received.close_second(), failed };
+        self.timeline.push(second);
+        second
+    }
+
+    pub fn finish(self, load: Load, elapsed: Duration, interrupted: bool) -> Summary {
+        Summary {
+            load,
+            seconds: elapsed.as_secs_f64(),
+            interrupted,
+            sent: Latencies::of(&self.sent.all),
+            received: Latencies::of(&self.received.all),
+            failed: self.failed_this_second + self.timeline.iter().map(|second| second.failed).sum::<u64>(),
+            first_failure: self.first_failure,
+            timeline: self.timeline,
+        }
+    }
+}
+
+impl Series {
+    pub fn record(&mut self, latency: Duration) {
+        self.second.saturating_record(latency.as_nanos() as u64);
+        self.all.saturating_record(latency.as_nanos() as u64);
+    }
+
+    fn close_second(&mut self) -> Latencies {
+        Latencies::of(&std::mem::replace(&mut self.second, new_histogram()))
+    }
+}
+
+impl Default for Series {
+    fn default() -> Self {
+        Self { second: new_histogram(), all: new_histogram() }
+    }
+}
+
+impl Latencies {
+    fn of(nanos: &Histogram<u64>) -> Self {
+        let [p50_ms, p99_ms, p999_ms, max_ms] =
+            [0.5, 0.99, 0.999, 1.0].map(|quantile| (nanos.value_at_quantile(quantile) / 1000) as f64 / 1e3);
+        Self { messages: nanos.len(), p50_ms, p99_ms, p999_ms, max_ms }
+    }
+}
+
+impl fmt::Display for Second {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (name, Latencies { messages, p99_ms, .. }) in [("sent", self.sent), ("received", self.received)] {
+            write!(out, "{name} {messages:>6}, p99 {p99_ms:>6.2} ms  ")?;
+        }
+        write!(out, "failed {}", self.failed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LOAD: Load = Load {
+        rate: 1,
+        body: 8,
+        secs: 3,
+        producers: 1,
+        in_flight: 1,
+        consumers: 1,
+        queues: 1,
+        timeout_secs: 1,
+    };
+
+    /// One send of so many milliseconds in each second, and nothing received.
+    fn tally(seconds: &[Option<u64>]) -> Tally {
+        let mut tally = Tally::default();
+        for ms in seconds {
+            if let Some(ms) = ms {
+                tally.sent.record(Duration::from_millis(*ms));
+            }
+            tally.close_second();
+        }
+        tally
+    }
+
+    #[test]
+    fn a_missing_message_is_a_problem_if_consumers_had_time_to_get_it() {
+        let problem =
+            |load, interrupted| tally(&[Some(1)]).finish(load, Duration::ZERO, interrupted).problem();
+        assert!(problem(LOAD, false).unwrap().starts_with("1 acknowledged messages were not received"));
+        assert_eq!((problem(LOAD, true), problem(Load { consumers: 0, ..LOAD }, false)), (None, None));
+    }
+
+    #[test]
+    fn the_plot_of_a_long_run_keeps_a_single_slow_second_and_a_single_silent_one() {
+        let mut seconds = [Some(2); 600];
+        (seconds[15], seconds[35]) = (Some(900), None);
+        let text = tally(&seconds).finish(LOAD, Duration::from_secs(600), false).text();
+        assert_eq!(text.lines().nth(1), Some("    1000 | # !"), "{text}");
+    }
+}

@@ -1,0 +1,122 @@
+//! What a very long backlog costs sends, pulls, memory and a start, beside one that is a hundredth as long.
+
+use anyhow::{Context, Result, ensure};
+use protocol::codes::RequestCode;
+use protocol::frame::{self, CommandHead, FrameView};
+use protocol::header::Serialization;
+use protocol::message::{BatchItem, push_batch_item};
+use protocol::requests::SendMessage;
+
+use super::MIB;
+use super::broker::Broker;
+use crate::comparison::{Comparison, Figure, Findings, GROWTH};
+use crate::load::{self, Call, Goal, Shape, Workload};
+use crate::options::Options;
+use crate::scenarios::{QUEUES, TOPIC};
+use crate::servers::{Place, log_end};
+
+/// Messages of one request while the backlog is written.
+const BATCH: u64 = 125;
+/// Disk space for one of them with its index entry, rounded up.
+const STORED_BYTES: u64 = 150;
+/// The size of a segment of the log.
+const SEGMENT: u64 = 1 << 30;
+
+/// Fills the long backlog once, and a short one for every pair.
+pub fn measure(place: &Place, options: &Options) -> Result<Findings> {
+    let (many, few) = (options.messages, options.messages / 100);
+    println!("\nbacklog: {many} messages of one byte, baseline {few}; send body={}", options.body);
+    check_space(place, many)?;
+    let long = filled(place, "long-backlog", many, options)?;
+    let (mut pairs, mut memory) = (Vec::new(), Vec::new());
+    for pair in 0..u64::from(options.pairs) {
+        let short = filled(place, "short-backlog", few, options)?;
+        let from = (many - few) * pair / u64::from(options.pairs);
+        pairs.push([costs(&short, 0, few, options)?, costs(&long, from, few, options)?]);
+        memory.push(
+            [short.resident_mib()?, long.resident_mib()?].map(|value| Figure { value, foreign_cpu: 0.0 }),
+        );
+    }
+    let (ends, log) = (long.ends()?, log_end(long.address)?);
+    let (long, seconds) = long.restart(place)?;
+    ensure!(long.ends()? == ends, "after a kill the queues no longer end at {ends:?}");
+    let cost = |of, which: usize| {
+        Comparison::new(of, GROWTH, pairs.iter().map(|pair| pair.map(|costs| costs[which])))
+    };
+    let comparisons = vec![
+        cost("cpu per send, us", 0),
+        cost("cpu per pulled message, newest, us", 1),
+        cost("cpu per pulled message, from within the backlog, us", 2),
+        Comparison::new("resident, MiB", None, memory),
+    ];
+    let facts = vec![
+        ("log, MiB", log as f64 / MIB),
+        ("of these in the last segment, MiB", (log % SEGMENT) as f64 / MIB),
+        ("start after a kill, s (bar: 1 per GiB of the last segment)", seconds),
+        ("resident after that start, MiB", long.resident_mib()?),
+    ];
+    Ok(Findings { name: "backlog", comparisons, facts })
+}
+
+fn check_space(place: &Place, messages: u64) -> Result<()> {
+    let disk = rustix::fs::statvfs(&place.data).context("ask for the free disk space")?;
+    let (free, needed) = (disk.f_bavail * disk.f_frsize, messages * STORED_BYTES + 4 * SEGMENT);
+    ensure!(
+        free >= needed,
+        "{messages} messages need {} GiB, and {} has {} GiB free; lower --messages or choose another --data",
+        needed.div_ceil(1 << 30),
+        place.data.display(),
+        free >> 30
+    );
+    Ok(())
+}
+
+fn filled<'a>(place: &'a Place, folder: &str, messages: u64, options: &Options) -> Result<Broker<'a>> {
+    let broker = Broker::start(place, folder, options)?;
+    let goal = Goal::Requests(messages.div_ceil(BATCH).next_multiple_of(QUEUES as u64));
+    load::run(broker.address, Shape::pipelined(1, 16), goal, |_| Filler::new(), || Ok(()))?.served()?;
+    Ok(broker)
+}
+
+/// Returns the CPU time of a send, of pulling it, and of pulling one of `count` messages that follow message `from`.
+fn costs(broker: &Broker<'_>, from: u64, count: u64, options: &Options) -> Result<[Figure; 3]> {
+    let [from, count] = [from, count].map(|messages| messages as i64 / QUEUES as i64);
+    let within = vec![from..from + count; QUEUES];
+    // Brings them into the page cache: the disk has its own scenario.
+    broker.read(1, &within)?;
+    let before = broker.ends()?;
+    let send = broker.send(Shape::pipelined(1, 64), options.sends)?;
+    let sent: Vec<_> = before.into_iter().zip(broker.ends()?).map(|(start, end)| start..end).collect();
+    let newest = broker.sample(|| broker.read(1, &sent))?;
+    Ok([send, newest, broker.sample(|| broker.read(1, &within))?].map(|run| run.cpu_us()))
+}
+
+/// Sends batches of the smallest messages, to the queues in turn.
+struct Filler {
+    body: Vec<u8>,
+    turn: usize,
+}
+
+impl Filler {
+    fn new() -> Self {
+        let mut body = Vec::new();
+        for _ in 0..BATCH {
+            push_batch_item(&mut body, &BatchItem { flag: 0, body: b"x", properties: "" });
+        }
+        Self { body, turn: 0 }
+    }
+}
+
+impl Workload for Filler {
+    fn request(&mut self, call: Call, out: &mut Vec<u8>) {
+        let send = SendMessage { batch: true, ..load::send_header(TOPIC, self.turn % QUEUES, "") };
+        let head =
+            CommandHead::request(Serialization::Binary, RequestCode::SEND_BATCH_MESSAGE.0, call.opaque());
+        frame::encode(out, &head, &send, &self.body);
+        self.turn += 1;
+    }
+
+    fn answer(&mut self, _: Call, answer: &FrameView<'_>) -> Result<u64, String> {
+        load::success(answer).map(|()| BATCH)
+    }
+}

@@ -1,0 +1,136 @@
+//! One broker with one topic, and the loads that the scenarios beside this file are made of.
+
+use std::net::SocketAddr;
+use std::ops::Range;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail};
+
+use super::MIB;
+use crate::comparison::Figure;
+use crate::load::{self, Goal, Messages, Outcome, Pace, Reader, Sender, Shape};
+use crate::mock::Ack;
+use crate::options::Options;
+use crate::pairs::Reading;
+use crate::procfs;
+use crate::scenarios::{QUEUES, TOPIC};
+use crate::servers::{self, Group, Place, Process};
+
+/// Flushing goes on after the last answer, and its CPU time belongs to the run.
+pub const SETTLE: Duration = Duration::from_millis(300);
+/// The most sends that may be late while a rate is kept.
+const LATE: usize = 1024;
+
+pub struct Broker<'a> {
+    // Killed before the group removes its files.
+    process: Process,
+    pub group: Group<'a>,
+    pub address: SocketAddr,
+    pub messages: Messages,
+}
+
+/// A load, and what it cost the broker.
+pub struct Sample {
+    pub outcome: Outcome,
+    pub cpu_seconds: f64,
+    foreign_cpu: f64,
+}
+
+impl Sample {
+    pub fn figure(&self, value: f64) -> Figure {
+        Figure { value, foreign_cpu: self.foreign_cpu }
+    }
+
+    pub fn cpu_us(&self) -> Figure {
+        self.figure(self.cpu_seconds * 1e6 / self.outcome.messages as f64)
+    }
+
+    pub fn latency_us(&self, quantile: f64) -> Figure {
+        self.figure(self.outcome.latency_us(quantile))
+    }
+}
+
+impl<'a> Broker<'a> {
+    pub fn start(place: &'a Place, folder: &str, options: &Options) -> Result<Self> {
+        let group = Group::start_in(place, folder)?;
+        let process = group.start_master(Ack::Written, Command::new(&place.program))?;
+        let address = group.master_address();
+        servers::create_topic(address)?;
+        let (body, header) = (options.body as usize, options.header.into());
+        let messages = Messages { topic: TOPIC.to_owned(), queues: QUEUES, body, header };
+        Ok(Self { process, group, address, messages })
+    }
+
+    /// Kills it and starts it again; returns the seconds until it was ready.
+    pub fn restart(mut self, place: &Place) -> Result<(Self, f64)> {
+        drop(self.process);
+        let begun = Instant::now();
+        self.process = self.group.start_master(Ack::Written, Command::new(&place.program))?;
+        Ok((self, begun.elapsed().as_secs_f64()))
+    }
+
+    pub fn pid(&self) -> u32 {
+        self.process.pid()
+    }
+
+    pub fn resident_mib(&self) -> Result<f64> {
+        Ok(procfs::resident(self.pid())?.0 as f64 / MIB)
+    }
+
+    /// Returns the next offset of each queue.
+    pub fn ends(&self) -> Result<Vec<i64>> {
+        (0..QUEUES).map(|queue| servers::queue_end(self.address, queue)).collect()
+    }
+
+    /// Runs a load of which no request may be refused.
+    pub fn sample(&self, load: impl FnOnce() -> Result<Outcome>) -> Result<Sample> {
+        let before = Reading::take(&[self.pid()])?;
+        let outcome = load()?.served()?;
+        let used = &Reading::take(&[self.pid()])? - &before;
+        Ok(Sample { outcome, cpu_seconds: used.members[0].cpu_seconds, foreign_cpu: used.foreign_cpu })
+    }
+
+    /// Sends `count` messages as fast as the broker answers, and at least one to each queue.
+    pub fn send(&self, shape: Shape, count: u64) -> Result<Sample> {
+        let goal = Goal::Requests(count.div_ceil(shape.connections as u64).max(QUEUES as u64));
+        self.sample(|| {
+            let outcome = load::run(self.address, shape, goal, |i| Sender::new(&self.messages, i), || Ok(()));
+            std::thread::sleep(SETTLE);
+            outcome
+        })
+    }
+
+    /// Has each of `groups` read a range of every queue.
+    pub fn read(&self, groups: usize, ranges: &[Range<i64>]) -> Result<Outcome> {
+        let (shape, goal) = (Shape::pipelined(groups, QUEUES), Goal::Requests(u64::MAX));
+        load::run(self.address, shape, goal, |group| Reader::new(group, ranges), || Ok(()))?.served()
+    }
+
+    /// Sends at a fixed rate, with nothing beside it.
+    pub fn send_alone(&self, rate: u32, time: Duration) -> Result<Sample> {
+        self.send_during(rate, || {
+            std::thread::sleep(time);
+            Ok(())
+        })
+    }
+
+    /// Sends at a fixed rate for as long as `other` works.
+    pub fn send_during(&self, rate: u32, other: impl FnOnce() -> Result<()> + Send) -> Result<Sample> {
+        let shape = Shape { pace: Pace::PerSecond(rate), ..Shape::pipelined(1, LATE) };
+        let sender = Sender::new(&self.messages, 0);
+        self.sample(|| load::during(self.address, shape, sender, || at_lowest_priority(other)))
+    }
+}
+
+/// Readers share the sender's CPU. They must not delay it there, or the broker would be blamed for it.
+fn at_lowest_priority(work: impl FnOnce() -> Result<()> + Send) -> Result<()> {
+    std::thread::scope(|scope| {
+        let thread = scope.spawn(|| {
+            // On Linux this applies to the calling thread and those it starts.
+            rustix::process::setpriority_process(None, 19).context("lower the readers' priority")?;
+            work()
+        });
+        thread.join().unwrap_or_else(|_| bail!("a reader panicked"))
+    })
+}

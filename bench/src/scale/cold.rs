@@ -1,0 +1,99 @@
+//! A consumer reads a backlog that is in no cache of this machine: how fast beside a plain sequential read of the same
+//! files, and what a steady producer notices.
+
+use std::fs::{self, File};
+use std::io::Read;
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+use anyhow::{Context, Result, ensure};
+use rustix::fs::{Advice, fadvise};
+
+use super::MIB;
+use super::broker::Broker;
+use crate::catchup::BESIDE_THE_BODY;
+use crate::comparison::{Comparison, Findings, UNDISTURBED_SENDS};
+use crate::load::{Outcome, Shape};
+use crate::options::Options;
+use crate::procfs;
+use crate::report::median;
+use crate::scenarios::Bar;
+use crate::servers::{Place, log_end};
+
+/// Written behind the backlog, to push it out of the broker's own cache of 64 MiB.
+const NEWER_MIB: u64 = 80;
+/// What counts as the speed of the disk.
+const DISK_SPEED: Option<Bar> = Some(Bar::Throughput(0.8));
+
+/// Writes the backlog once, and evicts it before every read.
+pub fn measure(place: &Place, options: &Options) -> Result<Findings> {
+    let (backlog, rate) = (options.catch_up.backlog, options.catch_up.rate);
+    println!("\ncold: one group reads {backlog} MiB from the disk, send body={} rate={rate}", options.body);
+    let broker = Broker::start(place, "cold", options)?;
+    let record = u64::from(options.body) + BESIDE_THE_BODY;
+    let write = |mib: u64| broker.send(Shape::pipelined(1, 256), (mib << 20) / record);
+    write(backlog)?;
+    let ranges: Vec<_> = broker.ends()?.into_iter().map(|end| 0..end).collect();
+    let (store, bytes) = (broker.group.store(), log_end(broker.address)?);
+    write(NEWER_MIB)?;
+
+    let (mut speeds, mut sends, mut from_device) = (Vec::new(), Vec::new(), Vec::new());
+    let speed = |read: &Outcome| bytes as f64 / MIB / read.elapsed.as_secs_f64();
+    for _ in 0..options.pairs {
+        evict(&store)?;
+        let disk = broker.sample(|| read_log(&store, bytes))?;
+        let alone = broker.send_alone(rate, options.measured())?;
+        evict(&store)?;
+        let (before, mut read) = (procfs::read_bytes(broker.pid())?, Outcome::empty());
+        let beside = broker.send_during(rate, || broker.read(1, &ranges).map(|all| read = all))?;
+        from_device.push((procfs::read_bytes(broker.pid())? - before) as f64 / bytes as f64);
+        speeds.push([disk.figure(speed(&disk.outcome)), beside.figure(speed(&read))]);
+        sends.push([alone, beside]);
+    }
+    let latency =
+        |quantile| sends.iter().map(move |pair| pair.each_ref().map(|run| run.latency_us(quantile)));
+    let comparisons = vec![
+        Comparison::new("MiB/s; baseline: a sequential read of the files", DISK_SPEED, speeds),
+        Comparison::new("p50 of sends, us; baseline: no reader", None, latency(0.5)),
+        Comparison::new("p99 of sends, us; baseline: no reader", UNDISTURBED_SENDS, latency(0.99)),
+    ];
+    let busy = sends.iter().map(|[_, run]| run.cpu_seconds / run.outcome.elapsed.as_secs_f64());
+    let facts = vec![
+        ("bytes from the device per byte (below 1: it was not cold)", median(from_device)),
+        ("share of its cpu that the broker used", median(busy.collect())),
+    ];
+    Ok(Findings { name: "cold", comparisons, facts })
+}
+
+/// Drops this store's pages from the page cache, and nobody else's.
+fn evict(store: &Path) -> Result<()> {
+    for path in [files(&store.join("commitlog"))?, files(&store.join("index"))?].concat() {
+        // The broker renames files while it seals a segment.
+        let Ok(file) = File::open(&path) else { continue };
+        // Dirty pages would stay.
+        file.sync_data().with_context(|| format!("flush {}", path.display()))?;
+        fadvise(&file, 0, None, Advice::DontNeed).with_context(|| format!("evict {}", path.display()))?;
+    }
+    Ok(())
+}
+
+fn read_log(store: &Path, mut left: u64) -> Result<Outcome> {
+    let (begun, mut buffer) = (Instant::now(), vec![0; 1 << 20]);
+    for path in files(&store.join("commitlog"))? {
+        let mut file = File::open(&path).with_context(|| format!("open {}", path.display()))?.take(left);
+        while file.read(&mut buffer).with_context(|| format!("read {}", path.display()))? > 0 {}
+        left = file.limit();
+        if left == 0 {
+            break;
+        }
+    }
+    ensure!(left == 0, "the log in {} lacks {left} bytes of the backlog", store.display());
+    Ok(Outcome { elapsed: begun.elapsed(), ..Outcome::empty() })
+}
+
+fn files(folder: &Path) -> Result<Vec<PathBuf>> {
+    let entries = fs::read_dir(folder).with_context(|| format!("list {}", folder.display()))?;
+    let mut paths = entries.map(|entry| Ok(entry?.path())).collect::<Result<Vec<_>>>()?;
+    paths.sort();
+    Ok(paths)
+}

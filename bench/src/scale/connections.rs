@@ -1,0 +1,113 @@
+//! What very many open connections cost a send and the broker's memory. Each has sent one message and is idle; one in a
+//! hundred then asks for megabytes of messages and never reads them.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use rustix::net::sockopt::set_socket_linger;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+use super::broker::{Broker, SETTLE};
+use crate::comparison::{Comparison, Findings, GROWTH};
+use crate::load::{Call, Puller, Sender, Shape, Workload};
+use crate::options::Options;
+use crate::procfs;
+use crate::report::median;
+use crate::scenarios::TOPIC;
+use crate::servers::Place;
+
+const STALLED_ONE_IN: usize = 100;
+/// Their answers are more than the kernel buffers for a socket.
+const UNREAD_PULLS: usize = 256;
+/// Open files that a process needs for other things.
+const OTHER_FILES: u64 = 512;
+/// Enough to fill the broker's cache, whose memory would otherwise count as the connections'.
+const WARM_UP_SENDS: u64 = 100_000;
+const ANSWER_LIMIT: Duration = Duration::from_secs(30);
+
+/// Measures a new broker for every pair, first without the connections.
+pub fn measure(place: &Place, options: &Options) -> Result<Findings> {
+    let count = options.connections as usize;
+    let stalled = count.div_ceil(STALLED_ONE_IN);
+    println!(
+        "\nconnections: {count}, of which {stalled} do not read; baseline none; send body={}",
+        options.body
+    );
+    allow_open_files(count as u64 + OTHER_FILES)?;
+    let (mut pairs, mut memory) = (Vec::new(), Vec::new());
+    for _ in 0..options.pairs {
+        let broker = Broker::start(place, "connections", options)?;
+        let send = |connections, window| broker.send(Shape::pipelined(connections, window), options.sends);
+        broker.send(Shape::pipelined(1, 64), WARM_UP_SENDS.min(options.sends))?;
+        let alone = [send(1, 64)?, send(16, 4)?];
+        let before = broker.resident_mib()?;
+        let mut sender = Sender::new(&broker.messages, 0);
+        let mut crowd = (0..count).map(|_| connect(&broker, &mut sender)).collect::<Result<Vec<_>>>()?;
+        let idle = broker.resident_mib()?;
+        stall(&broker, &mut crowd[..stalled])?;
+        let all = broker.resident_mib()?;
+        memory.push([(idle - before) * 1024.0 / count as f64, (all - idle) * 1024.0 / stalled as f64, all]);
+        pairs.push([alone, [send(1, 64)?, send(16, 4)?]]);
+        let open = procfs::open_files(broker.pid())?;
+        ensure!(
+            open >= count - stalled,
+            "the broker closed idle connections, {open} are left; lower --sends"
+        );
+    }
+    let runs = |shape: usize| pairs.iter().map(move |[alone, crowded]| [&alone[shape], &crowded[shape]]);
+    let cpu = |shape| runs(shape).map(|pair| pair.map(|run| run.cpu_us()));
+    let p99 = runs(0).map(|pair| pair.map(|run| run.latency_us(0.99)));
+    let comparisons = vec![
+        Comparison::new("cpu per send, 1 x 64 in flight, us", GROWTH, cpu(0)),
+        Comparison::new("cpu per send, 16 x 4 in flight, us", GROWTH, cpu(1)),
+        Comparison::new("p99 of sends, 1 x 64 in flight, us", None, p99),
+    ];
+    let resident = |which: usize| median(memory.iter().map(|pair| pair[which]).collect());
+    let facts = vec![
+        ("resident per idle connection, KiB", resident(0)),
+        ("resident per connection that does not read, KiB", resident(1)),
+        ("resident in all, MiB", resident(2)),
+    ];
+    Ok(Findings { name: "connections", comparisons, facts })
+}
+
+fn allow_open_files(needed: u64) -> Result<()> {
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    let allowed = maximum.unwrap_or(u64::MAX);
+    ensure!(
+        allowed >= needed,
+        "{needed} open files are needed and {allowed} allowed; lower --connections or raise ulimit -Hn"
+    );
+    setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).context("raise the limit of open files")
+}
+
+fn connect(broker: &Broker<'_>, sender: &mut Sender) -> Result<TcpStream> {
+    let mut stream = TcpStream::connect(broker.address).context("open an idle connection")?;
+    // Without TIME_WAIT, in which a few pairs would use up the machine's ports.
+    set_socket_linger(&stream, Some(Duration::ZERO))?;
+    stream.set_read_timeout(Some(ANSWER_LIMIT))?;
+    stream.set_write_timeout(Some(ANSWER_LIMIT))?;
+    let mut request = Vec::new();
+    sender.request(Call::at(0), &mut request);
+    stream.write_all(&request)?;
+    stream.read_exact(&mut [0]).context("wait for the answer on a new connection")?;
+    Ok(stream)
+}
+
+fn stall(broker: &Broker<'_>, streams: &mut [TcpStream]) -> Result<()> {
+    let mut pull = Vec::new();
+    Puller::new(TOPIC, broker.messages.header, 1).request(Call::at(0), &mut pull);
+    let pulls = pull.repeat(UNREAD_PULLS);
+    streams.iter_mut().try_for_each(|stream| stream.write_all(&pulls)).context("write pulls")?;
+    // Answering them until the sockets are full is not part of the sends that follow.
+    for _ in 0..ANSWER_LIMIT.as_millis() / SETTLE.as_millis() {
+        let before = procfs::usage(broker.pid())?;
+        std::thread::sleep(SETTLE);
+        if (procfs::usage(broker.pid())? - before).cpu_seconds < SETTLE.as_secs_f64() / 10.0 {
+            break;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,37 @@
+//! What a steady producer notices when many consumer groups follow its topic with long polls.
+
+use anyhow::Result;
+
+use super::broker::{Broker, Sample};
+use crate::comparison::{Comparison, Findings, UNDISTURBED_SENDS};
+use crate::options::Options;
+use crate::scenarios::QUEUES;
+use crate::servers::Place;
+
+/// Measures sends alone, with one group and with all, in turn.
+pub fn measure(place: &Place, options: &Options) -> Result<Findings> {
+    let (groups, rate) = (usize::from(options.groups), options.catch_up.rate);
+    println!("\ngroups: {groups} follow one topic, send body={} rate={rate}", options.body);
+    let broker = Broker::start(place, "groups", options)?;
+    // Ends when every group has every message of so many seconds.
+    let followed = |groups, seconds: u64| {
+        let each = (u64::from(rate) * seconds / QUEUES as u64).max(1) as i64;
+        let ranges: Vec<_> = broker.ends()?.into_iter().map(|end| end..end + each).collect();
+        broker.send_during(rate, || broker.read(groups, &ranges).map(drop))
+    };
+    followed(groups, options.warm_up)?;
+    let round = |_| {
+        let alone = broker.send_alone(rate, options.measured())?;
+        Ok([alone, followed(1, options.secs)?, followed(groups, options.secs)?])
+    };
+    let rounds: Vec<[Sample; 3]> = (0..options.pairs).map(round).collect::<Result<_>>()?;
+    let latency =
+        |quantile| rounds.iter().map(move |[alone, _, all]| [alone, all].map(|run| run.latency_us(quantile)));
+    let cpu = rounds.iter().map(|[_, one, all]| [one.cpu_us(), all.cpu_us()]);
+    let comparisons = vec![
+        Comparison::new("p50 of sends, us; baseline: no group", None, latency(0.5)),
+        Comparison::new("p99 of sends, us; baseline: no group", UNDISTURBED_SENDS, latency(0.99)),
+        Comparison::new("cpu per send with its deliveries, us; baseline: one group", None, cpu),
+    ];
+    Ok(Findings { name: "groups", comparisons, facts: vec![("resident, MiB", broker.resident_mib()?)] })
+}
