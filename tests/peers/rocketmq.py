@@ -1,0 +1,74 @@
+"""Apache RocketMQ and Gantry, with the same settings and under Apache's benchmark producers."""
+
+import json
+import re
+
+from packages import class_path
+from processes import HOST, LOAD_CPU, Side, exchange
+
+TOPIC, QUEUES = "Peers", 8
+SEND, CREATE_TOPIC, GET_MAX_OFFSET, GET_ROUTE = 310, 17, 30, 105
+MODULES = [f"--add-opens=java.base/{name}=ALL-UNNAMED" for name in ["sun.nio.ch", "java.nio", "jdk.internal.ref", "java.lang"]]
+
+
+class RocketMQ(Side):
+    def start(self):
+        self.name_server = f"{HOST}:{self.port(2)}"
+        settings = {"listenPort": self.port(2), "bindAddress": HOST, "kvConfigPath": self.folder / "kv.json"}
+        name_server = self.spawn("namesrv", LOAD_CPU, self.server("namesrv", settings))
+        for member in range(self.copies):
+            self.start_broker(self.server("broker", self.settings(member)))
+        self.until("the topic", self.create_topic, name_server)
+        # Succeeds only when the slave is connected, if there is one.
+        self.until("a send", lambda: ask(self.port(0), SEND, b"x", a="peers", b=TOPIC, c=TOPIC, d=1, e=0, f=0, g=0, h=0))
+
+    def settings(self, member):
+        return {
+            "brokerName": "peers", "brokerId": member, "namesrvAddr": self.name_server,
+            "bindAddress": HOST, "brokerIP1": HOST, "brokerIP2": HOST,
+            "listenPort": self.port(member), "haListenPort": self.port(member) + 1,
+            "storePathRootDir": self.folder / f"store{member}", "diskMaxUsedSpaceRatio": 95,
+            "flushDiskType": "SYNC_FLUSH" if self.syncs else "ASYNC_FLUSH",
+            # A JVM that is still compiling would refuse sends after the default of 200 ms.
+            "waitTimeMillsInSendQueue": 5000,
+        } | ({"brokerRole": "SLAVE", "haMasterAddress": f"{HOST}:{self.port(0) + 1}"} if member else
+             {"brokerRole": "SYNC_MASTER", "totalReplicas": 2, "inSyncReplicas": 2} if self.copies > 1 else {})
+
+    def server(self, role, settings):
+        return [*self.java(class_path("rocketmq"), "2g" if role == "broker" else "256m"), *MODULES,
+                f"-Drocketmq.home.dir={self.folder}", "-Dtls.server.mode=disabled",
+                f"org.apache.rocketmq.{role}.{role.title()}Startup", "-c", self.properties(settings["listenPort"], settings)]
+
+    def create_topic(self):
+        ask(self.port(0), CREATE_TOPIC, topic=TOPIC, defaultTopic="TBW102", readQueueNums=QUEUES, writeQueueNums=QUEUES,
+            perm=6, topicFilterType="SINGLE_TAG", order="false")
+        return ask(self.port(2), GET_ROUTE, topic=TOPIC)
+
+    def generator(self, load):
+        program, *shape = ["Producer", "-w", 64] if load == "single" else ["BatchProducer", "-w", 32, "-b", 16]
+        return [*self.java(class_path("rocketmq"), "512m"), f"org.apache.rocketmq.example.benchmark.{program}", *shape,
+                "-n", self.name_server, "-t", TOPIC, "-s", self.options.body, "-ri", 1000]
+
+    def failures(self, output):
+        totals = re.findall(r"Send Failed: (\d+)(?: \| Response Failed: (\d+))?", output)
+        return max((int(sends) + int(responses or 0) for sends, responses in totals), default=0)
+
+    def stored(self):
+        return sum(int(ask(self.port(0), GET_MAX_OFFSET, topic=TOPIC, queueId=queue)["extFields"]["offset"])
+                   for queue in range(QUEUES))
+
+
+class Gantry(RocketMQ):
+    def server(self, role, settings):
+        port = settings["listenPort"]
+        return [self.options.gantry, "member", role, "--config", self.properties(port, settings | {"healthPort": port + 3})]
+
+
+def ask(port, code, body=b"", **fields):
+    header = json.dumps({"code": code, "language": "JAVA", "version": 475, "opaque": 1, "flag": 0,
+                         "extFields": {key: str(value) for key, value in fields.items()}}).encode()
+    frame = exchange(port, len(header).to_bytes(4, "big") + header + body)
+    answer = json.loads(frame[4:4 + int.from_bytes(frame[1:4], "big")])
+    if answer["code"]:
+        raise OSError(f"request {code} was refused: {answer}")
+    return answer
