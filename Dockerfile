@@ -3,12 +3,12 @@
 #   docker build --target broker --tag gantry-broker .        the binary is built here, in the stage `build`
 #   make images                                               binaries built on the host stand in for that stage
 #
-# Targets: broker, namesrv, controller, proxy, operator, gantry (the command line tool and the console).
+# Targets: broker, namesrv, controller, proxy, gateway, operator, gantry (the command line tool and the console).
 
 FROM docker.io/library/rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
-RUN RUSTFLAGS="-C target-feature=+crt-static" cargo build -p broker -p namesrv -p controller -p proxy -p operator -p gantry --bins --release --locked --target "$(rustc -vV | sed -n 's/^host: //p')" \
+RUN RUSTFLAGS="-C target-feature=+crt-static" cargo build -p broker -p namesrv -p controller -p proxy -p gateway -p operator -p gantry --bins --release --locked --target "$(rustc -vV | sed -n 's/^host: //p')" \
  && for binary in target/*/release/gantry*; do \
       if [ -x "$binary" ] && [ -f "$binary" ]; then strip --strip-debug -o "/$(basename "$binary")" "$binary"; fi; \
     done
@@ -32,6 +32,11 @@ FROM scratch AS proxy
 COPY --from=build /gantry-proxy /gantry-proxy
 USER 65532:65532
 ENTRYPOINT ["/gantry-proxy"]
+
+FROM scratch AS gateway
+COPY --from=build /gantry-gateway /gantry-gateway
+USER 65532:65532
+ENTRYPOINT ["/gantry-gateway"]
 
 FROM scratch AS operator
 COPY --from=build /gantry-operator /gantry-operator

@@ -1,4 +1,4 @@
-# One name server, one broker, one proxy, topics created by the first send: to try Gantry out.
+# One name server, one broker, one proxy, one gateway, topics created by the first send: to try Gantry out.
 #   gantry up, which has it built in, or gantry up deploy/quickstart.yaml
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
@@ -17,4 +17,5 @@ spec:
     flush: { mode: Async }
     storage: { size: 10Gi }
   proxy: { enabled: true, replicas: 1 }
+  gateway: { enabled: true, replicas: 1 }
   logging: { format: Text }

@@ -22,6 +22,7 @@ enum Role {
     Controller,
     Broker,
     Proxy,
+    Gateway,
 }
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
@@ -30,6 +31,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         Role::Controller => manifest::Role::Controller,
         Role::Broker => manifest::Role::Broker,
         Role::Proxy => manifest::Role::Proxy,
+        Role::Gateway => manifest::Role::Gateway,
     };
     let Arguments { config, live, store, .. } = arguments.clone();
     local::member::run(&local::member::Member { role, config, live, store })

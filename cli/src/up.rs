@@ -32,7 +32,7 @@ mod watched;
 /// two runs.
 #[derive(Args)]
 pub struct Arguments {
-    /// The manifest, a YAML file with one RocketMQCluster and any topics, groups, users and Secrets; without it a quickstart, one name server, broker and proxy
+    /// The manifest, a YAML file with one RocketMQCluster and any topics, groups, users and Secrets; without it a quickstart, one name server, broker, proxy and gateway
     file: Option<PathBuf>,
     /// Keeps data and logs in this folder, also for the next run; without it they go at the end
     #[arg(long, value_name = "DIR")]

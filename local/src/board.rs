@@ -4,8 +4,13 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use manifest::Role;
+use manifest::cluster::TlsMode;
+use manifest::cluster::status::Endpoints;
+use manifest::{Role, Validated};
+use planner::names::INTERNAL;
 use tokio::sync::watch;
+
+use crate::ports::{GatewayPorts, loopback};
 
 /// A member that is beyond help: it died too often in a row, or its settings cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -25,6 +30,7 @@ pub(crate) struct Standing {
     pub(crate) role: Role,
     /// Where clients connect.
     pub(crate) address: SocketAddr,
+    pub(crate) of_gateway: Option<GatewayPorts>,
     /// Whether the cluster ends when it is given up: it was there from the start.
     pub(crate) vital: bool,
     /// The process, while there is one.
@@ -42,7 +48,16 @@ pub(crate) struct Board(watch::Sender<BTreeMap<String, Standing>>);
 impl Standing {
     /// Returns the standing of a member that is about to start.
     pub(crate) fn new(role: Role, address: SocketAddr) -> Standing {
-        Standing { role, address, vital: true, pid: None, ready: false, late: false, failed: None }
+        Standing {
+            role,
+            address,
+            of_gateway: None,
+            vital: true,
+            pid: None,
+            ready: false,
+            late: false,
+            failed: None,
+        }
     }
 }
 
@@ -70,6 +85,32 @@ impl Board {
     pub(crate) fn addresses(&self, role: Role) -> Vec<SocketAddr> {
         let members = self.0.borrow();
         members.values().filter(|standing| standing.role == role).map(|standing| standing.address).collect()
+    }
+
+    /// Returns where clients connect; several addresses are joined by `;`.
+    pub(crate) fn endpoints(&self, manifest: &Validated) -> Endpoints {
+        let mut listeners = manifest.cluster().spec.listeners.iter();
+        let needs_tls =
+            listeners.any(|listener| listener.name == INTERNAL && listener.tls.mode == TlsMode::Required);
+        let of_gateway = |member: &Standing| {
+            let GatewayPorts { mqtt_tls, amqp, amqp_tls } = member.of_gateway?;
+            Some(if needs_tls {
+                (loopback(mqtt_tls), loopback(amqp_tls))
+            } else {
+                (member.address, loopback(amqp))
+            })
+        };
+        let (mqtt, amqp) = self.0.borrow().values().filter_map(of_gateway).unzip();
+        let join = |all: Vec<SocketAddr>| {
+            (!all.is_empty()).then(|| Vec::from_iter(all.iter().map(ToString::to_string)).join(";"))
+        };
+        Endpoints {
+            name_servers: join(self.addresses(Role::NameServer)),
+            proxy: join(self.addresses(Role::Proxy)),
+            mqtt: join(mqtt),
+            amqp: join(amqp),
+            ..Endpoints::default()
+        }
     }
 
     /// Returns whether a member serves.

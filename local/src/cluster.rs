@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use manifest::cluster::status::Endpoints;
 use manifest::documents::Documents;
 use manifest::{Bundle, Role, Validated};
 use members::{Caller, Secret};
@@ -157,11 +158,9 @@ impl Cluster {
         addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(";")
     }
 
-    /// Returns the proxies' addresses the way gRPC clients take them, if there are any.
-    pub fn proxy_address(&self) -> Option<String> {
-        let addresses: Vec<String> =
-            self.board.addresses(Role::Proxy).iter().map(ToString::to_string).collect();
-        (!addresses.is_empty()).then(|| addresses.join(";"))
+    /// Returns where clients connect while this manifest holds.
+    pub fn endpoints(&self, manifest: &Validated) -> Endpoints {
+        self.board.endpoints(manifest)
     }
 
     /// Returns the link that opens the console; it contains the key.
@@ -189,7 +188,7 @@ impl Cluster {
         Caller::of(&Secret::read_folder(&self.access).unwrap_or_default())
     }
 
-    /// Stops proxies, masters, then slaves, which so get the last messages too, then controllers and name servers; each member has its
+    /// Stops gateways, proxies, masters, then slaves, which so get the last messages too, then controllers and name servers; each member has its
     /// time and is killed after that. Then removes what goes with the cluster: volumes that are not kept, and a
     /// temporary data folder.
     pub async fn stop(self) {

@@ -40,13 +40,18 @@ pub fn free_offset(effective: &Effective) -> Option<u16> {
     let name_servers = (0..effective.name_servers.replicas).map(Seat::NameServer);
     let controllers = effective.controllers.iter().flat_map(|all| 0..all.replicas).map(Seat::Controller);
     let proxies = (0..effective.proxies.unwrap_or(0)).map(Seat::Proxy);
-    let seats: Vec<Seat> =
-        name_servers.chain(controllers).chain(proxies).chain((0..brokers).map(Seat::Broker)).collect();
+    let gateways = (0..effective.gateways.unwrap_or(0)).map(Seat::Gateway);
+    let seats: Vec<Seat> = name_servers
+        .chain(controllers)
+        .chain(proxies)
+        .chain(gateways)
+        .chain((0..brokers).map(Seat::Broker))
+        .collect();
     (0..OFFSETS).map(|_| next_offset()).find(|offset| seats.iter().all(|seat| is_free_for(*seat, *offset)))
 }
 
 /// Says whether all ports of a seat are free.
-pub(crate) fn is_free_for(seat: Seat, offset: u16) -> bool {
+fn is_free_for(seat: Seat, offset: u16) -> bool {
     ports(seat, offset).is_ok_and(|ports| ports.listened().all(|(_, port)| is_free(port)))
 }
 
@@ -56,7 +61,7 @@ fn next_offset() -> u16 {
     u16::try_from(turn).unwrap_or(0) * OFFSET_STEP
 }
 
-fn is_free(port: u16) -> bool {
+pub(crate) fn is_free(port: u16) -> bool {
     TcpListener::bind(loopback(port)).is_ok()
 }
 

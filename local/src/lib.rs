@@ -15,7 +15,7 @@
 //! | `questions.rs` | where members are reached, so that they can be asked |
 //! | `control.rs` | the socket at which commands read and annotate a cluster with controllers |
 //! | `console.rs` | the web console: its port, and its process from the first visit on |
-//! | `proxies.rs` | which ports proxies get |
+//! | `frontends.rs` | which ports proxies and gateways get |
 //! | `told.rs` | pure: what the user hears of plans, once |
 //! | `settings.rs`, `placement.rs` | pure: a member's settings, folder and ports on this machine |
 //! | `ports.rs` | pure: who listens where |
@@ -43,6 +43,7 @@ mod documents;
 mod event;
 mod files;
 mod free_ports;
+mod frontends;
 mod health;
 mod kept_file;
 mod kept_ports;
@@ -52,7 +53,6 @@ mod options;
 pub mod placement;
 mod port_holder;
 pub mod ports;
-mod proxies;
 mod questions;
 pub mod restart;
 mod secrets;

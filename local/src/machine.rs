@@ -24,11 +24,11 @@ use crate::documents::Declared;
 use crate::event::Event;
 use crate::files::{self, DataFolder};
 use crate::free_ports::ports_in_use;
+use crate::frontends;
 use crate::kept_file;
 use crate::options::LocalOptions;
 use crate::placement::{Placement, Site, store};
 use crate::ports::{NAME_SERVER, loopback};
-use crate::proxies;
 use crate::questions::{admin_port, groups, questions};
 use crate::secrets;
 use crate::start_error::StartError;
@@ -40,7 +40,7 @@ use crate::world::{Refused, World, is_broker};
 const GIVEN_UP: &str = "CrashLoopBackOff";
 /// The order in which members stop: slaves after masters, so that they get the last messages too. Brokers with
 /// controllers stop together, or each master would hand over to the next one to stop.
-const LEAVING: [&str; 6] = ["proxy", "master", "slave", "broker", "controller", "name server"];
+const LEAVING: [&str; 7] = ["gateway", "proxy", "master", "slave", "broker", "controller", "name server"];
 
 /// The processes, folders and files of a cluster.
 pub(crate) struct Machine {
@@ -107,7 +107,7 @@ impl Machine {
             data: data.path.clone(),
             offset: options.port_offset,
             stops_within: options.broker_stops_within,
-            proxies: BTreeMap::new(),
+            frontends: BTreeMap::new(),
         };
         let mut machine = Machine {
             world,
@@ -383,7 +383,8 @@ impl Machine {
         }
         let name = placement.name.clone();
         let standing = Standing::new(placement.role, loopback(placement.ports.remoting));
-        self.board.add(&name, Standing { vital: from_the_start, ..standing });
+        let of_gateway = placement.ports.of_gateway;
+        self.board.add(&name, Standing { vital: from_the_start, of_gateway, ..standing });
         let stop = watch::Sender::new(false);
         let supervisor = Supervisor {
             placement: placement.clone(),
@@ -426,9 +427,7 @@ impl Machine {
 
     /// Returns members that are to run and do not, name servers first.
     fn new_placements(&mut self) -> Result<Vec<Placement>, StartError> {
-        proxies::seat_new(&self.world, self.site.offset, &mut self.site.proxies)
-            .into_iter()
-            .for_each(|note| self.note(note));
+        frontends::seat_new(&self.world, &mut self.site).into_iter().for_each(|note| self.note(note));
         let pods = self.world.pods_in_order().into_iter();
         pods.filter(|pod| !pod.terminating && !self.running.contains_key(&pod.name))
             .map(|pod| {

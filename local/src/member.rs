@@ -57,17 +57,22 @@ pub fn run(member: &Member) -> anyhow::Result<()> {
             #[cfg(not(feature = "controller"))]
             Role::Controller => Err(crate::StartError::WithoutControllers.into()),
             Role::Proxy => run_proxy(&settings, shutdown).await,
+            Role::Gateway => run_gateway(&settings, shutdown).await,
             Role::Broker => run_broker(settings, member.live.clone(), ports, shutdown).await,
         }
     })
 }
 
-/// The threads of a server's own command: brokers and proxies work, the others wait for the disk now and then.
+/// The threads of a server's own command: brokers, proxies and gateways work, the others wait for the disk now and then.
 fn runtime(role: Role, settings: &[(String, String)]) -> std::io::Result<tokio::runtime::Runtime> {
     let mut builder = tokio::runtime::Builder::new_multi_thread();
     if role == Role::Proxy {
         builder
             .worker_threads(proxy::Config::from_properties(settings).unwrap_or_else(unusable).worker_threads);
+    } else if role == Role::Gateway {
+        builder.worker_threads(
+            gateway::Config::from_properties(settings).unwrap_or_else(unusable).worker_threads,
+        );
     } else if role != Role::Broker {
         builder.worker_threads(2);
     }
@@ -105,6 +110,12 @@ async fn run_proxy(settings: &[(String, String)], shutdown: Shutdown) -> anyhow:
     let config = proxy::Config::from_properties(settings).unwrap_or_else(unusable);
     let listeners = proxy::Listeners::bind(&config).await?;
     Ok(proxy::run(config, listeners, shutdown).await?)
+}
+
+async fn run_gateway(settings: &[(String, String)], shutdown: Shutdown) -> anyhow::Result<()> {
+    let config = gateway::Config::from_properties(settings).unwrap_or_else(unusable);
+    let listeners = gateway::Listeners::bind(&config).await?;
+    Ok(gateway::run(config, listeners, shutdown).await?)
 }
 
 async fn run_broker(

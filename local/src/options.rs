@@ -30,7 +30,7 @@ pub struct LocalOptions {
     pub ready_within: Duration,
     /// When the user hears why a member is not ready yet.
     pub told_after: Duration,
-    /// How long a broker or a proxy may take to stop before it is killed.
+    /// How long a broker, a proxy or a gateway may take to stop before it is killed.
     pub broker_stops_within: Duration,
     /// How long a name server or a controller may take to stop before it is killed.
     pub name_server_stops_within: Duration,

@@ -64,7 +64,7 @@ impl Placement {
         self.role == Role::Broker && is_controlled(&self.properties)
     }
 
-    /// Returns what the member is in its cluster, for people: `name server`, `controller`, `proxy`, `master`, `slave`, or `broker`
+    /// Returns what the member is in its cluster, for people: `name server`, `controller`, `proxy`, `gateway`, `master`, `slave`, or `broker`
     /// where masters are elected.
     pub fn duty(&self) -> &'static str {
         match self.role {
@@ -88,7 +88,7 @@ pub fn of_new_cluster(manifest: &Validated, data: &Path, offset: u16) -> anyhow:
         data: data.to_owned(),
         offset,
         stops_within: Duration::from_secs(30),
-        proxies: BTreeMap::new(),
+        frontends: BTreeMap::new(),
     };
     let placed = world.pods_in_order().into_iter().map(|pod| Ok(site.place(&world, pod)?));
     placed.collect()
@@ -103,8 +103,8 @@ pub(crate) struct Site {
     pub(crate) offset: u16,
     /// How long a broker may take to stop.
     pub(crate) stops_within: Duration,
-    /// The seats of proxies, by name.
-    pub(crate) proxies: BTreeMap<String, u32>,
+    /// The ports of proxies and gateways, by name.
+    pub(crate) frontends: BTreeMap<String, Ports>,
 }
 
 impl Site {
@@ -125,8 +125,8 @@ impl Site {
     pub(crate) fn place(&self, world: &World, pod: &PodFacts) -> Result<Placement, PortTooLarge> {
         let role = role(pod);
         let ports_of = |member: &str| self.ports(world, member);
-        let seat = seat(self, world, &pod.name).unwrap_or(Seat::NameServer(u32::MAX));
-        let ports = ports(seat, self.offset)?;
+        let seat = seat(world, &pod.name).unwrap_or(Seat::NameServer(u32::MAX));
+        let ports = self.frontends.get(&pod.name).copied().unwrap_or(ports(seat, self.offset)?);
         let name_servers = self.name_servers(world);
         let folder = self.folder(&pod.name);
         let whereabouts = Whereabouts {
@@ -157,7 +157,7 @@ impl Site {
 
     /// Returns a member's ports, if it has any.
     pub(crate) fn ports(&self, world: &World, member: &str) -> Option<Ports> {
-        ports(seat(self, world, member)?, self.offset).ok()
+        self.frontends.get(member).copied().or_else(|| ports(seat(world, member)?, self.offset).ok())
     }
 
     /// Returns a member's folder.
@@ -172,14 +172,16 @@ pub(crate) fn store(folder: &Path, ephemeral: bool) -> PathBuf {
     folder.join(if ephemeral { "ephemeral-store" } else { "store" })
 }
 
-fn seat(site: &Site, world: &World, member: &str) -> Option<Seat> {
+fn seat(world: &World, member: &str) -> Option<Seat> {
     let (names, ordinal) = (world.names(), ordinal_of(member)?);
     if member == names.name_server(ordinal) {
         Some(Seat::NameServer(ordinal))
     } else if member == names.controller(ordinal) {
         Some(Seat::Controller(ordinal))
     } else if member == format!("{}-{ordinal}", names.stateless(Stateless::Proxy)) {
-        Some(Seat::Proxy(site.proxies.get(member).copied().unwrap_or(ordinal)))
+        Some(Seat::Proxy(ordinal))
+    } else if member == format!("{}-{ordinal}", names.stateless(Stateless::Gateway)) {
+        Some(Seat::Gateway(ordinal))
     } else {
         world.kept.places.get(member).map(|place| Seat::Broker(*place))
     }

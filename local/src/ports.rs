@@ -16,8 +16,11 @@ const BROKER: u16 = 10911;
 const BROKER_STEP: u32 = 20;
 /// The first proxy's port, RocketMQ's usual one.
 const PROXY: u16 = 8081;
-/// How many seats there are for proxies; their health ports lie that far below.
-pub(crate) const PROXY_SEATS: u16 = 100;
+/// The first gateway's ports, the registered ones of MQTT and AMQP.
+const MQTT: u16 = 1883;
+const GATEWAY: GatewayPorts = GatewayPorts { mqtt_tls: 8883, amqp: 5672, amqp_tls: 5671 };
+/// How far below its first port a proxy or a gateway has its health port.
+const HEALTH_BELOW: u16 = 100;
 /// The console's port.
 pub(crate) const CONSOLE: u16 = 9875;
 
@@ -27,14 +30,24 @@ pub const LARGEST_OFFSET: u16 = 48_000;
 /// A member's ports on loopback.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Ports {
-    /// Where clients connect.
+    /// Where clients connect; at a gateway, those of MQTT.
     pub remoting: u16,
     /// Probes and metrics.
     pub health: u16,
-    /// Where the runner asks how it is; name servers and proxies have none.
+    /// Where the runner asks how it is; only brokers and controllers have one.
     pub admin: Option<u16>,
     /// What only a broker has.
     pub of_broker: Option<BrokerPorts>,
+    /// What only a gateway has.
+    pub of_gateway: Option<GatewayPorts>,
+}
+
+/// The further ports of a gateway.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct GatewayPorts {
+    pub mqtt_tls: u16,
+    pub amqp: u16,
+    pub amqp_tls: u16,
 }
 
 /// The further ports of a broker.
@@ -53,16 +66,21 @@ pub enum Seat {
     Controller(u32),
     Broker(u32),
     Proxy(u32),
+    Gateway(u32),
 }
 
 impl Ports {
     /// Returns the ports that must be free, with the word for each.
     pub fn listened(&self) -> impl Iterator<Item = (&'static str, u16)> {
         let further = self.of_broker.map(|ports| [("fast port", ports.fast), ("HA port", ports.ha)]);
+        let of_gateway = self.of_gateway.map(|ports| {
+            [("MQTT TLS port", ports.mqtt_tls), ("AMQP port", ports.amqp), ("AMQP TLS port", ports.amqp_tls)]
+        });
         let first = [("port", self.remoting), ("health port", self.health)];
         first
             .into_iter()
             .chain(further.into_iter().flatten())
+            .chain(of_gateway.into_iter().flatten())
             .chain(self.admin.map(|port| ("admin port", port)))
     }
 }
@@ -82,12 +100,25 @@ pub fn ports(seat: Seat, offset: u16) -> Result<Ports, PortTooLarge> {
             health: place(NAME_SERVER_HEALTH, number)?,
             admin: None,
             of_broker: None,
+            of_gateway: None,
         }),
         Seat::Proxy(number) => Ok(Ports {
             remoting: place(PROXY, number)?,
-            health: place(PROXY - PROXY_SEATS, number)?,
+            health: place(PROXY - HEALTH_BELOW, number)?,
             admin: None,
             of_broker: None,
+            of_gateway: None,
+        }),
+        Seat::Gateway(number) => Ok(Ports {
+            remoting: place(MQTT, number)?,
+            health: place(MQTT - HEALTH_BELOW, number)?,
+            admin: None,
+            of_broker: None,
+            of_gateway: Some(GatewayPorts {
+                mqtt_tls: place(GATEWAY.mqtt_tls, number)?,
+                amqp: place(GATEWAY.amqp, number.saturating_mul(2))?,
+                amqp_tls: place(GATEWAY.amqp_tls, number.saturating_mul(2))?,
+            }),
         }),
         Seat::Controller(number) => {
             let index = CONTROLLER_STEP.saturating_mul(number);
@@ -96,6 +127,7 @@ pub fn ports(seat: Seat, offset: u16) -> Result<Ports, PortTooLarge> {
                 health: place(CONTROLLER - 2, index)?,
                 admin: Some(place(CONTROLLER - 1, index)?),
                 of_broker: None,
+                of_gateway: None,
             })
         }
         Seat::Broker(number) => {
@@ -104,6 +136,7 @@ pub fn ports(seat: Seat, offset: u16) -> Result<Ports, PortTooLarge> {
                 remoting: place(BROKER, index)?,
                 health: place(BROKER + 3, index)?,
                 admin: Some(place(BROKER + 4, index)?),
+                of_gateway: None,
                 of_broker: Some(BrokerPorts {
                     fast: place(BROKER - 2, index)?,
                     ha: place(BROKER + 1, index)?,
@@ -132,11 +165,13 @@ mod tests {
 
     #[test]
     fn members_get_rocketmqs_usual_ports_and_those_after_them() {
-        let name_server = |remoting, health| Ports { remoting, health, admin: None, of_broker: None };
+        let name_server =
+            |remoting, health| Ports { remoting, health, admin: None, of_broker: None, of_gateway: None };
         let broker = |fast, remoting, ha, health, admin| Ports {
             remoting,
             health,
             admin: Some(admin),
+            of_gateway: None,
             of_broker: Some(BrokerPorts { fast, ha }),
         };
         let cases = [

@@ -69,7 +69,7 @@ mod tests {
             data: "data".into(),
             offset: 0,
             stops_within: Duration::from_secs(30),
-            proxies: Default::default(),
+            frontends: Default::default(),
         };
         let master =
             |name: &str, port: u16| Master { name: name.to_owned(), address: loopback(port).to_string() };

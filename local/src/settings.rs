@@ -35,7 +35,14 @@ pub(crate) fn static_settings(text: &str, place: &Whereabouts) -> Settings {
     let mut set = |key: &str, value: String| settings.insert(key.to_owned(), value);
     set("bindAddress", "127.0.0.1".to_owned());
     set("healthPort", place.ports.health.to_string());
-    set("listenPort", place.ports.remoting.to_string());
+    if let Some(of_gateway) = place.ports.of_gateway {
+        set("mqttPort", place.ports.remoting.to_string());
+        set("mqttsPort", of_gateway.mqtt_tls.to_string());
+        set("amqpPort", of_gateway.amqp.to_string());
+        set("amqpsPort", of_gateway.amqp_tls.to_string());
+    } else {
+        set("listenPort", place.ports.remoting.to_string());
+    }
     if let Some(of_broker) = place.ports.of_broker {
         set("haListenPort", of_broker.ha.to_string());
     }
@@ -44,7 +51,7 @@ pub(crate) fn static_settings(text: &str, place: &Whereabouts) -> Settings {
             set("namesrvAddr", place.name_servers.to_owned());
             // Brokers start after the name servers: waiting for them would be for ever.
             settings.remove("warmUpMillis");
-            // No Service has to notice that a proxy stops.
+            // No Service has to notice that a proxy or a gateway stops.
             settings.remove("shutdownDelayMillis");
             if let Some(path) = settings.get_mut("kvConfigPath") {
                 *path = place.folder.join("kvConfig.json").display().to_string();

@@ -101,10 +101,11 @@ impl Supervisor {
         }
     }
 
-    /// Brokers and proxies start after the name servers, so that their first request succeeds; `false` is a stop
+    /// Brokers, proxies and gateways start after the name servers, so that their first request succeeds; `false` is a stop
     /// before that.
     async fn wait_for_name_servers(&mut self) -> bool {
-        if !self.from_the_start || !matches!(self.placement.role, Role::Broker | Role::Proxy) {
+        if !self.from_the_start || !matches!(self.placement.role, Role::Broker | Role::Proxy | Role::Gateway)
+        {
             return true;
         }
         tokio::select! {
@@ -205,7 +206,7 @@ impl Supervisor {
     async fn stop_child(&self, child: &mut Child) -> RunEnd {
         let limit = match self.placement.role {
             Role::NameServer | Role::Controller => self.options.name_server_stops_within,
-            Role::Broker | Role::Proxy => self.options.broker_stops_within,
+            Role::Broker | Role::Proxy | Role::Gateway => self.options.broker_stops_within,
         };
         child.terminate();
         if let Ok(end) = timeout(limit, child.wait()).await {

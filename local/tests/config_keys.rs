@@ -7,7 +7,9 @@ use std::path::Path;
 
 use local::placement::{Placement, of_new_cluster};
 use manifest::Role;
-use manifest::config_keys::{BROKER_KEYS, ConfigKey, KeyClass, NAME_SERVER_KEYS, PROXY_KEYS, ValueForm};
+use manifest::config_keys::{
+    BROKER_KEYS, ConfigKey, GATEWAY_KEYS, KeyClass, NAME_SERVER_KEYS, PROXY_KEYS, ValueForm,
+};
 
 /// The smallest and the largest value a key may have.
 fn extremes(form: ValueForm) -> Vec<String> {
@@ -61,6 +63,14 @@ fn the_proxy_accepts_what_a_manifest_may_set() {
 }
 
 #[test]
+fn the_gateway_accepts_what_a_manifest_may_set() {
+    for setting in settings(GATEWAY_KEYS) {
+        let settings = [("namesrvAddr".to_owned(), "127.0.0.1:9876".to_owned()), setting];
+        assert_eq!(gateway::Config::from_properties(&settings).unwrap().unknown, [], "{settings:?}");
+    }
+}
+
+#[test]
 fn the_broker_accepts_what_a_manifest_may_set() {
     for setting in settings(BROKER_KEYS) {
         let mut settings = vec![setting];
@@ -96,6 +106,7 @@ fn the_servers_know_every_setting_of_their_members() {
             #[cfg(not(feature = "controller"))]
             Role::Controller => continue,
             Role::Proxy => proxy::Config::from_properties(&settings).unwrap().unknown,
+            Role::Gateway => gateway::Config::from_properties(&settings).unwrap().unknown,
             Role::Broker => broker::Config::from_properties(&settings).unwrap().unknown,
         };
         assert_eq!(unknown, [], "{}", placement.name);

@@ -1,4 +1,4 @@
-//! The keys of the `config` maps of brokers, name servers and proxies: what each does to a running member,
+//! The keys of the `config` maps of brokers, name servers, proxies and gateways: what each does to a running member,
 //! and which are refused because a field, or nobody, sets them.
 
 use std::collections::BTreeMap;
@@ -512,7 +512,7 @@ mod tests {
 
     #[test]
     fn each_key_stands_once_and_in_order() {
-        for keys in [NAME_SERVER_KEYS, BROKER_KEYS] {
+        for keys in [NAME_SERVER_KEYS, BROKER_KEYS, PROXY_KEYS, GATEWAY_KEYS] {
             assert!(keys.windows(2).all(|pair| pair[0].name < pair[1].name));
         }
     }

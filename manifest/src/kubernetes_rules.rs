@@ -126,6 +126,7 @@ impl Found {
             ("controller", &image.overrides.controller),
             ("namesrv", &image.overrides.namesrv),
             ("proxy", &image.overrides.proxy),
+            ("gateway", &image.overrides.gateway),
             ("console", &image.overrides.console),
         ];
         for (role, reference) in overrides {

@@ -7,7 +7,7 @@ use std::fmt;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 
-use crate::config_keys::{BROKER_KEYS, ConfigKey, KeyClass, NAME_SERVER_KEYS, PROXY_KEYS};
+use crate::config_keys::{BROKER_KEYS, ConfigKey, GATEWAY_KEYS, KeyClass, NAME_SERVER_KEYS, PROXY_KEYS};
 use crate::crd;
 
 /// What a change of a field does.
@@ -102,6 +102,7 @@ fn by_key(map: &str, key: &str) -> Option<Mark> {
         "spec.brokers.config" => BROKER_KEYS,
         "spec.nameServers.config" => NAME_SERVER_KEYS,
         "spec.proxy.config" => PROXY_KEYS,
+        "spec.gateway.config" => GATEWAY_KEYS,
         _ => return None,
     };
     match keys.iter().find(|known| known.name == key)?.class {

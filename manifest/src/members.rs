@@ -18,17 +18,24 @@ pub enum Role {
     Controller,
     Broker,
     Proxy,
+    Gateway,
 }
 
 impl Role {
-    /// Returns the role as it stands in names of files and commands: `namesrv`, `controller`, `broker`, `proxy`.
+    /// Returns the role as it stands in names of files and commands: `namesrv`, `controller`, `broker`, `proxy`, `gateway`.
     pub fn as_str(self) -> &'static str {
         match self {
             Role::NameServer => "namesrv",
             Role::Controller => "controller",
             Role::Broker => "broker",
             Role::Proxy => "proxy",
+            Role::Gateway => "gateway",
         }
+    }
+
+    /// Whether it translates another protocol, and so is a client of the other members.
+    pub fn is_frontend(self) -> bool {
+        matches!(self, Role::Proxy | Role::Gateway)
     }
 }
 

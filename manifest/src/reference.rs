@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::cluster::schema::{DURATION_PATTERN, QUANTITY_PATTERN, is_text_or_number};
 use crate::config_keys::{
-    BROKER_KEYS, ConfigKey, KeyClass, NAME_SERVER_KEYS, PROXY_KEYS, ValueForm, in_words,
+    BROKER_KEYS, ConfigKey, GATEWAY_KEYS, KeyClass, NAME_SERVER_KEYS, PROXY_KEYS, ValueForm, in_words,
 };
 use crate::crd;
 use crate::documents::Kind;
@@ -52,6 +52,7 @@ pub fn reference() -> String {
     keys("Keys of spec.brokers.config", BROKER_KEYS, "spec.brokers.config", &mut page);
     keys("Keys of spec.nameServers.config", NAME_SERVER_KEYS, "spec.nameServers.config", &mut page);
     keys("Keys of spec.proxy.config", PROXY_KEYS, "spec.proxy.config", &mut page);
+    keys("Keys of spec.gateway.config", GATEWAY_KEYS, "spec.gateway.config", &mut page);
     reserved(&mut page);
     page
 }

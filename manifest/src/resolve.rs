@@ -29,6 +29,9 @@ pub struct Effective {
     /// `spec.proxy.replicas`, if proxies are enabled.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub proxies: Option<u32>,
+    /// `spec.gateway.replicas`, if gateways are enabled.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gateways: Option<u32>,
     pub logging: Logging,
 }
 
@@ -103,6 +106,7 @@ pub fn resolve(validated: &Validated) -> Effective {
         controllers: resolve_controllers(validated),
         brokers: resolve_brokers(validated),
         proxies: spec.proxy.enabled.then(|| spec.proxy.replicas.unsigned_abs()),
+        gateways: spec.gateway.enabled.then(|| spec.gateway.replicas.unsigned_abs()),
         logging: spec.logging.clone(),
     }
 }

@@ -295,6 +295,12 @@ pub(crate) fn rules() -> Vec<Rule> {
             ZONES,
             "needs zoneSpread Disabled: a group in one zone cannot be spread over zones",
         ),
+        rule(
+            "spec.gateway.scheduling",
+            ".zones",
+            ZONES,
+            "needs zoneSpread Disabled: a group in one zone cannot be spread over zones",
+        ),
     ]
 }
 

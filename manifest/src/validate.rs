@@ -10,7 +10,7 @@ use crate::cluster::{
     StorageType,
 };
 use crate::config_keys::{
-    BROKER_KEYS, NAME_SERVER_KEYS, PROXY_KEYS, check_config, check_together, segment_size,
+    BROKER_KEYS, GATEWAY_KEYS, NAME_SERVER_KEYS, PROXY_KEYS, check_config, check_together, segment_size,
 };
 use crate::controller_rules;
 use crate::kubernetes_rules;
@@ -214,6 +214,7 @@ fn check_spec(cluster: &RocketMQCluster, found: &mut Found) {
     }
     found.0.0.extend(check_config("spec.nameServers.config", &spec.name_servers.config, NAME_SERVER_KEYS).0);
     found.0.0.extend(check_config("spec.proxy.config", &spec.proxy.config, PROXY_KEYS).0);
+    found.0.0.extend(check_config("spec.gateway.config", &spec.gateway.config, GATEWAY_KEYS).0);
 }
 
 fn check_external_name_servers(spec: &ClusterSpec, found: &mut Found) {

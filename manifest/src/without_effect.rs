@@ -2,7 +2,7 @@
 //! passed over.
 
 use crate::cluster::{ClusterSpec, FlushMode, IdleGroups, ListenerType, LostVolume, StorageType};
-use crate::cluster::{Console, Flush, LoadBalancer, NodePort, Proxy, ScaleIn};
+use crate::cluster::{Console, Flush, Frontend, LoadBalancer, NodePort, ScaleIn};
 use crate::problem::Problem;
 
 /// Returns each with the reason.
@@ -36,17 +36,19 @@ pub(crate) fn check(spec: &ClusterSpec) -> Vec<Problem> {
         "spec.image.overrides.controller",
         "spec.brokers.replication.mode is not Controller, so no controllers run",
     );
-    note(
-        spec.proxy.autoscaling.is_some() && spec.proxy.replicas != Proxy::default().replicas,
-        "spec.proxy.replicas",
-        "spec.proxy.autoscaling decides their number",
-    );
+    for (path, given) in [("spec.proxy", &spec.proxy), ("spec.gateway", &spec.gateway)] {
+        note(
+            given.autoscaling.is_some() && given.replicas != Frontend::default().replicas,
+            &format!("{path}.replicas"),
+            &format!("{path}.autoscaling decides their number"),
+        );
+        note(!given.enabled && *given != Frontend::default(), path, &format!("{path}.enabled is false"));
+    }
     note(
         spec.console.password_secret_ref.is_some() && spec.acl.is_enforced(),
         "spec.console.passwordSecretRef",
         "spec.acl is enforced, so people log in as users of the cluster",
     );
-    note(!spec.proxy.enabled && spec.proxy != Proxy::default(), "spec.proxy", "spec.proxy.enabled is false");
     note(
         !spec.console.enabled && spec.console != Console::default(),
         "spec.console",

@@ -251,6 +251,11 @@ fn bad_cluster_settings_are_refused() {
             &["spec.controllers.replica: 3: unknown field, did you mean replicas?"],
         ),
         (
+            spec("gateway: { config: { namesrvAddr: a }, service: { annotations: { a b: c } } }"),
+            &[r#"spec.gateway.config.namesrvAddr: "a": cannot be set: it follows from who the member is and where it runs; remove it"#,
+            r#"spec.gateway.service.annotations["a b"]: "c": is no name of an annotation"#],
+        ),
+        (
             spec("proxy: { autoscaling: { min: 3, max: 2 }, config: { maxConections: 7 } }"),
             &["spec.proxy.autoscaling.min: 3: must be at most max, which is 2",
             r#"spec.proxy.config.maxConections: "7": unknown key, did you mean maxConnections?"#,
@@ -333,7 +338,7 @@ fn bad_cluster_settings_are_refused() {
         (
             spec("replicas: 3"),
             &[
-                "spec.replicas: 3: unknown field; allowed are acl, allowedNamespaces, brokers, clusterName, console, controllers, deletion, dns, image, listeners, logging, masterService, monitoring, nameServers, networkPolicy, paused, podDisruptionBudget, proxy, serviceAccountName, stopped, tls, userIds, version",
+                "spec.replicas: 3: unknown field; allowed are acl, allowedNamespaces, brokers, clusterName, console, controllers, deletion, dns, gateway, image, listeners, logging, masterService, monitoring, nameServers, networkPolicy, paused, podDisruptionBudget, proxy, serviceAccountName, stopped, tls, userIds, version",
             ],
         ),
     ]);

@@ -24,7 +24,7 @@ pub const FOLDER: &str = "/etc/gantry/access";
 /// The name of that volume.
 pub(crate) const VOLUME: &str = "gantry-access";
 /// Components whose pods say which revision of it they have taken over.
-pub const SERVERS: [&str; 4] = ["broker", "controller", "namesrv", "proxy"];
+pub const SERVERS: [&str; 5] = ["broker", "controller", "namesrv", "proxy", "gateway"];
 /// The file that tells the console how to connect to members: as proxies do.
 pub const CONSOLE_TLS: &str = "tls-proxy.properties";
 /// Its keys with lines `name:secret`.

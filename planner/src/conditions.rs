@@ -94,6 +94,7 @@ pub const REASONS: &[(&str, &[&str])] = &[
             "ListenerWithoutAddress",
             "NoControllerLeader",
             "NoProxy",
+            "NoGateway",
             "StateLost",
             "RequestRefused",
             "AsExpected",

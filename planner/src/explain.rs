@@ -323,6 +323,10 @@ const HERE: [(&str, &str); 8] = [
         "Mend what keeps its pod from running. A pod on a node that is lost comes back when the node does, or when you \
          delete the node from Kubernetes.",
     ),
+    (
+        "NoGateway",
+        "Fix what keeps their pods from running. A new gateway is ready once a name server has answered it.",
+    ),
     ("NoNameServer", "Mend what keeps their pods from running."),
     (
         "NoProxy",

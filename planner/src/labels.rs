@@ -6,7 +6,7 @@ use manifest::cluster::Stateless;
 
 /// Of the cluster that an object belongs to.
 pub const CLUSTER: &str = "gantry.rs/cluster";
-/// `broker`, `controller`, `namesrv`, `proxy` or `console`.
+/// `broker`, `controller`, `namesrv`, `proxy`, `gateway` or `console`.
 pub const COMPONENT: &str = "gantry.rs/component";
 /// The number of a broker's group.
 pub const GROUP: &str = "gantry.rs/group";

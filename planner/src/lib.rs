@@ -15,7 +15,7 @@
 //! | `elected.rs`, `request.rs` | who leads where controllers elect; what a person asks of them |
 //! | `plan/` | what to do next, one file per decision |
 //! | `status.rs`, `conditions.rs`, `refused.rs` | what is reported, also of a manifest that is refused |
-//! | `stateless.rs` | how the Deployments of proxy and console are doing |
+//! | `stateless.rs` | how the Deployments of proxy, gateway and console are doing |
 //! | `stuck.rs` | what does not mend by waiting |
 //! | `accepted.rs` | the last manifest that was accepted, as it is kept |
 //! | `manual.rs` | every reason of a condition in words, and what to do |

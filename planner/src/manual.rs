@@ -229,7 +229,7 @@ pub const MANUAL: &[Reason] = &[
     entry("Matches", "Volumes are as the manifest says.", "Nothing."),
     entry(
         "MemberNotReady",
-        "A member of a group, a controller, a proxy or the console is not ready, and the others work without it.",
+        "A member of a group, a controller, a proxy, a gateway or the console is not ready, and the others work without it.",
         "`gantry explain NAME` says why its pod does not run. A pod on a node that is lost comes back when the node does, \
          or when you delete the node from Kubernetes.",
     ),
@@ -253,6 +253,11 @@ pub const MANUAL: &[Reason] = &[
          or `onControllerLoss` is `StopWrites`; none is replaced, and the operator restarts no broker.",
         "For a few seconds that is an election. Otherwise mend what keeps the controllers' pods from running or from \
          reaching each other at port 9878.",
+    ),
+    entry(
+        "NoGateway",
+        "No gateway is ready, so MQTT and AMQP clients cannot connect. Other clients are not affected.",
+        "`gantry explain NAME` says why the pods do not run. A new gateway is ready once a name server has answered it.",
     ),
     entry(
         "NoNameServer",

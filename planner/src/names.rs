@@ -20,7 +20,7 @@ pub fn groups_in_words(groups: &[u32]) -> String {
 }
 
 /// Returns the names of all members that a new cluster has: name servers, controllers, brokers group by group, then
-/// proxies as `gantry up` numbers them.
+/// proxies and gateways as `gantry up` numbers them.
 pub fn members(effective: &Effective) -> Vec<String> {
     let names = Names { cluster: effective.name.clone(), namespace: String::new(), domain: String::new() };
     let name_servers = (0..effective.name_servers.replicas).map(|ordinal| names.name_server(ordinal));
@@ -30,12 +30,15 @@ pub fn members(effective: &Effective) -> Vec<String> {
         members.map(|ordinal| names.broker(group, ordinal)).collect::<Vec<_>>()
     });
     let controllers = 0..effective.controllers.as_ref().map_or(0, |controllers| controllers.replicas);
-    let proxies = (0..effective.proxies.unwrap_or(0))
-        .map(|ordinal| format!("{}-{ordinal}", names.stateless(Stateless::Proxy)));
+    let frontends = |role, count: Option<u32>| {
+        let name = names.stateless(role);
+        (0..count.unwrap_or(0)).map(move |ordinal| format!("{name}-{ordinal}"))
+    };
     name_servers
         .chain(controllers.map(|ordinal| names.controller(ordinal)))
         .chain(brokers)
-        .chain(proxies)
+        .chain(frontends(Stateless::Proxy, effective.proxies))
+        .chain(frontends(Stateless::Gateway, effective.gateways))
         .collect()
 }
 

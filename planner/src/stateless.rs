@@ -1,4 +1,4 @@
-//! How the Deployments of proxy and console are doing. Kubernetes replaces their pods; nothing is decided here.
+//! How the Deployments of proxy, gateway and console are doing. Kubernetes replaces their pods; nothing is decided here.
 //!
 //! Numbers come from the Deployment's status, because evicted pods of a Deployment stay listed.
 
@@ -66,8 +66,11 @@ impl SeenDeployment<'_> {
         }
         let trouble =
             self.pods.iter().find_map(|pod| Some(format!("; {}: {}", pod.name, pod.trouble.as_ref()?)));
-        let reason =
-            if ready == 0 && self.spec.role == Stateless::Proxy { "NoProxy" } else { "MemberNotReady" };
+        let reason = match (ready, self.spec.role) {
+            (0, Stateless::Proxy) => "NoProxy",
+            (0, Stateless::Gateway) => "NoGateway",
+            _ => "MemberNotReady",
+        };
         Some((
             reason,
             format!(

@@ -77,6 +77,7 @@ pub(crate) fn status(desired: &Desired, seen: &Seen, outcome: &Outcome) -> Clust
         controllers: failover::controllers(desired, seen, outcome),
         brokers: brokers(desired, outcome, groups),
         proxy: stateless::status(desired, Stateless::Proxy),
+        gateway: stateless::status(desired, Stateless::Gateway),
         console: stateless::status(desired, Stateless::Console),
         rollout: rollout(outcome),
         storage: StorageStatus { resizing: outcome.resizing.clone(), lost: lost(seen) },

@@ -52,6 +52,7 @@ const BROKER: Effect = Restart(&["broker"]);
 const NAMESRV: Effect = Restart(&["namesrv"]);
 const CONTROLLER: Effect = Restart(&["controller"]);
 const PROXY: Effect = Restart(&["proxy"]);
+const GATEWAY: Effect = Restart(&["gateway"]);
 const CONSOLE: Effect = Restart(&["console"]);
 const ALL: Effect = Restart(&["broker", "namesrv"]);
 
@@ -169,15 +170,24 @@ fn stateless_rows() -> Vec<(&'static str, Value, Effect)> {
     let peers = || json!([{ "ipBlock": { "cidr": "10.0.0.0/8" } }]);
     let mut rows = vec![
         ("image.overrides.proxy", json!("x:1"), PROXY),
+        ("image.overrides.gateway", json!("x:1"), GATEWAY),
         ("image.overrides.console", json!("x:1"), CONSOLE),
         ("proxy.enabled", json!(false), Objects),
+        ("gateway.enabled", json!(false), Objects),
         ("proxy.replicas", json!(3), Objects),
+        ("gateway.replicas", json!(3), Objects),
         ("proxy.autoscaling", json!({ "min": 2, "max": 4 }), Objects),
+        ("gateway.autoscaling", json!({ "min": 2, "max": 4 }), Objects),
         ("proxy.service.type", json!("NodePort"), Objects),
+        ("gateway.service.type", json!("NodePort"), Objects),
         ("proxy.service.annotations", json!({ "a": "b" }), Objects),
+        ("gateway.service.annotations", json!({ "a": "b" }), Objects),
         ("proxy.networkPolicyPeers", peers(), Objects),
+        ("gateway.networkPolicyPeers", peers(), Objects),
         ("proxy.config", json!({ "maxConnections": 7 }), PROXY),
+        ("gateway.config", json!({ "maxConnections": 7 }), GATEWAY),
         ("proxy.podTemplate", pod(), PROXY),
+        ("gateway.podTemplate", pod(), GATEWAY),
         ("console.enabled", json!(false), Objects),
         ("console.readOnly", json!(true), CONSOLE),
         ("console.passwordSecretRef", json!({ "name": "x" }), CONSOLE),
@@ -186,7 +196,9 @@ fn stateless_rows() -> Vec<(&'static str, Value, Effect)> {
         ("console.networkPolicyPeers", peers(), Objects),
         ("console.podTemplate", pod(), CONSOLE),
     ];
-    rows.extend(pod_rows("proxy", PROXY).chain(pod_rows("console", CONSOLE)));
+    rows.extend(
+        pod_rows("proxy", PROXY).chain(pod_rows("gateway", GATEWAY)).chain(pod_rows("console", CONSOLE)),
+    );
     rows
 }
 
@@ -544,6 +556,7 @@ fn with_controllers() -> Value {
 fn with_all_roles() -> Value {
     let mut manifest = with_controllers();
     manifest["spec"]["proxy"] = json!({ "enabled": true, "resources": { "requests": { "cpu": "100m" } } });
+    manifest["spec"]["gateway"] = json!({ "enabled": true, "resources": { "requests": { "cpu": "100m" } } });
     manifest["spec"]["console"] = json!({ "enabled": true });
     manifest
 }
@@ -605,7 +618,7 @@ fn effect(before: &Validated, after: &Validated) -> Effect {
         (false, false) if restarts("controller") => return CONTROLLER,
         (false, false) => {}
     }
-    for (name, effect) in [("mq-proxy", PROXY), ("mq-console", CONSOLE)] {
+    for (name, effect) in [("mq-proxy", PROXY), ("mq-gateway", GATEWAY), ("mq-console", CONSOLE)] {
         let name = planner::object::ObjectRef::new(Kind::Deployment, name);
         if before
             .get(&name)

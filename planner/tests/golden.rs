@@ -92,7 +92,7 @@ fn a_broker_on_an_empty_dir_is_told_the_limit_at_which_its_pod_is_evicted() {
 #[test]
 fn alerts_fire_when_somebody_is_needed_and_not_otherwise() {
     try_alerts("../deploy/production.yaml", "orders", "tests/alerts.yaml");
-    try_alerts("tests/manifests/stateless.yaml", "mq", "tests/proxy-alerts.yaml");
+    try_alerts("tests/manifests/stateless.yaml", "mq", "tests/frontend-alerts.yaml");
 }
 
 fn try_alerts(manifest: &str, cluster: &str, cases: &str) {

@@ -98,7 +98,7 @@ fn images() -> Vec<PathBuf> {
     let archive = |folder: &Path, name: &str| folder.join(format!("{name}.tar"));
     let members = ["gantry-broker", "gantry-namesrv", "gantry-controller"];
     let of_both = [&first, &second].into_iter().flat_map(|folder| members.map(|name| archive(folder, name)));
-    ["gantry-operator", "gantry", "gantry-proxy"]
+    ["gantry-operator", "gantry", "gantry-proxy", "gantry-gateway"]
         .map(|name| archive(&first, name))
         .into_iter()
         .chain(of_both)

@@ -279,6 +279,9 @@ impl Cluster {
         if member[self.name.len()..].starts_with("-proxy-") {
             return (8081 + first + self.slot.offset, 7981 + first + self.slot.offset);
         }
+        if member[self.name.len()..].starts_with("-gateway-") {
+            return (1883 + first + self.slot.offset, 1783 + first + self.slot.offset);
+        }
         if member.contains("-controller-") {
             return (9678 + 10 * first + self.slot.offset, 9676 + 10 * first + self.slot.offset);
         }

@@ -5,9 +5,10 @@ use std::fs::{File, OpenOptions};
 use std::net::TcpListener;
 
 /// Ports of a cluster with offset 0 that must be free: three controllers, name servers, their health, relays, four brokers
-/// with the port for replicas and health.
+/// with the port for replicas and health, a gateway.
 #[rustfmt::skip]
 const PROBED: &[u16] = &[
+    1783, 1883, 5671, 5672, 8883,
     9676, 9677, 9678, 9686, 9687, 9688, 9696, 9697, 9698,
     9776, 9777, 9876, 9877, 9910, 9911, 9912, 9913,
     10909, 10911, 10912, 10914, 10929, 10931, 10932, 10934,

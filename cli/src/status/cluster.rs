@@ -191,17 +191,29 @@ fn summary(out: &mut String, status: &ClusterStatus) {
     if let Some(endpoints) = &status.endpoints.name_servers {
         let _ = writeln!(out, "clients connect to {endpoints}");
     }
-    if let Some((proxy, endpoint)) = status.proxy.as_ref().zip(status.endpoints.proxy.as_ref()) {
-        let _ = writeln!(
-            out,
-            "gRPC clients connect to {endpoint}; {} of {} proxies ready",
-            proxy.ready, proxy.replicas
-        );
+    for line in frontends(status) {
+        let _ = writeln!(out, "{line}");
     }
     if let Some(console) = &status.console {
         let state = if console.ready > 0 { "ready; kubectl gantry console opens it" } else { "not ready" };
         let _ = writeln!(out, "the console is {state}");
     }
+}
+
+/// Returns a line each about proxies and gateways, if there are any.
+pub fn frontends(status: &ClusterStatus) -> impl Iterator<Item = String> {
+    let at = &status.endpoints;
+    let proxies = status.proxy.as_ref().zip(at.proxy.as_ref()).map(|(pods, grpc)| {
+        format!("gRPC clients connect to {grpc}; {} of {} proxies ready", pods.ready, pods.replicas)
+    });
+    let gateways =
+        status.gateway.as_ref().zip(at.mqtt.as_ref().zip(at.amqp.as_ref())).map(|(pods, (mqtt, amqp))| {
+            format!(
+                "MQTT clients connect to {mqtt}, AMQP clients to {amqp}; {} of {} gateways ready",
+                pods.ready, pods.replicas
+            )
+        });
+    proxies.into_iter().chain(gateways)
 }
 
 fn conditions(conditions: &[Condition], now: Timestamp) -> String {

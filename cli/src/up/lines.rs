@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use local::{Cluster, Event, Ready};
+use manifest::cluster::status::Endpoints;
 use manifest::cluster::{ClientAuth, TlsMode};
 use manifest::{Effective, Validated};
 use planner::names::INTERNAL;
@@ -24,7 +25,7 @@ pub struct Summary {
     authority: Option<PathBuf>,
     /// The flags that commands need to get in.
     login: String,
-    proxy: Option<String>,
+    endpoints: Box<Endpoints>,
     console: Option<String>,
     data: PathBuf,
     kept: bool,
@@ -42,7 +43,7 @@ impl Summary {
             login: login(cluster, manifest),
             cluster_name: effective.cluster_name.clone(),
             name_server: cluster.name_server_address(),
-            proxy: cluster.proxy_address(),
+            endpoints: Box::new(cluster.endpoints(manifest)),
             console: cluster.console_link().map(str::to_owned),
             data: cluster.data().to_owned(),
             kept,
@@ -53,11 +54,12 @@ impl Summary {
 
     fn text(&self) -> String {
         let kept = if self.kept { "" } else { "  (goes at the end; keep it with --data DIR)" };
-        let proxy = self
-            .proxy
-            .as_ref()
-            .map(|address| format!("\nProxy for gRPC clients: {address}"))
-            .unwrap_or_default();
+        let Endpoints { proxy, mqtt, amqp, .. } = &*self.endpoints;
+        let frontends: String =
+            [("Proxy for gRPC", proxy), ("Gateway for MQTT", mqtt), ("Gateway for AMQP and JMS", amqp)]
+                .into_iter()
+                .filter_map(|(what, address)| Some(format!("\n{what} clients: {}", address.as_ref()?)))
+                .collect();
         let console = self.console.as_ref().map(|link| format!("\nConsole: {link}")).unwrap_or_default();
         let usual = self.name_server == "127.0.0.1:9876";
         let address = if usual { String::new() } else { format!(" -n '{}'", self.name_server) };
@@ -82,7 +84,7 @@ impl Summary {
             ),
         };
         format!(
-            "\nCluster {} is ready. Name server: {}{proxy}{console}{authority}\nData and logs: {}{kept}\n\n{next}\n\n\
+            "\nCluster {} is ready. Name server: {}{frontends}{console}{authority}\nData and logs: {}{kept}\n\n{next}\n\n\
              Ctrl-C stops the cluster.",
             self.cluster_name,
             self.name_server,
@@ -159,7 +161,8 @@ impl Line {
             Line::Event(Event::Note(text)) => json!({ "event": "note", "text": text }),
             Line::ClusterReady(summary) => {
                 let mut line = json!({
-                    "event": "cluster_ready", "cluster": summary.cluster_name, "proxy": summary.proxy, "console": summary.console,
+                    "event": "cluster_ready", "cluster": summary.cluster_name, "console": summary.console,
+                    "proxy": summary.endpoints.proxy, "mqtt": summary.endpoints.mqtt, "amqp": summary.endpoints.amqp,
                     "name_server": summary.name_server, "data": summary.data, "closed": summary.closed,
                 });
                 if let Some(file) = &summary.authority {

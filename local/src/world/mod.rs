@@ -281,7 +281,7 @@ impl World {
         &mut self.kept.world.pods
     }
 
-    /// Returns all pods, name servers first, then controllers, then brokers by group, then proxies.
+    /// Returns all pods, name servers first, then controllers, then brokers by group, then proxies and gateways.
     pub(crate) fn pods_in_order(&self) -> Vec<&PodFacts> {
         let mut pods: Vec<&PodFacts> = self.pods().values().collect();
         pods.sort_by_key(|pod| (role(pod), group_of(pod), ordinal(pod)));
@@ -325,7 +325,7 @@ impl World {
 
     fn file_of(&self, config_map: &str, pod: &PodFacts) -> Option<String> {
         let object = self.kept.world.objects.get(&ObjectRef::new(Kind::ConfigMap, config_map))?;
-        let whose = if role(pod) == Role::Proxy { Role::Proxy.as_str() } else { &pod.name };
+        let whose = if role(pod).is_frontend() { role(pod).as_str() } else { &pod.name };
         let text = object.json.get("data")?.get(format!("{whose}.properties")).and_then(Value::as_str);
         text.map(str::to_owned)
     }
@@ -347,6 +347,7 @@ pub(crate) fn role(pod: &PodFacts) -> Role {
         Some("broker") => Role::Broker,
         Some("controller") => Role::Controller,
         Some("proxy") => Role::Proxy,
+        Some("gateway") => Role::Gateway,
         _ => Role::NameServer,
     }
 }

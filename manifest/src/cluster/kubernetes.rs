@@ -66,6 +66,10 @@ pub struct ImageOverrides {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 512))]
     pub proxy: Option<String>,
+    /// The gateway's image.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 512))]
+    pub gateway: Option<String>,
     /// The console's image, which is that of the command `gantry`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 512))]

@@ -10,8 +10,8 @@
 //! | File | Idea |
 //! |---|---|
 //! | `brokers.rs`, `storage.rs`, `change.rs` | broker groups; where messages are kept; how groups change |
-//! | `name_servers.rs`, `controllers.rs`, `proxy.rs`, `console.rs` | the other roles |
-//! | `stateless.rs` | what proxy and console have in common |
+//! | `name_servers.rs`, `controllers.rs`, `frontend.rs`, `console.rs` | the other roles |
+//! | `stateless.rs` | what proxy, gateway and console have in common |
 //! | `listeners.rs`, `security.rs` | addresses; TLS and access |
 //! | `kubernetes.rs` | what shapes pods and other objects |
 //! | `observe.rs` | logs and metrics |
@@ -31,11 +31,11 @@ mod brokers;
 mod change;
 mod console;
 mod controllers;
+mod frontend;
 mod kubernetes;
 mod listeners;
 mod name_servers;
 mod observe;
-mod proxy;
 pub(crate) mod schema;
 mod security;
 mod stateless;
@@ -49,6 +49,7 @@ pub use change::{
 };
 pub use console::Console;
 pub use controllers::{ControllerLoss, ControllerStorage, Controllers, Failover, UncleanElection};
+pub use frontend::{Autoscaling, Frontend, FrontendService, ServiceType};
 pub use kubernetes::{
     AntiAffinity, Deletion, DeletionPolicy, Dns, Image, ImageOverrides, Object, PullPolicy, PullSecret,
     Resources, Scheduling, Spread, Toggle, ToggleOff, UserIds,
@@ -58,7 +59,6 @@ pub use listeners::{
 };
 pub use name_servers::{ExternalAccess, NameServers};
 pub use observe::{LogFormat, LogLevel, Logging, Monitoring, PodMonitor, PrometheusRule};
-pub use proxy::{Autoscaling, Proxy, ProxyService, ServiceType};
 pub use security::{
     Acl, AclPolicy, AclVersion, ClientAuth, Enforcement, InternalTls, IssuerRef, IssuerType, SecretRef, Tls,
     TlsIssuer,
@@ -161,7 +161,10 @@ pub struct ClusterSpec {
     pub brokers: Brokers,
     /// The gRPC proxy.
     #[serde(default)]
-    pub proxy: Proxy,
+    pub proxy: Frontend,
+    /// The gateway for MQTT and AMQP 1.0 (JMS).
+    #[serde(default)]
+    pub gateway: Frontend,
     /// The web console on Kubernetes; `gantry up` has one without it.
     #[serde(default)]
     pub console: Console,

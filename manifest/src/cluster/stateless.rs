@@ -1,23 +1,25 @@
 //! What the roles without state have in common. They are clients of the brokers, and any pod can replace any other.
 
 use super::ClusterSpec;
+use super::frontend::{Autoscaling, Frontend, FrontendService};
 use super::kubernetes::{Object, Resources, Scheduling};
-use super::proxy::{Autoscaling, ProxyService};
 
 /// A role without state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Stateless {
     Proxy,
+    Gateway,
     Console,
 }
 
 impl Stateless {
-    pub const ALL: [Stateless; 2] = [Stateless::Proxy, Stateless::Console];
+    pub const ALL: [Stateless; 3] = [Stateless::Proxy, Stateless::Gateway, Stateless::Console];
 
     /// Returns the name of its field in the spec, its container and its component label.
     pub fn as_str(self) -> &'static str {
         match self {
             Stateless::Proxy => "proxy",
+            Stateless::Gateway => "gateway",
             Stateless::Console => "console",
         }
     }
@@ -31,7 +33,7 @@ pub struct StatelessSpec<'a> {
     pub replicas: i32,
     pub autoscaling: Option<&'a Autoscaling>,
     /// `None`: a plain `ClusterIP`.
-    pub service: Option<&'a ProxyService>,
+    pub service: Option<&'a FrontendService>,
     /// A full reference instead of prefix and version.
     pub image: Option<&'a str>,
     pub network_policy_peers: &'a [Object],
@@ -42,21 +44,11 @@ pub struct StatelessSpec<'a> {
 
 impl ClusterSpec {
     /// Returns every role without state, enabled or not.
-    pub fn stateless(&self) -> [StatelessSpec<'_>; 2] {
-        let ClusterSpec { proxy, console, image, .. } = self;
+    pub fn stateless(&self) -> [StatelessSpec<'_>; 3] {
+        let ClusterSpec { proxy, gateway, console, image, .. } = self;
         [
-            StatelessSpec {
-                role: Stateless::Proxy,
-                enabled: proxy.enabled,
-                replicas: proxy.replicas,
-                autoscaling: proxy.autoscaling.as_ref(),
-                service: Some(&proxy.service),
-                image: image.overrides.proxy.as_deref(),
-                network_policy_peers: &proxy.network_policy_peers,
-                resources: &proxy.resources,
-                scheduling: &proxy.scheduling,
-                pod_template: proxy.pod_template.as_ref(),
-            },
+            proxy.stateless(Stateless::Proxy, image.overrides.proxy.as_deref()),
+            gateway.stateless(Stateless::Gateway, image.overrides.gateway.as_deref()),
             StatelessSpec {
                 role: Stateless::Console,
                 enabled: console.enabled,
@@ -76,5 +68,22 @@ impl ClusterSpec {
     /// Returns those that are enabled.
     pub fn stateless_in_effect(&self) -> impl Iterator<Item = StatelessSpec<'_>> {
         self.stateless().into_iter().filter(|spec| spec.enabled)
+    }
+}
+
+impl Frontend {
+    fn stateless<'a>(&'a self, role: Stateless, image: Option<&'a str>) -> StatelessSpec<'a> {
+        StatelessSpec {
+            role,
+            enabled: self.enabled,
+            replicas: self.replicas,
+            autoscaling: self.autoscaling.as_ref(),
+            service: Some(&self.service),
+            image,
+            network_policy_peers: &self.network_policy_peers,
+            resources: &self.resources,
+            scheduling: &self.scheduling,
+            pod_template: self.pod_template.as_ref(),
+        }
     }
 }

@@ -38,6 +38,9 @@ pub struct ClusterStatus {
     /// The proxies, if enabled.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub proxy: Option<StatelessStatus>,
+    /// The gateways, if enabled.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gateway: Option<StatelessStatus>,
     /// The console, if enabled.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub console: Option<StatelessStatus>,
@@ -93,6 +96,12 @@ pub struct Endpoints {
     /// The proxy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub proxy: Option<String>,
+    /// The gateway for MQTT; its TLS port if TLS is required.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mqtt: Option<String>,
+    /// The gateway for AMQP; its TLS port if TLS is required.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub amqp: Option<String>,
     /// The console.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub console: Option<String>,

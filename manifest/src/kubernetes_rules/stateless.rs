@@ -1,4 +1,4 @@
-//! What Kubernetes would refuse, or silently not do, in the objects of proxy and console.
+//! What Kubernetes would refuse, or silently not do, in the objects of proxy, gateway and console.
 
 use k8s_openapi::api::networking::v1::NetworkPolicyPeer;
 

@@ -248,6 +248,7 @@ pub fn cases() -> Vec<Case> {
             json!({ "nameServers": zoned("Preferred") }),
         ),
         case(zones, json!({ "proxy": zoned("Disabled") }), json!({ "proxy": zoned("Preferred") })),
+        case(zones, json!({ "gateway": zoned("Disabled") }), json!({ "gateway": zoned("Preferred") })),
         case(zones, controllers(zoned("Disabled")), controllers(zoned("Preferred"))),
     ]
 }

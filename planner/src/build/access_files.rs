@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use manifest::cluster::{AclPolicy, ClientAuth, Enforcement, TlsMode};
 use serde_json::{Value, json};
 
-use crate::access::{
-    FOLDER, INNER_USERS, Keys, MEMBER, Posture, Record, SERVER, SERVERS, SUPER_USERS, VOLUME,
-};
+use crate::access::{FOLDER, INNER_USERS, Keys, MEMBER, Posture, Record, SERVER, SUPER_USERS, VOLUME};
 use crate::desired::Desired;
 use crate::names::INTERNAL;
 use crate::properties;
 
 /// The volume's name and folder.
 pub(super) const MOUNT: (&str, &str) = (VOLUME, FOLDER);
+/// Proxies and gateways share the TLS settings of this name.
+pub(super) const FRONTENDS: &str = "proxy";
 const ACL: &str = "acl.properties";
 
 /// Every cluster mounts it, so that switching on restarts nobody. It is not optional: a member without it would be open.
@@ -35,7 +35,8 @@ pub(super) fn settings(component: &str) -> [(String, String); 4] {
 
 /// Returns the texts of all files with settings, by key.
 pub(crate) fn texts(desired: &Desired, record: &Record) -> BTreeMap<String, String> {
-    let of_tls = SERVERS.map(|component| (tls_file(component), tls(desired, record, component)));
+    let of_tls = ["broker", "controller", "namesrv", FRONTENDS]
+        .map(|component| (tls_file(component), tls(desired, record, component)));
     of_tls.into_iter().chain([(ACL.to_owned(), acl(&record.posture))]).collect()
 }
 
@@ -100,7 +101,7 @@ fn main_mode(desired: &Desired, posture: &Posture, component: &str) -> TlsMode {
     let differ = || desired.spec().listeners.iter().any(|listener| posture.mode(&listener.name) != internal);
     match component {
         "broker" if differ() => TlsMode::Permissive,
-        "proxy" => internal.max(TlsMode::Permissive),
+        FRONTENDS => internal.max(TlsMode::Permissive),
         _ => internal,
     }
 }

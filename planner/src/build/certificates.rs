@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use manifest::cluster::Stateless;
 use serde_json::json;
 
 use super::addresses::{OWN_POD, balancer_host, cluster_ip, of_broker};
@@ -20,7 +21,8 @@ pub(crate) fn names(desired: &Desired, shape: &Shape) -> BTreeSet<String> {
     let name_servers = 0..shape.name_servers.addressed;
     let mut services: Vec<String> = name_servers.clone().map(|ordinal| names.name_server(ordinal)).collect();
     services.push(names.name_servers());
-    services.extend(desired.spec().proxy.enabled.then(|| format!("{}-proxy", names.cluster)));
+    let frontends = desired.spec().stateless_in_effect().filter(|spec| spec.role != Stateless::Console);
+    services.extend(frontends.map(|spec| names.stateless(spec.role)));
     if desired.spec().master_service.enabled {
         services.extend(shape.groups.keys().map(|group| names.master_service(*group)));
     }

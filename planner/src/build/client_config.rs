@@ -13,7 +13,7 @@ use crate::seen::child;
 use crate::shape::Shape;
 
 /// Returns the settings: `namesrvAddr` by names, `namesrvAddr.ips` by addresses, `namesrvAddr.<listener>` for others; with
-/// TLS `ca.crt`; with proxies `endpoints`.
+/// TLS `ca.crt`; with proxies `endpoints`; with gateways `mqtt` and `amqp`.
 pub(super) fn build(desired: &Desired, shape: &Shape) -> Object {
     let found = endpoints::endpoints(desired, shape.name_servers.listed);
     let mut data = BTreeMap::from([("clusterName".to_owned(), desired.effective.cluster_name.clone())]);
@@ -26,6 +26,8 @@ pub(super) fn build(desired: &Desired, shape: &Shape) -> Object {
     put("namesrvAddr.ips", found.name_server_ips);
     put(SERVER.authorities, authorities(desired));
     put("endpoints", found.proxy);
+    put("mqtt", found.mqtt);
+    put("amqp", found.amqp);
     for (listener, addresses) in found.by_listener {
         put(&format!("namesrvAddr.{listener}"), Some(addresses.join(";")));
     }

@@ -7,7 +7,7 @@ use crate::desired::Desired;
 
 /// What differs between roles.
 pub(super) struct Container<'a> {
-    /// `broker`, `controller`, `namesrv`, `proxy` or `console`.
+    /// `broker`, `controller`, `namesrv`, `proxy`, `gateway` or `console`.
     pub(super) component: &'a str,
     /// A full reference instead of prefix and version.
     pub(super) image: Option<&'a str>,

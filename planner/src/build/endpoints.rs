@@ -1,12 +1,12 @@
-//! Where clients connect: the name servers, by name, by address, and by listener; proxy and console.
+//! Where clients connect: the name servers, by name, by address, and by listener; proxy, gateway and console.
 
 use std::collections::BTreeMap;
 
 use manifest::cluster::status::Endpoints;
-use manifest::cluster::{Listener, ListenerType, Stateless};
+use manifest::cluster::{Listener, ListenerType, Stateless, TlsMode};
 
 use super::addresses::{Address, Missing, Vars, balancer_host, cluster_ip, fill, node_port};
-use super::stateless;
+use super::{console, frontend, stateless};
 use crate::desired::Desired;
 use crate::names::INTERNAL;
 
@@ -20,11 +20,17 @@ pub(crate) fn endpoints(desired: &Desired, listed: u32) -> Endpoints {
         Some(Address { host, port }.to_string())
     };
     let ips: Vec<String> = (0..listed).filter_map(address).collect();
+    let needs_tls = desired.internal().is_some_and(|listener| listener.tls.mode == TlsMode::Required);
+    let gateway = |[plain, tls]: [stateless::Port; 2]| {
+        stateless::endpoint(desired, Stateless::Gateway, if needs_tls { tls } else { plain })
+    };
     Endpoints {
         name_servers: Some((0..listed).map(short).collect::<Vec<_>>().join(";")),
         name_server_ips: (!ips.is_empty()).then(|| ips.join(";")),
-        proxy: stateless::endpoint(desired, Stateless::Proxy),
-        console: stateless::endpoint(desired, Stateless::Console),
+        proxy: stateless::endpoint(desired, Stateless::Proxy, frontend::GRPC),
+        mqtt: gateway(frontend::MQTT),
+        amqp: gateway(frontend::AMQP),
+        console: stateless::endpoint(desired, Stateless::Console, console::PORT),
         by_listener: by_listener(desired, listed),
     }
 }

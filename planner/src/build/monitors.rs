@@ -166,9 +166,14 @@ fn alerts(desired: &Desired) -> Value {
             summary: &summary,
         });
         alerts.extend(controllers.iter().flat_map(|pods| of_failover(namespace, pods, &ready(pods))));
+        let pods_of = |role: &str| format!("{cluster}-{role}-[a-z0-9]+-[a-z0-9]{{5}}");
         if desired.spec().proxy.enabled {
-            let pods = format!("{cluster}-proxy-[a-z0-9]+-[a-z0-9]{{5}}");
+            let pods = pods_of("proxy");
             alerts.extend(of_proxies(namespace, &pods, &ready(&pods)));
+        }
+        if desired.spec().gateway.enabled {
+            let pods = pods_of("gateway");
+            alerts.extend(of_gateways(namespace, &pods, &ready(&pods)));
         }
     }
     alerts.into_iter().map(|alert| alert.json(cluster)).collect()
@@ -177,7 +182,10 @@ fn alerts(desired: &Desired) -> Value {
 /// By what all servers say, where the manifest has TLS or access control.
 fn of_access(desired: &Desired) -> Vec<Alert<'static>> {
     let (cluster, namespace) = (&desired.names.cluster, &desired.names.namespace);
-    let pods = format!("namespace=\"{namespace}\",pod=~\"{cluster}-({})-.+\"", SERVERS.join("|"));
+    let servers = Vec::from_iter(
+        SERVERS.into_iter().filter(|role| *role != "gateway" || desired.spec().gateway.enabled),
+    );
+    let pods = format!("namespace=\"{namespace}\",pod=~\"{cluster}-({})-.+\"", servers.join("|"));
     let expiring = desired.spec().tls.is_some().then(|| Alert {
         name: "GantryCertificateExpiring",
         reason: "Expiring",

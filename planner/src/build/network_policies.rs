@@ -75,8 +75,8 @@ fn of_stateless(desired: &Desired, spec: &StatelessSpec) -> Object {
         ([], Some(listener)) => &listener.network_policy_peers,
         (own, _) => own,
     };
-    let (_, port) = stateless::port(spec.role);
-    let rules = vec![rule(&[port], peers(given, &[])), rule(&[HEALTH], Vec::new())];
+    let ports: Vec<i32> = stateless::ports(spec.role).iter().map(|(_, number)| *number).collect();
+    let rules = vec![rule(&ports, peers(given, &[])), rule(&[HEALTH], Vec::new())];
     policy(desired, Part::Stateless(spec.role), &desired.names.stateless(spec.role), rules)
 }
 

@@ -5,12 +5,15 @@ use manifest::cluster::{Autoscaling, Spread, Stateless, StatelessSpec};
 use serde_json::{Value, json};
 
 use super::pod::{self, Pod};
-use super::{annotated, console, endpoints, object, proxy, service};
+use super::{annotated, console, endpoints, frontend, object, service};
 use crate::desired::Desired;
 use crate::labels::Part;
 use crate::object::{Kind, Object};
 use crate::seen::child;
 use crate::shape::Shape;
+
+/// The name and number of a port.
+pub(super) type Port = (&'static str, i32);
 
 /// What differs between roles.
 pub(super) struct Workload {
@@ -27,7 +30,8 @@ pub(super) fn build(desired: &Desired, shape: &Shape) -> Vec<Object> {
         let name_servers =
             endpoints::endpoints(desired, shape.name_servers.listed).name_servers.unwrap_or_default();
         let mut workload = match spec.role {
-            Stateless::Proxy => proxy::workload(desired, &spec, &name_servers),
+            Stateless::Proxy => frontend::workload(desired, &spec, &desired.spec().proxy, &name_servers),
+            Stateless::Gateway => frontend::workload(desired, &spec, &desired.spec().gateway, &name_servers),
             Stateless::Console => console::workload(desired, &spec, &name_servers),
         };
         objects.append(&mut workload.mounted);
@@ -39,19 +43,20 @@ pub(super) fn build(desired: &Desired, shape: &Shape) -> Vec<Object> {
     objects
 }
 
-/// Returns name and number of a role's port for clients.
-pub(super) fn port(role: Stateless) -> (&'static str, i32) {
+/// Returns a role's ports for clients.
+pub(super) fn ports(role: Stateless) -> Vec<Port> {
     match role {
-        Stateless::Proxy => proxy::PORT,
-        Stateless::Console => console::PORT,
+        Stateless::Proxy => vec![frontend::GRPC],
+        Stateless::Gateway => [frontend::MQTT, frontend::AMQP].concat(),
+        Stateless::Console => vec![console::PORT],
     }
 }
 
 /// Returns where clients inside Kubernetes reach a role, if it is enabled.
-pub(super) fn endpoint(desired: &Desired, role: Stateless) -> Option<String> {
+pub(super) fn endpoint(desired: &Desired, role: Stateless, port: Port) -> Option<String> {
     let names = &desired.names;
     let enabled = desired.spec().stateless_in_effect().any(|spec| spec.role == role);
-    enabled.then(|| format!("{}.{}.svc:{}", names.stateless(role), names.namespace, port(role).1))
+    enabled.then(|| format!("{}.{}.svc:{}", names.stateless(role), names.namespace, port.1))
 }
 
 /// Returns a child that is named after its role.
@@ -60,10 +65,10 @@ pub(super) fn of_role(desired: &Desired, role: Stateless, kind: Kind, body: Valu
 }
 
 fn service_of(desired: &Desired, spec: &StatelessSpec) -> Object {
-    let (part, (name, number)) = (Part::Stateless(spec.role), port(spec.role));
+    let part = Part::Stateless(spec.role);
+    let ports = ports(spec.role).into_iter().map(|(name, number)| service::port(name, number, number));
     let given = spec.service.cloned().unwrap_or_default();
-    let mut body =
-        service::cluster_ip(&desired.selector(part), vec![service::port(name, number, number)], false);
+    let mut body = service::cluster_ip(&desired.selector(part), ports.collect(), false);
     body["spec"]["type"] = json!(given.kind);
     annotated(
         desired,

@@ -1,4 +1,4 @@
-//! The end of a cluster, in order: brokers with proxies and console, controllers, name servers, then volumes if they are to go, then the finalizer. What is
+//! The end of a cluster, in order: brokers with the roles without state, controllers, name servers, then volumes if they are to go, then the finalizer. What is
 //! owned and left goes by itself.
 
 use manifest::cluster::DeletionPolicy;

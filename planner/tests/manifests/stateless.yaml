@@ -1,4 +1,4 @@
-# Proxies and a console with everything that adds an object or a rule.
+# Proxies, gateways and a console with everything that adds an object or a rule.
 apiVersion: gantry.rs/v1alpha1
 kind: RocketMQCluster
 metadata: { name: mq }
@@ -13,5 +13,6 @@ spec:
     autoscaling: { min: 2, max: 8 }
     resources: { requests: { cpu: 500m } }
     service: { type: LoadBalancer }
+  gateway: { enabled: true, networkPolicyPeers: [{ ipBlock: { cidr: 10.8.0.0/16 } }] }
   console: { enabled: true, hosts: [mq.example.com], serviceAccountName: gantry-console }
   monitoring: { prometheusRule: { enabled: true } }

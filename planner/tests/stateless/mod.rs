@@ -1,4 +1,4 @@
-//! Proxies and the console come, change and go without touching a broker.
+//! Proxies, gateways and the console come, change and go without touching a broker.
 
 use planner::facts::{Facts, OperatorSettings};
 use planner::object::{Kind, ObjectRef};
@@ -84,4 +84,42 @@ fn conditions_say_what_is_wrong_with_proxies() {
         let said = conditions.iter().find(|condition| condition.kind == kind).unwrap();
         assert_eq!((said.reason.as_str(), said.message.as_str()), (reason, message));
     }
+}
+
+#[test]
+fn gateways_come_without_a_restart_are_missed_and_go_without_a_trace() {
+    let gateway = [("gateway.enabled", json!(true))];
+    let enabled = change(&[], &gateway);
+    assert_is_ready(&enabled, 7);
+    assert_eq!(restarts(&enabled), [""; 0]);
+    let mut facts = enabled.after;
+    let names = |facts: Facts| facts.objects.into_keys().collect::<Vec<_>>();
+    assert_eq!(names(rehearse(&manifest(&[]), &facts, now()).after), names(change(&[], &[]).after));
+    let deployment = facts.objects.get_mut(&ObjectRef::new(Kind::Deployment, "mq-gateway")).unwrap();
+    deployment.json["status"]["readyReplicas"] = json!(0);
+    let conditions = plan(&manifest(&gateway), &facts, now()).status.conditions;
+    assert_eq!(conditions.iter().find(|condition| condition.kind == "Degraded").unwrap().reason, "NoGateway");
+}
+
+#[test]
+fn where_tls_is_required_clients_are_told_the_tls_ports_under_a_certified_name() {
+    let secured = manifest(&[
+        ("gateway.enabled", json!(true)),
+        ("tls.issuer", json!({ "type": "CertManager", "issuerRef": { "name": "ca" } })),
+        (
+            "listeners",
+            json!([{ "name": "internal", "type": "PodIP", "port": 10911, "tls": { "mode": "Required" } }]),
+        ),
+    ]);
+    let facts =
+        settled(&secured, &OperatorSettings { certificate_kind: true, ..OperatorSettings::default() }, now());
+    let told = &facts.objects[&ObjectRef::new(Kind::ConfigMap, "mq-client")].json["data"];
+    assert_eq!(
+        [&told["mqtt"], &told["amqp"]],
+        ["mq-gateway.default.svc:8883", "mq-gateway.default.svc:5671"]
+    );
+    let (_, certificate) = facts.objects.iter().find(|(name, _)| name.kind == Kind::Certificate).unwrap();
+    assert!(
+        certificate.json["spec"]["dnsNames"].as_array().unwrap().contains(&json!("mq-gateway.default.svc"))
+    );
 }

@@ -1,33 +1,50 @@
-//! What runs in a proxy's pod, and its settings. All proxies share one file.
+//! What runs in the pod of a proxy or a gateway, and its settings. All pods of a role share one file.
 
 use std::collections::BTreeMap;
 
-use manifest::cluster::StatelessSpec;
+use manifest::cluster::{Frontend, Stateless, StatelessSpec};
 use serde_json::json;
 
 use super::access_files;
 use super::container::{self, Container};
-use super::stateless::Workload;
+use super::stateless::{Port, Workload, ports};
 use super::static_config::{config_map, file_name, logging, put};
 use crate::desired::{Desired, HEALTH};
 use crate::labels::Part;
 use crate::properties;
 
 /// Not called `grpc`: service meshes would take that for plaintext, and clients use TLS by default.
-pub(super) const PORT: (&str, i32) = ("tcp-grpc", 8081);
+pub(super) const GRPC: Port = ("tcp-grpc", 8081);
+/// Plaintext, then TLS.
+pub(super) const MQTT: [Port; 2] = [("tcp-mqtt", 1883), ("tls-mqtt", 8883)];
+pub(super) const AMQP: [Port; 2] = [("tcp-amqp", 5672), ("tls-amqp", 5671)];
+/// The setting of each port.
+const KEYS: [(&str, Port); 5] = [
+    ("listenPort", GRPC),
+    ("mqttPort", MQTT[0]),
+    ("mqttsPort", MQTT[1]),
+    ("amqpPort", AMQP[0]),
+    ("amqpsPort", AMQP[1]),
+];
 /// The phases of a stop, with their defaults: Services stop sending new connections, then open calls finish.
 const SHUTDOWN: [(&str, u64); 2] = [("shutdownDelayMillis", 5_000), ("shutdownTimeoutMillis", 30_000)];
 /// How much longer than both Kubernetes waits.
 const SPARE_S: u64 = 10;
 
-pub(super) fn workload(desired: &Desired, spec: &StatelessSpec, name_servers: &str) -> Workload {
-    let settings = settings(desired, name_servers);
+pub(super) fn workload(
+    desired: &Desired,
+    spec: &StatelessSpec,
+    given: &Frontend,
+    name_servers: &str,
+) -> Workload {
+    let settings = settings(desired, spec.role, given, name_servers);
+    let ports = ports(spec.role).into_iter().chain([("health", HEALTH)]);
     let file = file_name(spec.role.as_str());
     let container = Container {
         component: spec.role.as_str(),
         image: spec.image,
         args: vec!["run".to_owned(), format!("--config=/etc/gantry/static/{file}")],
-        ports: vec![(PORT.0.to_owned(), PORT.1), ("health".to_owned(), HEALTH)],
+        ports: ports.map(|(name, number)| (name.to_owned(), number)).collect(),
         mounts: vec![("static", "/etc/gantry/static"), access_files::MOUNT],
         resources: spec.resources,
     };
@@ -46,14 +63,21 @@ pub(super) fn workload(desired: &Desired, spec: &StatelessSpec, name_servers: &s
     }
 }
 
-fn settings(desired: &Desired, name_servers: &str) -> BTreeMap<String, String> {
+fn settings(
+    desired: &Desired,
+    role: Stateless,
+    given: &Frontend,
+    name_servers: &str,
+) -> BTreeMap<String, String> {
     let mut settings = BTreeMap::from(logging(desired));
     SHUTDOWN.iter().for_each(|(key, usual)| put(&mut settings, key, usual));
-    settings.extend(desired.spec().proxy.config.clone());
-    settings.extend(access_files::settings("proxy"));
+    settings.extend(given.config.clone());
+    settings.extend(access_files::settings(access_files::FRONTENDS));
     put(&mut settings, "bindAddress", "0.0.0.0");
     put(&mut settings, "healthPort", HEALTH);
-    put(&mut settings, "listenPort", PORT.1);
+    for (key, port) in KEYS.iter().filter(|(_, port)| ports(role).contains(port)) {
+        put(&mut settings, key, port.1);
+    }
     put(&mut settings, "logLevel", desired.spec().logging.level.as_str());
     put(&mut settings, "namesrvAddr", name_servers);
     settings

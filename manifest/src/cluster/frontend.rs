@@ -1,4 +1,4 @@
-//! The gRPC proxy.
+//! The fields of proxy and gateway.
 
 use std::collections::BTreeMap;
 
@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 use super::kubernetes::{Object, Resources, Scheduling};
 use super::schema;
 
-/// The gRPC proxy, for clients of the 5.x generation.
+/// Servers that translate another protocol into requests to brokers.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-pub struct Proxy {
+pub struct Frontend {
     /// Whether there is one. Default: false. Live.
     pub enabled: bool,
     /// How many, 1 to 64. Default: 2. Live.
@@ -22,25 +22,25 @@ pub struct Proxy {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub autoscaling: Option<Autoscaling>,
     /// How they are reached.
-    pub service: ProxyService,
+    pub service: FrontendService,
     /// Who may connect, as peers of a NetworkPolicy. Default: those of the listener `internal`. Live.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::objects")]
     pub network_policy_peers: Vec<Object>,
-    /// More settings of the proxy by key, at most 128. Restart.
+    /// More settings by key, at most 128. Restart.
     #[schemars(schema_with = "schema::settings", extend("maxProperties" = 128))]
     pub config: BTreeMap<String, String>,
-    /// CPU and memory of each proxy. Restart.
+    /// CPU and memory of each pod. Restart.
     pub resources: Resources,
-    /// Where proxies run. Restart.
+    /// Where they run. Restart.
     pub scheduling: Scheduling,
-    /// A partial PodTemplateSpec, merged last; the proxy's own container is called `proxy`. Restart.
+    /// A partial PodTemplateSpec, merged last; the main container is called `proxy` or `gateway`. Restart.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::object")]
     pub pod_template: Option<Object>,
 }
 
-/// Lets the number of proxies follow their load.
+/// Lets the number of pods follow their load.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Autoscaling {
@@ -60,10 +60,10 @@ fn usual_load() -> i32 {
     70
 }
 
-/// How proxies are reached.
+/// How they are reached.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-pub struct ProxyService {
+pub struct FrontendService {
     /// The type of their service. Default: `ClusterIP`. Live.
     #[serde(rename = "type")]
     pub kind: ServiceType,
@@ -81,13 +81,13 @@ pub enum ServiceType {
     LoadBalancer,
 }
 
-impl Default for Proxy {
+impl Default for Frontend {
     fn default() -> Self {
-        Proxy {
+        Frontend {
             enabled: false,
             replicas: 2,
             autoscaling: None,
-            service: ProxyService::default(),
+            service: FrontendService::default(),
             network_policy_peers: Vec::new(),
             config: BTreeMap::new(),
             resources: Resources::default(),

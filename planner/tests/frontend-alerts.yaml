@@ -1,4 +1,4 @@
-# When the alerts about the proxies of manifests/stateless.yaml fire, for `promtool test rules`; golden.rs runs it.
+# When the alerts about the proxies and gateways of manifests/stateless.yaml fire, for `promtool test rules`; golden.rs runs it.
 rule_files: [alerts.json]
 evaluation_interval: 1m
 tests:
