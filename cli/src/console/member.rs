@@ -4,7 +4,6 @@ use std::path::Path;
 
 use client::routes::Routes;
 use client::{ClientOptions, Connections};
-use daemon::config::Reader;
 use daemon::metrics::Metrics;
 
 use crate::whom::{self, Whom};
@@ -14,8 +13,7 @@ pub fn routes(whom: &whom::Arguments, tls_file: &Path) -> anyhow::Result<Routes>
     let Whom::NameServer { address, .. } = whom::whom(whom, None)? else {
         anyhow::bail!("--member-tls needs a name server; give -n HOST:PORT");
     };
-    let settings = [("tls.config.file".to_owned(), tls_file.display().to_string())];
-    let config = daemon::tls::Config::read(&mut Reader::new(&settings));
+    let config = daemon::tls::Config::of_caller(tls_file.to_owned());
     let tls = daemon::tls::start(&config, &Metrics::new())?.connector();
     Ok(Routes::new(Connections::new(ClientOptions { tls, ..ClientOptions::default() }), &address))
 }

@@ -53,6 +53,9 @@ fn load(config: &Config) -> Result<(Settings, Vec<String>), String> {
     let folder = config.file.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
     let mut pairs = config.to_properties();
     for (key, mut value) in config::load(config.file.as_deref(), [], &[]).map_err(|e| in_file(&e))? {
+        if config.only_calls && key.starts_with("tls.server.") {
+            continue;
+        }
         if key.ends_with("Path") && !value.is_empty() {
             value = folder.join(value).display().to_string();
         }

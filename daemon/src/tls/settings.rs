@@ -43,6 +43,8 @@ pub struct Config {
     /// `tls.config.file`: a properties file that is reread every second and overrides the other settings. Default none.
     pub(super) file: Option<PathBuf>,
     given: Vec<(String, String)>,
+    /// Whether the file's `tls.server` settings are skipped.
+    pub(super) only_calls: bool,
 }
 
 impl Config {
@@ -54,7 +56,16 @@ impl Config {
             settings.check_complete(read);
         }
         let keys = OTHERS.into_iter().chain(SERVER).chain(INTERNAL).chain(CLIENT);
-        Config { file, given: keys.filter_map(|key| Some((key.to_owned(), read.optional(key)?))).collect() }
+        Config {
+            file,
+            only_calls: false,
+            given: keys.filter_map(|key| Some((key.to_owned(), read.optional(key)?))).collect(),
+        }
+    }
+
+    /// Returns the settings of a process that calls servers as their file says, and has no access to their key.
+    pub fn of_caller(file: PathBuf) -> Config {
+        Config { file: Some(file), only_calls: true, given: Vec::new() }
     }
 
     /// Returns those that were given.

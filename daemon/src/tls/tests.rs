@@ -102,3 +102,11 @@ fn javas_settings_are_read_and_what_cannot_work_is_refused_by_name() {
         assert!(read(given).unwrap_err().contains(refusal), "{given}");
     }
 }
+
+#[test]
+fn a_caller_does_not_miss_the_servers_key() {
+    let Rig(folder, server) =
+        Rig::new("tls.server.mode=enforcing\ntls.server.certPath=a\ntls.server.keyPath=b");
+    let caller = Watch::new(&Config::of_caller(folder.path().join("settings"))).unwrap();
+    assert_eq!([server, caller].map(|watch| watch.report.lock().problems.is_empty()), [false, true]);
+}

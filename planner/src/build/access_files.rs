@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use manifest::cluster::{AclPolicy, ClientAuth, Enforcement, TlsMode};
 use serde_json::{Value, json};
 
-use crate::access::{FOLDER, INNER_USERS, Keys, MEMBER, Posture, Record, SERVER, SUPER_USERS, VOLUME};
+use crate::access::{
+    CONSOLE_TLS, FOLDER, INNER_USERS, Keys, MEMBER, Posture, Record, SERVER, SUPER_USERS, VOLUME,
+};
 use crate::desired::Desired;
 use crate::names::INTERNAL;
 use crate::properties;
@@ -19,6 +21,15 @@ const ACL: &str = "acl.properties";
 /// Every cluster mounts it, so that switching on restarts nobody. It is not optional: a member without it would be open.
 pub(super) fn volume(desired: &Desired) -> Value {
     json!({ "name": VOLUME, "secret": { "secretName": desired.names.access_secret() } })
+}
+
+/// Only what it takes to connect to members. Optional, because there are no certificates before TLS is switched on.
+pub(super) fn console_volume(desired: &Desired) -> Value {
+    let keys = [CONSOLE_TLS, MEMBER.certificate, MEMBER.key, MEMBER.authorities];
+    let mut volume = volume(desired);
+    volume["secret"]["items"] = json!(keys.map(|key| json!({ "key": key, "path": key })));
+    volume["secret"]["optional"] = json!(true);
+    volume
 }
 
 /// Returns the static settings that name a component's files.

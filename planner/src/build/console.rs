@@ -23,7 +23,7 @@ pub(super) fn workload(desired: &Desired, spec: &StatelessSpec, name_servers: &s
     let documents = record_name(&desired.names.cluster);
     let mut volumes = vec![
         json!({ "name": DOCUMENTS.0, "configMap": { "name": documents, "optional": true } }),
-        access_files::volume(desired),
+        access_files::console_volume(desired),
     ];
     let (mut mounts, mut mounted) = (vec![DOCUMENTS, access_files::MOUNT], Vec::new());
     if desired.spec().acl.is_enforced() {

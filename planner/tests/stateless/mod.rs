@@ -123,3 +123,19 @@ fn where_tls_is_required_clients_are_told_the_tls_ports_under_a_certified_name()
         certificate.json["spec"]["dnsNames"].as_array().unwrap().contains(&json!("mq-gateway.default.svc"))
     );
 }
+
+#[test]
+fn the_console_mounts_neither_users_nor_the_servers_key() {
+    let facts = running(&[]);
+    let pod =
+        &facts.objects[&ObjectRef::new(Kind::Deployment, "mq-console")].json["spec"]["template"]["spec"];
+    let access = pod["volumes"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|volume| volume["secret"]["secretName"] == "mq-access");
+    let keys = Vec::from_iter(
+        access.unwrap()["secret"]["items"].as_array().unwrap().iter().map(|item| &item["key"]),
+    );
+    assert_eq!(keys, ["tls-proxy.properties", "member.crt", "member.key", "member-ca.crt"]);
+}
