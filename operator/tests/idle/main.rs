@@ -9,7 +9,7 @@ mod kubelet;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
@@ -186,8 +186,7 @@ impl Operator {
             ])
             .env("KUBECONFIG", &kubeconfig)
             .env("POD_NAMESPACE", NAMESPACE)
-            .stdout(fs::File::create(&log).unwrap())
-            .stderr(Stdio::inherit())
+            .stderr(fs::File::create(&log).unwrap())
             .spawn()
             .unwrap();
         Operator { process, metrics, log }
@@ -200,6 +199,7 @@ impl Operator {
     /// Whoever reads logs is not called for nothing.
     fn assert_quiet(&self) {
         let log = self.log();
+        assert!(log.contains("INFO"), "this is not the log: {log:?}");
         let complaints: Vec<&str> =
             log.lines().filter(|line| line.contains("WARN") || line.contains("ERROR")).take(5).collect();
         assert_eq!(complaints, Vec::<&str>::new());
