@@ -23,7 +23,7 @@ use crate::output::{self, Format};
 
 /// Says in words why a cluster in Kubernetes is not ready and what to do; ends with status 6 when it is not.
 ///
-/// With -n HOST:PORT it is the cluster of gantry up in mode Controller.
+/// With -n HOST:PORT it is the cluster of gantry up.
 #[derive(Args)]
 pub struct Arguments {
     /// The cluster; without it the only one of the namespace

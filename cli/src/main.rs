@@ -26,7 +26,7 @@
 //! | `scan.rs` | all a topic holds at one moment, in the order in which it was stored |
 //! | `whom.rs` | whom a command asks: a name server, or a cluster in Kubernetes |
 //! | `login.rs` | as whom it asks, and whom it trusts |
-//! | `operated.rs` | status and annotations of a cluster with controllers, in Kubernetes or at `gantry up` |
+//! | `operated.rs` | status and annotations of a cluster, in Kubernetes or at `gantry up` |
 //! | `name_server.rs` | what a command waits for at name servers |
 //! | `kubernetes.rs`, `kubernetes/` | how a command reaches Kubernetes, what it reads there, and members from outside |
 //! | `exit.rs` | what the exit status means; errors with their remedies |

@@ -1,4 +1,4 @@
-//! A cluster with controllers at whoever operates it, Kubernetes or `gantry up`. Both show its status and take requests as
+//! A cluster at whoever operates it, Kubernetes or `gantry up`. Both show its status and take requests as
 //! annotations, so commands are the same for both.
 
 use std::io::ErrorKind;
@@ -50,9 +50,14 @@ impl Operated {
         Operated::reach(whom).await
     }
 
+    /// Names the cluster of `gantry up` that has these name servers.
+    pub fn here(addresses: &str) -> anyhow::Result<Operated> {
+        local_port(addresses).map(Operated::Here)
+    }
+
     async fn reach(whom: Whom) -> anyhow::Result<(Operated, ClusterFacts)> {
         let (operated, named) = match whom {
-            Whom::NameServer { address, cluster } => (Operated::Here(local_port(&address)?), cluster),
+            Whom::NameServer { address, cluster } => (Operated::here(&address)?, cluster),
             Whom::Kubernetes { name, place } => {
                 let kubernetes = Box::new(place.kubernetes(None).await?);
                 let name = match name {
@@ -119,7 +124,7 @@ pub fn condition<'a>(cluster: &'a ClusterFacts, reason: &str) -> Option<&'a Cond
 async fn ask(port: u16, change: Option<Annotation>) -> anyhow::Result<serde_json::Value> {
     control::ask(port, change).await.map_err(|error| match error.kind() {
         ErrorKind::NotFound | ErrorKind::ConnectionRefused => anyhow::anyhow!(
-            "no gantry up of this user runs a cluster in mode Controller with its first name server at port {port}; -n \
+            "no gantry up of this user runs a cluster with its first name server at port {port}; -n \
              takes the address that gantry up printed, or a namespace in Kubernetes"
         ),
         _ => anyhow::Error::new(error).context("ask gantry up"),

@@ -1,6 +1,8 @@
 //! `gantry status`: how a cluster is, and whether that is as it should be. By a name server here: every broker, how far
 //! its slaves are; in Kubernetes in `status/cluster.rs`.
 
+use std::time::Duration;
+
 use clap::Args;
 use client::health::{Row, Status, judge, observe};
 use client::routes::Routes;
@@ -9,11 +11,15 @@ use comfy_table::CellAlignment;
 
 use crate::exit::{DEGRADED, Failure};
 use crate::name_server::runtime;
+use crate::operated::Operated;
 use crate::output::{self, Format};
 use crate::table::table;
 use crate::whom::{self, Whom};
 
 mod cluster;
+
+/// How long `gantry up` may take to tell of proxies and gateways; it asks its members first, and one may hang.
+const RUNNER_ANSWERS_WITHIN: Duration = Duration::from_secs(10);
 
 /// Shows how a cluster is; ends with status 6 when not all is as it should be.
 ///
@@ -38,7 +44,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     match whom::whom(&arguments.whom, arguments.name.as_ref())? {
         Whom::NameServer { address, cluster } => {
             let routes = Routes::new(Connections::new(arguments.whom.login.options()?), &address);
-            by_name_server(&routes, cluster.as_deref(), arguments.output)
+            by_name_server(&routes, &address, cluster.as_deref(), arguments.output)
         }
         Whom::Kubernetes { name, place } => {
             runtime()?.block_on(cluster::show(&place, name.as_deref(), arguments.watch, arguments.output))
@@ -46,18 +52,41 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     }
 }
 
-fn by_name_server(routes: &Routes, cluster: Option<&str>, format: Format) -> anyhow::Result<()> {
-    let status = judge(runtime()?.block_on(observe(routes, cluster))?);
+fn by_name_server(
+    routes: &Routes,
+    address: &str,
+    cluster: Option<&str>,
+    format: Format,
+) -> anyhow::Result<()> {
+    let (observed, frontends) =
+        runtime()?.block_on(async { tokio::join!(observe(routes, cluster), frontends(address, format)) });
+    let observed = observed?;
+    if observed.iter().all(|broker| broker.denied)
+        && let Some(why) = observed.iter().find_map(|broker| broker.answer.as_ref().err())
+    {
+        anyhow::bail!("the brokers answer, but their status needs the right Get on the cluster: {why}");
+    }
+    let status = judge(observed);
     match format {
         Format::Json => status.rows.iter().try_for_each(output::json)?,
         Format::Text => write_table(&status)?,
     }
+    frontends.iter().for_each(|line| output::note(line));
     status.attention.iter().for_each(|found| output::note(&format!("gantry: {found}")));
     if status.problems.is_empty() {
         return Ok(());
     }
     let lines = status.problems.iter().map(|problem| format!("\n  {problem}")).collect::<String>();
     Err(Failure::because(DEGRADED, format!("not all is as it should be:{lines}")))
+}
+
+/// Name servers do not know proxies and gateways; `gantry up` does, if it runs this cluster.
+async fn frontends(address: &str, format: Format) -> Vec<String> {
+    let (Ok(runner), Format::Text) = (Operated::here(address), format) else { return Vec::new() };
+    match tokio::time::timeout(RUNNER_ANSWERS_WITHIN, runner.read()).await {
+        Ok(Ok(found)) => cluster::frontends(&found.status).collect(),
+        _ => Vec::new(),
+    }
 }
 
 fn write_table(status: &Status) -> std::io::Result<()> {
@@ -83,6 +112,7 @@ fn cells(row: &Row) -> [String; 10] {
     let number = |number: Option<i64>| number.map_or_else(|| "-".to_owned(), |number| number.to_string());
     let in_sync = match (row.in_sync, row.in_sync_members) {
         _ if !row.reachable => "unreachable".to_owned(),
+        _ if row.denied => "access denied".to_owned(),
         (Some(true), _) => "yes".to_owned(),
         (Some(false), _) => "no".to_owned(),
         (None, Some(members)) => format!("{members} of {}", row.members),

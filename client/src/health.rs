@@ -27,6 +27,8 @@ pub struct Observed {
     pub address: String,
     /// What it said, or why it said nothing.
     pub answer: Result<Answer, String>,
+    /// Whether it said nothing because the caller lacks the right to ask.
+    pub denied: bool,
 }
 
 /// What a broker said of itself.
@@ -120,6 +122,8 @@ pub struct Row {
     pub role: &'static str,
     pub address: String,
     pub reachable: bool,
+    /// Whether the caller lacks the right to ask it.
+    pub denied: bool,
     /// Where its log ends.
     pub log_end: Option<i64>,
     /// Up to where its master knows that a slave has the log.
@@ -230,7 +234,7 @@ fn judge_group(name: &str, mut members: Vec<Observed>, expected: usize, status: 
     }
     let in_sync = 1 + rows.iter().filter(|row| row.in_sync == Some(true)).count();
     for row in &mut rows {
-        row.in_sync_members = (row.id == MASTER_ID && row.reachable).then_some(in_sync);
+        row.in_sync_members = (row.id == MASTER_ID && row.reachable && !row.denied).then_some(in_sync);
         let problem =
             row.problem.as_ref().map(|problem| format!("{} {} of {name} {problem}", row.role, row.id));
         status.problems.extend(problem);
@@ -266,7 +270,8 @@ fn row(broker: &Observed, members: usize) -> Row {
         id: broker.id,
         role: if broker.id == MASTER_ID { "master" } else { "slave" },
         address: broker.address.clone(),
-        reachable: broker.answer.is_ok(),
+        reachable: broker.answer.is_ok() || broker.denied,
+        denied: broker.denied,
         log_end: broker.answer.as_ref().ok().and_then(|answer| answer.log_end),
         acked: None,
         lag_bytes: None,
@@ -283,6 +288,7 @@ fn row(broker: &Observed, members: usize) -> Row {
             .map(Answer::takes_messages),
         members,
         problem: match &broker.answer {
+            Err(error) if broker.denied => Some(format!("denies access: {error}")),
             Err(error) => Some(format!("does not answer: {error}")),
             Ok(answer) if answer.disk_full && broker.id == MASTER_ID => Some(full(answer)),
             Ok(_) => None,
@@ -405,7 +411,14 @@ mod tests {
     }
 
     fn broker(group: &str, id: i64, address: &str, answer: Result<Answer, String>) -> Observed {
-        Observed { cluster: "C".to_owned(), group: group.to_owned(), id, address: address.to_owned(), answer }
+        Observed {
+            cluster: "C".to_owned(),
+            group: group.to_owned(),
+            id,
+            address: address.to_owned(),
+            answer,
+            denied: false,
+        }
     }
 
     /// Id, acknowledged offset, lag and whether in sync.
@@ -448,6 +461,7 @@ mod tests {
             role: "master",
             address: "h:1".to_owned(),
             reachable: true,
+            denied: false,
             log_end: Some(1_000),
             acked: None,
             lag_bytes: None,

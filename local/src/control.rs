@@ -1,4 +1,4 @@
-//! The control socket of a cluster with controllers. It stands in for the API server: commands read the cluster with its
+//! The control socket of a cluster. It stands in for the API server: commands read the cluster with its
 //! status there and annotate it, as they do on Kubernetes.
 //!
 //! It is a Unix socket in the temporary folder, named after the user and the first name server's port. Each end checks that
@@ -35,7 +35,7 @@ pub struct Annotation {
 /// Returns the cluster whose first name server has this port, as an API server would, after an optional change.
 ///
 /// # Errors
-/// `NotFound` or `ConnectionRefused`: this user runs no such cluster with controllers. Others: it did not answer.
+/// `NotFound` or `ConnectionRefused`: this user runs no such cluster. Others: it did not answer.
 pub async fn ask(name_server_port: u16, change: Option<Annotation>) -> io::Result<Value> {
     let exchange = async {
         let mut stream = UnixStream::connect(path(name_server_port)).await?;
@@ -66,7 +66,7 @@ impl Socket {
         let _ = std::fs::remove_file(&path);
         let listener = UnixListener::bind(&path).map_err(|error| {
             format!(
-                "listen at {}: {error}; gantry switchover and gantry controllers will not find this cluster (TMPDIR \
+                "listen at {}: {error}; gantry explain, switchover and controllers will not find this cluster (TMPDIR \
                  names another folder)",
                 path.display()
             )

@@ -13,7 +13,7 @@
 //! | `machine.rs` | makes processes, folders and files of the world, and owns them |
 //! | `documents.rs` | the topics, groups and users beside the manifest |
 //! | `questions.rs` | where members are reached, so that they can be asked |
-//! | `control.rs` | the socket at which commands read and annotate a cluster with controllers |
+//! | `control.rs` | the socket at which commands read and annotate a cluster |
 //! | `console.rs` | the web console: its port, and its process from the first visit on |
 //! | `frontends.rs` | which ports proxies and gateways get |
 //! | `told.rs` | pure: what the user hears of plans, once |

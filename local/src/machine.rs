@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use manifest::Validated;
 use manifest::documents::Documents;
 use manifest::units::ByteSize;
-use manifest::{Role, Validated};
 use members::documents::Target;
 use members::{Answers, Members, Secret};
 use planner::Timestamp;
@@ -67,8 +67,6 @@ pub(crate) struct Machine {
     errands: Vec<Errand>,
     /// Members whose stores are to go.
     freed: Vec<String>,
-    /// Where calls of commands go, until the control socket is opened for them.
-    calls: Option<mpsc::Sender<Call>>,
     socket: Option<Socket>,
     console: Option<Console>,
     /// Why the last order to controllers failed; it is given again and again, and this is told once.
@@ -127,12 +125,11 @@ impl Machine {
             unkept: false,
             errands: Vec::new(),
             freed: Vec::new(),
-            calls: Some(calls),
             socket: None,
             console: None,
             failed_order: None,
         };
-        match machine.begin(manifest) {
+        match machine.begin(manifest, calls) {
             Ok(()) => Ok(machine),
             Err(error) => {
                 machine.data.remove_if_temporary();
@@ -141,7 +138,7 @@ impl Machine {
         }
     }
 
-    fn begin(&mut self, manifest: &Validated) -> Result<(), StartError> {
+    fn begin(&mut self, manifest: &Validated, calls: mpsc::Sender<Call>) -> Result<(), StartError> {
         secrets::read(&self.options.secrets).try_for_each(|secret| secret.map(drop))?;
         self.world.secrets = self.given_secrets();
         // Stores that are found without the kept file need the inner user that sealed their passwords.
@@ -166,6 +163,7 @@ impl Machine {
         }
         placements.iter().try_for_each(files::prepare)?;
         placements.into_iter().for_each(|placement| self.spawn(placement, true));
+        self.open_socket(calls);
         self.open_console();
         Ok(())
     }
@@ -222,7 +220,9 @@ impl Machine {
 
     /// Returns the cluster with the status of the last pass.
     pub(crate) fn cluster(&self) -> serde_json::Value {
-        self.world.cluster()
+        let mut cluster = self.world.cluster();
+        cluster["status"]["endpoints"] = serde_json::json!(self.board.endpoints(self.world.manifest()));
+        cluster
     }
 
     /// Waits until a supervisor ends; without any, forever. Safe to cancel.
@@ -378,9 +378,6 @@ impl Machine {
     }
 
     fn spawn(&mut self, placement: Placement, from_the_start: bool) {
-        if placement.role == Role::Controller {
-            self.open_socket();
-        }
         let name = placement.name.clone();
         let standing = Standing::new(placement.role, loopback(placement.ports.remoting));
         let of_gateway = placement.ports.of_gateway;
@@ -417,8 +414,7 @@ impl Machine {
         }
     }
 
-    fn open_socket(&mut self) {
-        let Some(calls) = self.calls.take() else { return };
+    fn open_socket(&mut self, calls: mpsc::Sender<Call>) {
         match Socket::open(NAME_SERVER.saturating_add(self.site.offset), calls) {
             Ok(socket) => self.socket = Some(socket),
             Err(why) => self.note(why),

@@ -63,6 +63,9 @@ fn documents_are_applied_before_ready_then_adopt_correct_rotate_and_delete() {
     let first = place.kept("checkout-credentials/password");
     place.run_as(("checkout", &first), "produce orders --count 8").unwrap();
     place.refuses(("checkout", &first), "produce t100", "no permission to access Topic:t100");
+    for who in [("", ""), ("checkout", &*first)] {
+        place.refuses(who, "status", "the brokers answer, but their status needs the right Get");
+    }
 
     for line in [
         "topic create old",

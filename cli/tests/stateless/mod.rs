@@ -1,4 +1,4 @@
-//! Proxies and the console of `gantry up`.
+//! Proxies, gateways and the console of `gantry up`.
 
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -6,7 +6,7 @@ use std::net::{TcpListener, TcpStream};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
-use crate::place::{DEADLINE, Place, Up, manifest, pid, wait_until_gone};
+use crate::place::{DEADLINE, Place, Up, gantry, manifest, pid, wait_until_gone};
 
 fn with_proxy(fields: &str) -> String {
     manifest(1).replace("brokers:", &format!("proxy: {{ {fields} }}, brokers:"))
@@ -76,6 +76,39 @@ fn proxy_and_console_move_when_their_ports_are_taken() {
 }
 
 #[test]
+fn a_gateway_replaces_the_ports_that_are_taken_and_status_says_where_it_is() {
+    let text = with_proxy("enabled: true, replicas: 1")
+        .replace("brokers:", "gateway: { enabled: true, replicas: 1 }, brokers:");
+    let place = Place::with_ports_of(&text, &text);
+    let _taken = [1883, 5671, 5672].map(|port| TcpListener::bind(("127.0.0.1", port + place.offset)));
+    let mut up = Up::start(place.command());
+    let ready = up.event("cluster_ready");
+    let [grpc, mqtt, amqp] = ["proxy", "mqtt", "amqp"].map(|protocol| ready[protocol].as_str().unwrap());
+    let greet = |address: &str, greeting: &[u8]| {
+        let (mut stream, mut answer) = (TcpStream::connect(address).unwrap(), [0; 4]);
+        stream.set_read_timeout(Some(DEADLINE)).unwrap();
+        stream.write_all(greeting).unwrap();
+        stream.read_exact(&mut answer).unwrap();
+        answer
+    };
+    assert_eq!(greet(mqtt, b"\x10\x0d\0\x04MQTT\x04\x02\0\0\0\x01a"), [0x20, 2, 0, 0]);
+    assert_eq!(&greet(amqp, b"AMQP\x03\x01\0\0"), b"AMQP");
+    let expected = format!(
+        "gRPC clients connect to {grpc}; 1 of 1 proxies ready\n\
+         MQTT clients connect to {mqtt}, AMQP clients to {amqp}; 1 of 1 gateways ready\n"
+    );
+    let run = |command| gantry().args([command, "-n", &place.name_server()]).output().unwrap();
+    let started = std::time::Instant::now();
+    while !run("status").stderr.starts_with(expected.as_bytes())
+        || !run("explain").stdout.starts_with(b"dev ")
+    {
+        assert!(started.elapsed() < DEADLINE, "{:?}", ["status", "explain"].map(run));
+        std::thread::sleep(std::time::Duration::from_millis(200));
+    }
+    assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
+}
+
+#[test]
 fn edits_add_proxies_replace_them_one_by_one_and_remove_them() {
     let place = Place::new(&manifest(1));
     let mut command = place.command();
@@ -103,9 +136,9 @@ fn edits_add_proxies_replace_them_one_by_one_and_remove_them() {
 }
 
 #[test]
-fn both_reach_a_cluster_that_requires_tls_and_viewers_log_in_as_its_users() {
+fn all_reach_a_cluster_that_requires_tls_and_viewers_log_in_as_its_users() {
     let text = include_str!("../../../deploy/security/secured.yaml")
-        .replace("  acl:", "  proxy: { enabled: true, replicas: 1 }\n  acl:");
+        .replace("  acl:", "  proxy: { enabled: true, replicas: 1 }\n  gateway: { enabled: true }\n  acl:");
     let (place, secret) = (Place::with_ports_of(&text, &text), tempfile::tempdir().unwrap());
     std::fs::write(secret.path().join("username"), "admin").unwrap();
     std::fs::write(secret.path().join("password"), "open-sesame-1234").unwrap();

@@ -112,7 +112,7 @@ fn a_folder_of_a_fixed_mode_moves_to_controllers_with_its_messages() {
     eventually(&place, "topic create orders");
     eventually(&place, "produce orders --body fixed");
     let refused = run(&place, "switchover 0").unwrap_err();
-    assert!(refused.contains("no gantry up of this user runs a cluster in mode Controller"), "{refused}");
+    assert!(refused.contains("dev has no controllers, and its masters are fixed"), "{refused}");
     stop(up);
     place.edit(&manifest("controllers: { replicas: 1 },", 2, "Controller"));
     let mut up = Up::start(place.command());

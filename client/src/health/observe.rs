@@ -3,6 +3,7 @@
 use std::error::Error;
 
 use protocol::bodies::cluster_info::ClusterInfo;
+use protocol::codes::ResponseCode;
 use tokio::task::JoinSet;
 
 use super::{Answer, Observed};
@@ -26,8 +27,10 @@ pub async fn observe(routes: &Routes, cluster: Option<&str>) -> Result<Vec<Obser
     for broker in brokers(info).filter(wanted) {
         let routes = routes.clone();
         asked.spawn(async move {
-            let answer = ask(&routes, &broker.address).await.map_err(|error| in_full(&error));
-            Observed { answer, ..broker }
+            let answer = ask(&routes, &broker.address).await;
+            let denied =
+                answer.as_ref().is_err_and(|error| error.refusal() == Some(ResponseCode::NO_PERMISSION));
+            Observed { answer: answer.map_err(|error| in_full(&error)), denied, ..broker }
         });
     }
     Ok(asked.join_all().await)
@@ -41,6 +44,7 @@ fn brokers(info: ClusterInfo) -> impl Iterator<Item = Observed> {
             id,
             address,
             answer: Err("not asked yet".to_owned()),
+            denied: false,
         })
     })
 }

@@ -81,6 +81,7 @@ fn name(row: &Row) -> String {
 fn state(row: &Row) -> Markup {
     match (row.takes_messages, row.in_sync) {
         _ if !row.reachable => badge(Tone::Bad, "Unreachable"),
+        _ if row.denied => badge(Tone::Warn, "Access denied"),
         (Some(true), _) => badge(Tone::Good, "Writable"),
         (Some(false), _) => badge(Tone::Warn, "Read-only"),
         (None, Some(true)) => badge(Tone::Good, "In sync"),
