@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use clap::Args;
-use manifest::{Problems, Validated};
+use manifest::documents::Documents;
+use manifest::{Bundle, Problems, Validated};
 use planner::Timestamp;
 use planner::access::Issue;
 use planner::facts::{Facts, Observed, OperatorSettings};
@@ -23,6 +24,7 @@ use crate::manifest_file;
 use crate::name_server::runtime;
 use crate::output::{self, Format};
 
+mod documents;
 mod effective;
 mod text;
 
@@ -32,7 +34,7 @@ mod text;
 /// the manifest is refused.
 #[derive(Args)]
 pub struct Arguments {
-    /// The manifest, a YAML file with one RocketMQCluster
+    /// The manifest, a YAML file with one RocketMQCluster and any topics, groups, users and Secrets
     file: PathBuf,
     /// Compares with a cluster that runs as this manifest says, without asking anybody
     #[arg(long, value_name = "OLD", conflicts_with_all = ["live", "effective"])]
@@ -68,7 +70,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<u8> {
 }
 
 fn plan(arguments: &Arguments) -> anyhow::Result<u8> {
-    let after = match load(&arguments.file)? {
+    let Bundle { cluster: after, documents } = match load(&arguments.file)? {
         Ok(after) => after,
         Err(problems) => return refuse(arguments, &problems),
     };
@@ -77,12 +79,16 @@ fn plan(arguments: &Arguments) -> anyhow::Result<u8> {
         return Ok(0);
     }
     let now = now()?;
-    let report = if arguments.live {
+    let mut former = Documents::default();
+    let mut report = if arguments.live {
         runtime()?.block_on(live(arguments, after, now))?
     } else {
         match &arguments.from {
             Some(old) => match load(old)? {
-                Ok(before) => from(&before, &after, now)?,
+                Ok(before) => {
+                    former = before.documents;
+                    from(&before.cluster, &after, now)?
+                }
                 Err(problems) => {
                     anyhow::bail!("manifest {} cannot be used:{}", old.display(), lines(&problems))
                 }
@@ -90,6 +96,14 @@ fn plan(arguments: &Arguments) -> anyhow::Result<u8> {
             None => anew(&after, now),
         }
     };
+    if arguments.live && documents != former {
+        report.notes.push(
+            "--live does not compare topics, groups, users and Secrets; kubectl diff and --from OLD do"
+                .to_owned(),
+        );
+    } else if report.refused.is_empty() {
+        documents::compare(&former, &documents, &mut report);
+    }
     show(arguments, &report)
 }
 
@@ -116,8 +130,8 @@ fn refused(problems: &Problems) -> Report {
     Report { refused, ..Report::default() }
 }
 
-fn load(file: &Path) -> anyhow::Result<Result<Validated, Problems>> {
-    Ok(manifest::load(&manifest_file::read(file)?))
+fn load(file: &Path) -> anyhow::Result<Result<Bundle, Problems>> {
+    Ok(manifest::load_all(&manifest_file::read(file)?))
 }
 
 fn lines(problems: &Problems) -> String {

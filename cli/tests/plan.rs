@@ -289,3 +289,14 @@ fn the_effective_manifest_is_a_manifest() {
         said(&again)
     );
 }
+
+#[test]
+fn documents_are_compared_and_no_password_is_shown() {
+    let (files, old) = (Files::new(), include_str!("../../deploy/documents/shop.yaml"));
+    let new = old.rsplit_once("---").unwrap().0.replace("Queues: 4", "Queues: 8").replace("billing", "audit");
+    std::fs::write(files.0.path().join("old.yaml"), old).unwrap();
+    std::fs::write(files.0.path().join("new.yaml"), new.replace("change-me", "changed")).unwrap();
+    assert_eq!(files.plan(&["old.yaml", "--from", "old.yaml"]).status.code(), Some(0));
+    let output = files.plan(&["new.yaml", "--from", "old.yaml"]);
+    assert_eq!((output.status.code(), compare("documents.txt", &said(&output))), (Some(2), None));
+}

@@ -71,7 +71,9 @@ fn fields(report: &Report) -> Vec<String> {
 /// A new version changes a label of every object: that is one line.
 fn objects(objects: &[ObjectChange]) -> Vec<String> {
     let is_label = |object: &&ObjectChange| {
-        object.change == Change::Changed && object.paths.iter().all(|path| path.path == VERSION_LABEL)
+        object.change == Change::Changed
+            && !object.paths.is_empty()
+            && object.paths.iter().all(|path| path.path == VERSION_LABEL)
     };
     let mut lines: Vec<String> = objects.iter().filter(|other| !is_label(other)).flat_map(object).collect();
     let labels = objects.iter().filter(is_label).count();

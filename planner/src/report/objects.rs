@@ -72,6 +72,13 @@ pub fn changes(before: &Objects, after: &Objects, owned: &BTreeMap<ObjectRef, Va
     all.into_iter().filter_map(change).collect()
 }
 
+/// Returns what differs between two values that nobody else has added to.
+pub fn differences(path: &str, before: &Value, after: &Value) -> Vec<PathChange> {
+    let mut paths = Vec::new();
+    differ(path, before, after, before, &mut paths);
+    paths
+}
+
 /// Of metadata only what is ours to say.
 fn of_object(before: &Value, after: &Value, owned: &Value, paths: &mut Vec<PathChange>) {
     for part in ["labels", "annotations"] {
