@@ -17,48 +17,5 @@ pub fn read(file: &Path) -> anyhow::Result<String> {
 
 /// The same for any file that a person has written; the caller says which.
 pub fn text(file: &Path) -> anyhow::Result<String> {
-    decode(&std::fs::read(file)?)
-}
-
-/// Windows PowerShell writes UTF-16 when output goes to a file, and others put a mark before UTF-8.
-fn decode(bytes: &[u8]) -> anyhow::Result<String> {
-    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
-        let units = bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));
-        let text: Result<String, _> = char::decode_utf16(units).collect();
-        text.context("its UTF-16 is damaged; save it as UTF-8")
-    };
-    match bytes {
-        [0xff, 0xfe, text @ ..] => utf16(text, u16::from_le_bytes),
-        [0xfe, 0xff, text @ ..] => utf16(text, u16::from_be_bytes),
-        [0xef, 0xbb, 0xbf, text @ ..] | text => {
-            let text = std::str::from_utf8(text);
-            Ok(text.map_err(|wrong| not_text(wrong.valid_up_to()))?.to_owned())
-        }
-    }
-}
-
-fn not_text(at: usize) -> anyhow::Error {
-    anyhow::anyhow!("byte {} is no UTF-8; save it as UTF-8 text", at + 1)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn text_is_the_same_in_every_encoding_and_what_is_none_is_refused_with_the_remedy() {
-        let text = "kind: X\n# größer";
-        let units = |unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
-        let cases = [
-            text.as_bytes().to_vec(),
-            [b"\xef\xbb\xbf", text.as_bytes()].concat(),
-            [&b"\xff\xfe"[..], &units(u16::to_le_bytes)].concat(),
-            [&b"\xfe\xff"[..], &units(u16::to_be_bytes)].concat(),
-        ];
-        for bytes in cases {
-            assert_eq!(decode(&bytes).unwrap(), text);
-        }
-        let latin = decode(b"gr\xf6\xdfer").unwrap_err().to_string();
-        assert_eq!(latin, "byte 3 is no UTF-8; save it as UTF-8 text");
-    }
+    manifest::encoding::decode(&std::fs::read(file)?).map_err(anyhow::Error::msg)
 }

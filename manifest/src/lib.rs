@@ -12,6 +12,7 @@
 //! | `structure.rs` | unknown, missing and mistyped fields and values out of range, by that schema, all of them |
 //! | `defaults.rs` | defaults by that schema, as the API server fills them in |
 //! | `support.rs` | features still to come; fields that only matter on Kubernetes |
+//! | `encoding.rs` | bytes to text, however they were saved |
 //! | `parse.rs` | YAML text to one cluster; [`load`] is the front door |
 //! | `validate.rs` | ranges and rules between fields; returns [`Validated`], the only usable form |
 //! | `controller_rules.rs` | the rules of mode `Controller` |
@@ -39,6 +40,7 @@ pub mod crd;
 mod defaults;
 pub mod documents;
 mod embedded;
+pub mod encoding;
 mod kubernetes_rules;
 mod listener_rules;
 pub mod marks;

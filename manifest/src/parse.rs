@@ -114,8 +114,12 @@ pub(crate) fn values(text: &str) -> Result<Vec<Value>, Problems> {
         strict_booleans: false,
         budget: serde_yaml::budget! { max_documents: MOST_DOCUMENTS, max_nodes: 40 * MOST_DOCUMENTS },
     };
-    let documents: Vec<Value> = serde_yaml::from_multiple_with_options(text, options)
-        .map_err(|error| whole(format!("read YAML: {}", one_line(&error))))?;
+    let documents: Vec<Value> = serde_yaml::from_multiple_with_options(text, options).map_err(|error| {
+        let why = one_line(&error);
+        let joined = why.contains("duplicate mapping key `apiVersion`");
+        let hint = if joined { "; separate documents with a line ---" } else { "" };
+        whole(format!("read YAML: {why}{hint}"))
+    })?;
     Ok(documents.into_iter().filter(|document| !document.is_null()).collect())
 }
 

@@ -874,3 +874,9 @@ fn what_kubernetes_would_refuse_later_is_refused_now() {
         ),
     ]);
 }
+
+#[test]
+fn files_that_were_joined_without_a_separator_get_the_remedy() {
+    let said = load(&include_str!("../../deploy/quickstart.yaml").repeat(2)).unwrap_err().to_string();
+    assert!(said.ends_with("; separate documents with a line ---"), "{said}");
+}

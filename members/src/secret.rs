@@ -6,7 +6,7 @@ use std::path::Path;
 use std::{fmt, fs, io};
 
 use client::tls::{Authorities, Identity};
-use planner::access::{INNER_USER, SERVER, text};
+use planner::access::{INNER_USER, SERVER, decode, text};
 use planner::facts::{CertificateFacts, SecretFacts};
 use serde_json::Value;
 
@@ -50,10 +50,9 @@ impl Secret {
                 continue;
             }
             let name = entry.file_name().to_string_lossy().into_owned();
-            match fs::read_to_string(entry.path()) {
-                Ok(text) => drop(data.insert(name, text)),
-                Err(error)
-                    if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::InvalidData) => {}
+            match fs::read(entry.path()) {
+                Ok(bytes) => data.extend(decode(&bytes).map(|text| (name, text))),
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => return Err(io::Error::new(error.kind(), format!("{name}: {error}"))),
             }
         }

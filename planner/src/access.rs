@@ -9,6 +9,7 @@ use std::fmt;
 
 use k8s_openapi::ByteString;
 use manifest::cluster::{AclPolicy, ClientAuth, Enforcement, TlsMode};
+pub use manifest::encoding::decode;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -204,7 +205,7 @@ pub fn is_server(pod: &PodFacts) -> bool {
 /// Returns the text under a key of a Secret, unless it is empty or no UTF-8.
 pub fn text(secret: &Value, key: &str) -> Option<String> {
     let bytes = ByteString::deserialize(&secret["data"][key]).ok()?;
-    String::from_utf8(bytes.0).ok().filter(|text| !text.is_empty())
+    decode(&bytes.0).ok().filter(|text| !text.is_empty())
 }
 
 /// Returns the Secrets of others that a manifest's `spec` refers to: those of [`crate::facts::Facts::secrets`].

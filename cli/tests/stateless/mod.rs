@@ -140,8 +140,10 @@ fn all_reach_a_cluster_that_requires_tls_and_viewers_log_in_as_its_users() {
     let text = include_str!("../../../deploy/security/secured.yaml")
         .replace("  acl:", "  proxy: { enabled: true, replicas: 1 }\n  gateway: { enabled: true }\n  acl:");
     let (place, secret) = (Place::with_ports_of(&text, &text), tempfile::tempdir().unwrap());
-    std::fs::write(secret.path().join("username"), "admin").unwrap();
-    std::fs::write(secret.path().join("password"), "open-sesame-1234").unwrap();
+    // As Notepad and PowerShell save them.
+    let password = Vec::from_iter("\u{feff}open-sesame-1234\r\n".encode_utf16().flat_map(u16::to_le_bytes));
+    std::fs::write(secret.path().join("username"), "\u{feff}admin\r\n").unwrap();
+    std::fs::write(secret.path().join("password"), password).unwrap();
     let mut command = place.command();
     command.arg(format!("--secret=admin={}", secret.path().display()));
     let mut up = Up::start(command);

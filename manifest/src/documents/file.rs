@@ -116,7 +116,7 @@ fn secret(value: &Value, problems: &mut Vec<Problem>) -> SecretData {
 }
 
 fn decode(base64: &Value) -> Option<String> {
-    String::from_utf8(ByteString::deserialize(base64).ok()?.0).ok()
+    crate::encoding::decode(&ByteString::deserialize(base64).ok()?.0).ok()
 }
 
 /// Keys become names of files.

@@ -1,0 +1,42 @@
+//! The text of a file, in whichever encoding an editor or a shell has written it.
+
+/// Windows PowerShell writes UTF-16 when output goes to a file, and others put a mark before UTF-8.
+///
+/// # Errors
+/// It is no text; in words, with the remedy.
+pub fn decode(bytes: &[u8]) -> Result<String, String> {
+    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
+        let units = bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));
+        let text: Result<String, _> = char::decode_utf16(units).collect();
+        text.map_err(|_| "its UTF-16 is damaged; save it as UTF-8".to_owned())
+    };
+    match bytes {
+        [0xff, 0xfe, text @ ..] => utf16(text, u16::from_le_bytes),
+        [0xfe, 0xff, text @ ..] => utf16(text, u16::from_be_bytes),
+        [0xef, 0xbb, 0xbf, text @ ..] | text => std::str::from_utf8(text)
+            .map(str::to_owned)
+            .map_err(|wrong| format!("byte {} is no UTF-8; save it as UTF-8 text", wrong.valid_up_to() + 1)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn text_is_the_same_in_every_encoding_and_what_is_none_is_refused_with_the_remedy() {
+        let text = "kind: X\n# größer";
+        let units = |unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
+        let cases = [
+            text.as_bytes().to_vec(),
+            [b"\xef\xbb\xbf", text.as_bytes()].concat(),
+            [&b"\xff\xfe"[..], &units(u16::to_le_bytes)].concat(),
+            [&b"\xfe\xff"[..], &units(u16::to_be_bytes)].concat(),
+        ];
+        for bytes in cases {
+            assert_eq!(decode(&bytes).unwrap(), text);
+        }
+        let latin = decode(b"gr\xf6\xdfer").unwrap_err();
+        assert_eq!(latin, "byte 3 is no UTF-8; save it as UTF-8 text");
+    }
+}
