@@ -107,10 +107,24 @@ pub fn in_words(error: &anyhow::Error) -> String {
     words
 }
 
+/// Remedies by the brokers' words, because a refusal comes wrapped in many kinds of error.
+const REFUSALS: [(&str, &str); 5] = [
+    ("username cannot be null.", "the cluster wants to know who is asking: give --user and --secret-file"),
+    ("check signature failed.", "the password is wrong; check --secret-file, GANTRY_SECRET or the profile"),
+    (
+        "access Group:TOOLS_CONSUMER",
+        "commands read as that group; a super user allows it with: gantry access allow USER Group:TOOLS_CONSUMER Sub",
+    ),
+    (
+        "has no permission to access",
+        "a super user sees the rights with gantry access rights USER, and adds one with gantry access allow",
+    ),
+    ("The subject of User:", "gantry access users lists the users"),
+];
+
 fn remedy(cause: &(dyn std::error::Error + 'static)) -> Option<String> {
-    // By the brokers' words, because the refusal comes wrapped in many kinds of error.
-    if cause.to_string().contains("username cannot be null.") {
-        return Some("the cluster wants to know who is asking: give --user and --secret-file".to_owned());
+    if let Some((_, remedy)) = REFUSALS.iter().find(|(words, _)| cause.to_string().contains(words)) {
+        return Some((*remedy).to_owned());
     }
     let create = |topic: &str| Some(format!("create it with: gantry topic create {topic}"));
     if let Some(SendError::Failed { topic, source, .. }) = cause.downcast_ref::<SendError>()

@@ -100,7 +100,15 @@ impl Login {
         for (line, number) in lines.filter(|(line, _)| !line.is_empty() && !line.starts_with('#')) {
             let (key, value) = line.split_once('=').unwrap_or_default();
             let text = Some(value.trim().to_owned()).filter(|value| !value.is_empty());
-            let path = text.as_ref().map(|path| file.with_file_name(path));
+            let path = text.as_ref().map(|path| match path.strip_prefix("~/").zip(std::env::home_dir()) {
+                Some((below, home)) => home.join(below),
+                None => file.with_file_name(path),
+            });
+            anyhow::ensure!(
+                key.trim() == "secret" || !value.trim().starts_with(['"', '\'']),
+                "profile {}, line {number}: write values without quotes",
+                file.display()
+            );
             match key.trim() {
                 "user" => login.user = text,
                 "secret" => login.secret = text,
@@ -235,5 +243,18 @@ mod tests {
         let named = Login { server_name: Some("mq".into()), ..Login::default() };
         assert_eq!(named.connector().unwrap_err().to_string(), "TLS needs the servers' authority; add --ca");
         assert!(Login { cert: Some("tls.crt".into()), ..Login::default() }.connector().is_err());
+    }
+
+    #[test]
+    fn a_profile_knows_the_home_folder_and_refuses_quotes() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let read = |text: &str| {
+            std::fs::write(&file, text).unwrap();
+            Login::from_file(file.path()).map(|login| login.ca)
+        };
+        assert_eq!(read("ca=~/ca.crt").unwrap(), std::env::home_dir().map(|home| home.join("ca.crt")));
+        assert!(
+            read("user = \"ops\"").unwrap_err().to_string().ends_with("line 1: write values without quotes")
+        );
     }
 }

@@ -43,6 +43,16 @@ pub async fn users(routes: &Routes, format: Format) -> anyhow::Result<()> {
 }
 
 pub async fn rights(routes: &Routes, of: Option<&str>, format: Format) -> anyhow::Result<()> {
+    // An empty list would read as "has no rights".
+    if let Some(name) = of {
+        let exists = gather(routes, "look for the user", async |client| {
+            Ok(vec![users::get_user(client, name, TIMEOUT).await?.is_some()])
+        });
+        anyhow::ensure!(
+            exists.await?.contains_key(&true),
+            "there is no user {name}; gantry access users lists them"
+        );
+    }
     let rows = gather(routes, "list rights", async |client| {
         let mut rows = Vec::new();
         for found in users::list_acls(client, TIMEOUT).await? {

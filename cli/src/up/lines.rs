@@ -103,7 +103,7 @@ fn login(cluster: &Cluster, manifest: &Validated) -> String {
     {
         flags += &format!(" --ca {}", cluster.authority().unwrap_or("FILE".into()).display());
         if spec.tls.as_ref().is_some_and(|tls| tls.client_auth == ClientAuth::Required) {
-            flags += " --cert FILE --key FILE";
+            flags += " --cert FILE --cert-key FILE";
         }
     }
     if spec.acl.enabled {

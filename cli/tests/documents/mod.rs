@@ -133,6 +133,12 @@ fn gantry_access_changes_every_master_over_tls_and_applies_an_imported_file_once
         "source_ips": ["127.0.0.0/8"], "brokers": ["shop-broker-0", "shop-broker-1"],
     });
     assert_eq!(admin("access rights app --output json"), expected.to_string());
+    place.refuses(ADMIN, "access rights ap", "there is no user ap");
+    place.refuses(("app", "wrong"), "produce orders", "the password is wrong");
+    admin("produce orders");
+    place.refuses(("app", &first), "consume orders", "access allow USER Group:TOOLS_CONSUMER Sub");
+    admin("access allow app Group:TOOLS_CONSUMER Sub");
+    place.run_as(("app", &first), "consume orders").unwrap();
     admin("access deny app Topic:orders all");
     place.refuses(("app", &first), "produce orders", "the decision is deny");
     admin("access revoke app Topic:orders");
