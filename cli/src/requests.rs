@@ -33,7 +33,7 @@ pub struct Approve {
 /// Gives up what was on the volume of a broker: it begins anew, a slave as a copy of its master.
 ///
 /// For a volume that is lost, or has the store of another member. Of a master what only it had is lost. The cluster
-/// remembers the wish until --clear takes it back. With -n HOST:PORT it is the cluster of gantry up in mode Controller.
+/// remembers the wish until --clear takes it back. With -n HOST:PORT it is the cluster of gantry up.
 #[derive(Args)]
 pub struct ReplaceStore {
     /// The cluster

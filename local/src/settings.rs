@@ -37,9 +37,9 @@ pub(crate) fn static_settings(text: &str, place: &Whereabouts) -> Settings {
     set("healthPort", place.ports.health.to_string());
     if let Some(of_gateway) = place.ports.of_gateway {
         set("mqttPort", place.ports.remoting.to_string());
-        set("mqttsPort", of_gateway.mqtt_tls.to_string());
+        set("mqttTlsPort", of_gateway.mqtt_tls.to_string());
         set("amqpPort", of_gateway.amqp.to_string());
-        set("amqpsPort", of_gateway.amqp_tls.to_string());
+        set("amqpTlsPort", of_gateway.amqp_tls.to_string());
     } else {
         set("listenPort", place.ports.remoting.to_string());
     }

@@ -249,6 +249,41 @@ pub const PROXY_KEYS: &[ConfigKey] = &[
     key("workerThreads", Restart(Number(1, 256))),
 ];
 
+/// The keys of `spec.gateway.config`.
+pub const GATEWAY_KEYS: &[ConfigKey] = &[
+    key("allowPlainPasswords", Restart(Flag)),
+    key("amqpIdleTimeoutMillis", Restart(Number(1_000, 3_600_000))),
+    key("amqpInvisibleTimeMillis", Restart(Number(1_000, 60_000))),
+    key("amqpMaxLinks", Restart(Number(1, 65_536))),
+    key("amqpMaxUnsettled", Restart(Number(1, 1_000_000))),
+    key("amqpMaxUnsettledBytes", Restart(Bytes(2 << 20, 1 << 30))),
+    key("amqpPort", Forbidden),
+    key("amqpRedeliveryDelayMillis", Restart(Number(0, 7_200_000))),
+    key("amqpTlsPort", Forbidden),
+    key("bindAddress", Forbidden),
+    key("handshakeTimeoutMillis", Restart(Number(100, 600_000))),
+    key("healthPort", Forbidden),
+    key("logFormat", Field("spec.logging.format")),
+    key("logLevel", Field("spec.logging.level")),
+    key("maxBufferedBytes", Restart(Bytes(1 << 20, 1 << 40))),
+    key("maxCachedNames", Restart(Number(1, 1_000_000))),
+    key("maxConnections", Restart(Number(1, 1_000_000))),
+    key("maxMessageSize", Restart(Bytes(1 << 10, 15 << 20))),
+    key("metadataRefreshMillis", Restart(Number(10, 3_600_000))),
+    key("mqttMaxFilterBytes", Restart(Bytes(1 << 10, 1 << 40))),
+    key("mqttMaxInflight", Restart(Number(1, 1024))),
+    key("mqttMaxQueuedBytes", Restart(Bytes(1 << 10, 1 << 40))),
+    key("mqttMaxSubscriptions", Restart(Number(1, 100_000))),
+    key("mqttPort", Forbidden),
+    key("mqttTlsPort", Forbidden),
+    key("namesrvAddr", Forbidden),
+    key("proxyProtocolFrom", Restart(Networks)),
+    key("sendTimeoutMillis", Restart(Number(100, 600_000))),
+    key("shutdownDelayMillis", Restart(Number(0, 600_000))),
+    key("shutdownTimeoutMillis", Restart(Number(0, 600_000))),
+    key("workerThreads", Restart(Number(1, 256))),
+];
+
 /// Keys of brokers that fields of the manifest set, and that say who a broker is.
 const IDENTITY: [&str; 10] = [
     "allAckInSyncStateSet",

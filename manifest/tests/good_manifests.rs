@@ -69,6 +69,7 @@ fn the_smallest_manifest_gets_the_documented_defaults() {
         effective(SMALLEST),
         Effective {
             proxies: None,
+            gateways: None,
             controllers: None,
             name: "dev".to_owned(),
             namespace: None,
@@ -104,6 +105,7 @@ fn every_field_that_works_reaches_the_effective_manifest() {
         effective(EVERYTHING),
         Effective {
             proxies: None,
+            gateways: None,
             controllers: None,
             name: "orders".to_owned(),
             namespace: Some("messaging".to_owned()),

@@ -308,7 +308,7 @@ fn says_the_same(ready: &Condition, other: &Condition) -> bool {
 }
 
 /// What to do where the manual sends its readers here.
-const HERE: [(&str, &str); 8] = [
+const HERE: [(&str, &str); 9] = [
     ("Blocked", "Do what the message says: it names the object and the way out."),
     ("Creating", "Wait. If it takes more than a few minutes, mend what is named above."),
     (

@@ -37,11 +37,13 @@ impl Reason {
 }
 
 /// Reasons that stand in no condition.
-const ELSEWHERE: [(&str, &str); 12] = [
+const ELSEWHERE: [(&str, &str); 14] = [
     ("ConsumersFail", "the alert `GantryConsumersFail`"),
     ("DeadLetters", "the alert `GantryDeadLetters`, `gantry status`, the message of a member"),
     ("DelayedMessagesLate", "the alert `GantryDelayedMessagesLate`"),
     ("FrequentFailovers", "the alert `GantryFrequentFailovers`"),
+    ("GatewayFull", "the alert `GantryGatewayFull`"),
+    ("GatewaySendsFail", "the alert `GantryGatewaySendsFail`"),
     ("NotItsTurn", "events, and the message of `Progressing`"),
     ("OtherOperator", "events"),
     ("ProxyRequestsFail", "the alert `GantryProxyRequestsFail`"),
@@ -192,6 +194,16 @@ pub const MANUAL: &[Reason] = &[
         "The master of a group changes again and again. Each change costs a pause of writes.",
         "`status.lastFailover.cause` says why. `MasterEnded`: look for crashes and memory limits. `MasterSilent`: give \
          brokers and controllers CPU requests, look at the network, or raise `controllers.failover.electionTimeout`.",
+    ),
+    entry(
+        "GatewayFull",
+        "A gateway has reached `maxConnections` and refuses new clients.",
+        "Add gateways, or raise `maxConnections` in `gateway.config`. Clients that are connected stay where they are.",
+    ),
+    entry(
+        "GatewaySendsFail",
+        "Brokers refuse or do not confirm more than 5 % of the messages that a gateway sends for its clients.",
+        "Check the brokers with `gantry status NAME`, and that the topics are writable.",
     ),
     entry(
         "GroupWithoutMaster",

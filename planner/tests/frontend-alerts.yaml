@@ -24,3 +24,33 @@ tests:
     exp_samples:
     - labels: ALERTS{alertname="GantryNoProxy",alertstate="firing",severity="critical"}
       value: 1
+- name: failed sends are compared with stored messages only; gateways are missed when the last one is
+  interval: 1m
+  input_series:
+  - series: gantry_gateway_send_failures_total{namespace="default",pod="mq-gateway-6d4f-aaaaa",protocol="mqtt"}
+    values: 0+10x20
+  - series: gantry_gateway_messages_total{namespace="default",pod="mq-gateway-6d4f-aaaaa",direction="in"}
+    values: 0+90x20
+  - series: gantry_gateway_messages_total{namespace="default",pod="mq-gateway-6d4f-aaaaa",direction="out"}
+    values: 0+900x20
+  - series: gantry_gateway_send_failures_total{namespace="default",pod="mq-gateway-6d4f-bbbbb",protocol="amqp"}
+    values: 0+1x20
+  - series: gantry_gateway_messages_total{namespace="default",pod="mq-gateway-6d4f-bbbbb",direction="in"}
+    values: 0+99x20
+  - series: gantry_gateway_connections_refused_total{namespace="default",pod="mq-gateway-6d4f-bbbbb",protocol="amqp"}
+    values: 0+1x20
+  - series: kube_pod_status_ready{namespace="default",pod="mq-gateway-6d4f-aaaaa",condition="true"}
+    values: 1+0x20
+  promql_expr_test:
+  - expr: ALERTS{alertstate="firing",alertname=~".*Gateway.*"}
+    eval_time: 15m
+    exp_samples:
+    - labels: ALERTS{alertname="GantryGatewaySendsFail",alertstate="firing",pod="mq-gateway-6d4f-aaaaa",severity="warning"}
+      value: 1
+    - labels: ALERTS{alertname="GantryGatewayFull",alertstate="firing",pod="mq-gateway-6d4f-bbbbb",severity="warning"}
+      value: 1
+  - expr: ALERTS{alertstate="firing",alertname=~".*Gateway.*"}
+    eval_time: 40m
+    exp_samples:
+    - labels: ALERTS{alertname="GantryNoGateway",alertstate="firing",severity="critical"}
+      value: 1

@@ -14,6 +14,7 @@ mod documents;
 mod drains;
 mod examples;
 mod failover;
+mod gateway;
 mod install;
 mod kills;
 mod kube;
@@ -23,7 +24,6 @@ mod load;
 mod migrate;
 mod operators;
 mod proxy;
-mod gateway;
 mod refusals;
 mod rolling;
 mod rules;
@@ -56,7 +56,7 @@ const SCENARIOS: &[Scenario] = &[
     Scenario { name: "ready", round: 1, run: examples::ready },
     Scenario { name: "access", round: 7, run: access::access },
     Scenario { name: "proxy", round: 8, run: proxy::proxy },
-Scenario { name: "gateway", round: 8, run: gateway::gateway },
+    Scenario { name: "gateway", round: 8, run: gateway::gateway },
     Scenario { name: "children", round: 2, run: children::children },
     Scenario { name: "rules", round: 2, run: rules::rules },
     Scenario { name: "examples", round: 3, run: examples::checks },

@@ -985,6 +985,183 @@ spec:
                     minLength: 1
                     type: string
                 type: object
+              gateway:
+                default: {}
+                description: The gateway for MQTT and AMQP 1.0 (JMS).
+                properties:
+                  autoscaling:
+                    description: "Lets their number follow their load, instead of `replicas`; needs `resources.requests.cpu`. Default: it does not. Live."
+                    properties:
+                      max:
+                        description: The most, 1 to 64.
+                        format: int32
+                        maximum: 64
+                        minimum: 1
+                        type: integer
+                      min:
+                        description: The fewest, 1 to 64.
+                        format: int32
+                        maximum: 64
+                        minimum: 1
+                        type: integer
+                      targetCPUPercent:
+                        default: 70
+                        description: "The load aimed at, in percent of the requested CPU, 1 to 100. Default: 70."
+                        format: int32
+                        maximum: 100
+                        minimum: 1
+                        type: integer
+                    required:
+                    - max
+                    - min
+                    type: object
+                  config:
+                    additionalProperties:
+                      maxLength: 1024
+                      x-kubernetes-int-or-string: true
+                    default: {}
+                    description: More settings by key, at most 128. Restart.
+                    maxProperties: 128
+                    type: object
+                  enabled:
+                    default: false
+                    description: "Whether there is one. Default: false. Live."
+                    type: boolean
+                  networkPolicyPeers:
+                    description: "Who may connect, as peers of a NetworkPolicy. Default: those of the listener `internal`. Live."
+                    items:
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    maxItems: 64
+                    type: array
+                  podTemplate:
+                    description: >-
+                      A partial PodTemplateSpec, merged last; the main container is called `proxy` or
+                      `gateway`. Restart.
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  replicas:
+                    default: 2
+                    description: "How many, 1 to 64. Default: 2. Live."
+                    format: int32
+                    maximum: 64
+                    minimum: 1
+                    type: integer
+                  resources:
+                    default: {}
+                    description: CPU and memory of each pod. Restart.
+                    properties:
+                      limits:
+                        additionalProperties:
+                          maxLength: 32
+                          x-kubernetes-preserve-unknown-fields: true
+                        description: What it may use at most.
+                        maxProperties: 64
+                        type: object
+                      requests:
+                        additionalProperties:
+                          maxLength: 32
+                          x-kubernetes-preserve-unknown-fields: true
+                        description: "What is set aside for it: amounts by resource, such as `cpu: 500m`."
+                        maxProperties: 64
+                        type: object
+                    type: object
+                  scheduling:
+                    default:
+                      antiAffinity: Preferred
+                      zoneSpread: Preferred
+                    description: Where they run. Restart.
+                    properties:
+                      affinity:
+                        description: Affinity of the pods, beside the above.
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                      antiAffinity:
+                        default: Preferred
+                        description: "Whether members of one group, or of the role, run on different nodes. Default: `Preferred`."
+                        enum:
+                        - Required
+                        - Preferred
+                        - Disabled
+                        type: string
+                      nodeSelector:
+                        additionalProperties:
+                          maxLength: 1024
+                          type: string
+                        description: Labels that a node must have.
+                        maxProperties: 64
+                        type: object
+                      priorityClassName:
+                        description: Priority class of the pods.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      runtimeClassName:
+                        description: Runtime class of the pods.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      schedulerName:
+                        description: Scheduler of the pods.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      tolerations:
+                        description: Tolerations of the pods.
+                        items:
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxItems: 64
+                        type: array
+                      topologySpreadConstraints:
+                        description: Topology spread constraints of the pods, beside the above.
+                        items:
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxItems: 64
+                        type: array
+                      zoneSpread:
+                        default: Preferred
+                        description: "Whether they run in different zones. Default: `Preferred`."
+                        enum:
+                        - Required
+                        - Preferred
+                        - Disabled
+                        type: string
+                      zones:
+                        description: "Zones: group g runs wholly in the one numbered g modulo their count. Needs `zoneSpread: Disabled`."
+                        items:
+                          maxLength: 63
+                          minLength: 1
+                          type: string
+                        maxItems: 64
+                        type: array
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .zones
+                      message: "needs zoneSpread Disabled: a group in one zone cannot be spread over zones"
+                      rule: "!has(self.zones) || self.zones.size() == 0 || self.zoneSpread == 'Disabled'"
+                  service:
+                    default: {}
+                    description: How they are reached.
+                    properties:
+                      annotations:
+                        additionalProperties:
+                          maxLength: 1024
+                          type: string
+                        description: Annotations of their service. Live.
+                        maxProperties: 64
+                        type: object
+                      type:
+                        default: ClusterIP
+                        description: "The type of their service. Default: `ClusterIP`. Live."
+                        enum:
+                        - ClusterIP
+                        - NodePort
+                        - LoadBalancer
+                        type: string
+                    type: object
+                type: object
               image:
                 default: {}
                 description: Where images come from.
@@ -1007,6 +1184,11 @@ spec:
                         type: string
                       controller:
                         description: The controller's image.
+                        maxLength: 512
+                        minLength: 1
+                        type: string
+                      gateway:
+                        description: The gateway's image.
                         maxLength: 512
                         minLength: 1
                         type: string
@@ -1491,7 +1673,7 @@ spec:
                       maxLength: 1024
                       x-kubernetes-int-or-string: true
                     default: {}
-                    description: More settings of the proxy by key, at most 128. Restart.
+                    description: More settings by key, at most 128. Restart.
                     maxProperties: 128
                     type: object
                   enabled:
@@ -1507,8 +1689,8 @@ spec:
                     type: array
                   podTemplate:
                     description: >-
-                      A partial PodTemplateSpec, merged last; the proxy's own container is called
-                      `proxy`. Restart.
+                      A partial PodTemplateSpec, merged last; the main container is called `proxy` or
+                      `gateway`. Restart.
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   replicas:
@@ -1520,7 +1702,7 @@ spec:
                     type: integer
                   resources:
                     default: {}
-                    description: CPU and memory of each proxy. Restart.
+                    description: CPU and memory of each pod. Restart.
                     properties:
                       limits:
                         additionalProperties:
@@ -1541,7 +1723,7 @@ spec:
                     default:
                       antiAffinity: Preferred
                       zoneSpread: Preferred
-                    description: Where proxies run. Restart.
+                    description: Where they run. Restart.
                     properties:
                       affinity:
                         description: Affinity of the pods, beside the above.
@@ -2095,6 +2277,10 @@ spec:
                   byListener: {}
                 description: Where clients connect.
                 properties:
+                  amqp:
+                    description: The gateway for AMQP; its TLS port if TLS is required.
+                    maxLength: 1024
+                    type: string
                   byListener:
                     additionalProperties:
                       items:
@@ -2110,6 +2296,10 @@ spec:
                     description: The console.
                     maxLength: 1024
                     type: string
+                  mqtt:
+                    description: The gateway for MQTT; its TLS port if TLS is required.
+                    maxLength: 1024
+                    type: string
                   nameServerIPs:
                     description: Name servers by address, joined by `;`.
                     maxLength: 1024
@@ -2122,6 +2312,20 @@ spec:
                     description: The proxy.
                     maxLength: 1024
                     type: string
+                type: object
+              gateway:
+                description: The gateways, if enabled.
+                properties:
+                  ready:
+                    default: 0
+                    description: How many are ready.
+                    format: int32
+                    type: integer
+                  replicas:
+                    default: 0
+                    description: How many there should be.
+                    format: int32
+                    type: integer
                 type: object
               lastFailover:
                 description: The last change of a master, in mode `Controller`.

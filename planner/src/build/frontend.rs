@@ -22,9 +22,9 @@ pub(super) const AMQP: [Port; 2] = [("tcp-amqp", 5672), ("tls-amqp", 5671)];
 const KEYS: [(&str, Port); 5] = [
     ("listenPort", GRPC),
     ("mqttPort", MQTT[0]),
-    ("mqttsPort", MQTT[1]),
+    ("mqttTlsPort", MQTT[1]),
     ("amqpPort", AMQP[0]),
-    ("amqpsPort", AMQP[1]),
+    ("amqpTlsPort", AMQP[1]),
 ];
 /// The phases of a stop, with their defaults: Services stop sending new connections, then open calls finish.
 const SHUTDOWN: [(&str, u64); 2] = [("shutdownDelayMillis", 5_000), ("shutdownTimeoutMillis", 30_000)];

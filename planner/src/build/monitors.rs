@@ -272,6 +272,40 @@ fn of_proxies(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>; 2] {
     ]
 }
 
+fn of_gateways(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>; 3] {
+    let metric = |name: &str, more: &str| {
+        format!("gantry_gateway_{name}{{namespace=\"{namespace}\",pod=~\"{pods}\"{more}}}")
+    };
+    let rate = |name, more| format!("sum by (pod) (rate({}[5m]))", metric(name, more));
+    let (failed, stored) = (rate("send_failures_total", ""), rate("messages_total", ",direction=\"in\""));
+    [
+        Alert {
+            name: "GantryNoGateway",
+            reason: "NoGateway",
+            severity: "critical",
+            after: "1m",
+            expression: format!("(sum({ready}) or vector(0)) == 0"),
+            summary: "no gateway is ready: MQTT and AMQP clients cannot connect",
+        },
+        Alert {
+            name: "GantryGatewaySendsFail",
+            reason: "GatewaySendsFail",
+            severity: "warning",
+            after: "10m",
+            expression: format!("{failed} > 0.05 * ({failed} + {stored})"),
+            summary: "{{ $labels.pod }} fails to store more than 5 percent of its messages",
+        },
+        Alert {
+            name: "GantryGatewayFull",
+            reason: "GatewayFull",
+            severity: "warning",
+            after: "5m",
+            expression: format!("{} > 0", rate("connections_refused_total", "")),
+            summary: "{{ $labels.pod }} has reached its limit and refuses connections",
+        },
+    ]
+}
+
 struct Alert<'a> {
     name: &'a str,
     /// Where the manual says what to do.

@@ -62,7 +62,13 @@ pub(crate) fn gaps(spec: &ClusterSpec) -> Option<Vec<String>> {
             listener.name
         )
     });
+    let allows_plain_passwords =
+        spec.gateway.config.get("allowPlainPasswords").is_some_and(|value| value == "true");
     let others = [
+        (
+            spec.gateway.enabled && tls.is_none() && !allows_plain_passwords,
+            "nobody can log in at the gateway, which takes passwords only over TLS: set spec.tls",
+        ),
         (
             tls.is_none_or(|tls| tls.internal == InternalTls::Disabled),
             "spec.tls.internal is Disabled: members accept plain text from each other",

@@ -360,14 +360,16 @@ metadata:
 ---
 apiVersion: v1
 data:
+  amqp: quickstart-gateway.default.svc:5672
   clusterName: DefaultCluster
   endpoints: quickstart-proxy.default.svc:8081
+  mqtt: quickstart-gateway.default.svc:1883
   namesrvAddr: quickstart-namesrv-0.default.svc:9876
   namesrvAddr.ips: 10.96.1.229:9876
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: e43439f9087e8b1c
+    gantry.rs/intent-hash: 5438984c73051dab
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: quickstart
@@ -518,6 +520,49 @@ spec:
     matchLabels:
       gantry.rs/cluster: quickstart
       gantry.rs/component: proxy
+  policyTypes:
+  - Ingress
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  annotations:
+    gantry.rs/intent-hash: d7ac7b345e53bff6
+  labels:
+    app.kubernetes.io/component: gateway
+    app.kubernetes.io/instance: quickstart
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: quickstart
+    gantry.rs/component: gateway
+  name: quickstart-gateway
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: quickstart
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ingress:
+  - ports:
+    - port: 1883
+      protocol: TCP
+    - port: 8883
+      protocol: TCP
+    - port: 5672
+      protocol: TCP
+    - port: 5671
+      protocol: TCP
+  - ports:
+    - port: 5557
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      gantry.rs/cluster: quickstart
+      gantry.rs/component: gateway
   policyTypes:
   - Ingress
 ---
@@ -1294,6 +1339,262 @@ spec:
       volumes:
       - configMap:
           name: quickstart-proxy-5af02e0d
+        name: static
+      - name: gantry-access
+        secret:
+          secretName: quickstart-access
+---
+apiVersion: v1
+data:
+  gateway.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    amqpPort=5672
+    amqpTlsPort=5671
+    bindAddress=0.0.0.0
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    logFormat=text
+    logLevel=info
+    mqttPort=1883
+    mqttTlsPort=8883
+    namesrvAddr=quickstart-namesrv-0.default.svc:9876
+    shutdownDelayMillis=5000
+    shutdownTimeoutMillis=30000
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-proxy.properties
+immutable: true
+kind: ConfigMap
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 125347ee915b0aaa
+  labels:
+    app.kubernetes.io/component: gateway
+    app.kubernetes.io/instance: quickstart
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: quickstart
+    gantry.rs/component: gateway
+  name: quickstart-gateway-bdbf7b0f
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: quickstart
+    uid: 11111111-2222-3333-4444-555555555555
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 96a500b64b272cb7
+  labels:
+    app.kubernetes.io/component: gateway
+    app.kubernetes.io/instance: quickstart
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: quickstart
+    gantry.rs/component: gateway
+  name: quickstart-gateway
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: quickstart
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ports:
+  - name: tcp-mqtt
+    port: 1883
+    protocol: TCP
+    targetPort: 1883
+  - name: tls-mqtt
+    port: 8883
+    protocol: TCP
+    targetPort: 8883
+  - name: tcp-amqp
+    port: 5672
+    protocol: TCP
+    targetPort: 5672
+  - name: tls-amqp
+    port: 5671
+    protocol: TCP
+    targetPort: 5671
+  publishNotReadyAddresses: false
+  selector:
+    gantry.rs/cluster: quickstart
+    gantry.rs/component: gateway
+  type: ClusterIP
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  annotations:
+    gantry.rs/intent-hash: decaf7063f6ea3a9
+  labels:
+    app.kubernetes.io/component: gateway
+    app.kubernetes.io/instance: quickstart
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: quickstart
+    gantry.rs/component: gateway
+  name: quickstart-gateway
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: quickstart
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  replicas: 1
+  revisionHistoryLimit: 2
+  selector:
+    matchLabels:
+      gantry.rs/cluster: quickstart
+      gantry.rs/component: gateway
+  strategy:
+    rollingUpdate:
+      maxSurge: 1
+      maxUnavailable: 0
+    type: RollingUpdate
+  template:
+    metadata:
+      annotations:
+        gantry.rs/template-hash: 14faf99180c76dab
+      labels:
+        app.kubernetes.io/component: gateway
+        app.kubernetes.io/instance: quickstart
+        app.kubernetes.io/managed-by: gantry-operator
+        app.kubernetes.io/name: gantry
+        app.kubernetes.io/version: "0.1.0"
+        gantry.rs/cluster: quickstart
+        gantry.rs/component: gateway
+    spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  gantry.rs/cluster: quickstart
+                  gantry.rs/component: gateway
+              topologyKey: kubernetes.io/hostname
+            weight: 100
+      automountServiceAccountToken: false
+      containers:
+      - args:
+        - run
+        - --config=/etc/gantry/static/gateway.properties
+        env:
+        - name: POD_NAME
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.name
+        - name: POD_NAMESPACE
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.namespace
+        - name: POD_UID
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.uid
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: status.podIP
+        - name: NODE_NAME
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: spec.nodeName
+        image: gantry-gateway:0.1.0
+        imagePullPolicy: IfNotPresent
+        livenessProbe:
+          failureThreshold: 3
+          httpGet:
+            path: /livez
+            port: health
+            scheme: HTTP
+          periodSeconds: 10
+          timeoutSeconds: 1
+        name: gateway
+        ports:
+        - containerPort: 1883
+          name: tcp-mqtt
+          protocol: TCP
+        - containerPort: 8883
+          name: tls-mqtt
+          protocol: TCP
+        - containerPort: 5672
+          name: tcp-amqp
+          protocol: TCP
+        - containerPort: 5671
+          name: tls-amqp
+          protocol: TCP
+        - containerPort: 5557
+          name: health
+          protocol: TCP
+        readinessProbe:
+          failureThreshold: 2
+          httpGet:
+            path: /readyz
+            port: health
+            scheme: HTTP
+          periodSeconds: 2
+          timeoutSeconds: 1
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        startupProbe:
+          failureThreshold: 30
+          httpGet:
+            path: /startupz
+            port: health
+            scheme: HTTP
+          periodSeconds: 2
+          timeoutSeconds: 1
+        volumeMounts:
+        - mountPath: /etc/gantry/static
+          name: static
+        - mountPath: /etc/gantry/access
+          name: gantry-access
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: quickstart
+      terminationGracePeriodSeconds: 45
+      topologySpreadConstraints:
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: quickstart
+            gantry.rs/component: gateway
+        maxSkew: 1
+        topologyKey: topology.kubernetes.io/zone
+        whenUnsatisfiable: ScheduleAnyway
+      volumes:
+      - configMap:
+          name: quickstart-gateway-bdbf7b0f
         name: static
       - name: gantry-access
         secret:

@@ -360,14 +360,16 @@ metadata:
 ---
 apiVersion: v1
 data:
+  amqp: mq-gateway.default.svc:5672
   clusterName: mq
   endpoints: mq-proxy.default.svc:8081
+  mqtt: mq-gateway.default.svc:1883
   namesrvAddr: mq-namesrv-0.default.svc:9876
   namesrvAddr.ips: 10.96.177.52:9876
 kind: ConfigMap
 metadata:
   annotations:
-    gantry.rs/intent-hash: 23149ce623f0d5df
+    gantry.rs/intent-hash: fd4744f6550ca392
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: mq
@@ -389,7 +391,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 9f896755272284c6
+    gantry.rs/intent-hash: d4c243886caf4946
   labels:
     app.kubernetes.io/component: namesrv
     app.kubernetes.io/instance: mq
@@ -434,6 +436,10 @@ spec:
     - podSelector:
         matchLabels:
           gantry.rs/cluster: mq
+          gantry.rs/component: gateway
+    - podSelector:
+        matchLabels:
+          gantry.rs/cluster: mq
           gantry.rs/component: console
     ports:
     - port: 9876
@@ -452,7 +458,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   annotations:
-    gantry.rs/intent-hash: 831e6869f8a06e23
+    gantry.rs/intent-hash: 85ae06a437251e4d
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: mq
@@ -492,6 +498,10 @@ spec:
         matchLabels:
           gantry.rs/cluster: mq
           gantry.rs/component: proxy
+    - podSelector:
+        matchLabels:
+          gantry.rs/cluster: mq
+          gantry.rs/component: gateway
     - podSelector:
         matchLabels:
           gantry.rs/cluster: mq
@@ -571,6 +581,52 @@ spec:
     matchLabels:
       gantry.rs/cluster: mq
       gantry.rs/component: proxy
+  policyTypes:
+  - Ingress
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 1ffcd03bfe818f5f
+  labels:
+    app.kubernetes.io/component: gateway
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: gateway
+  name: mq-gateway
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ingress:
+  - from:
+    - ipBlock:
+        cidr: 10.8.0.0/16
+    ports:
+    - port: 1883
+      protocol: TCP
+    - port: 8883
+      protocol: TCP
+    - port: 5672
+      protocol: TCP
+    - port: 5671
+      protocol: TCP
+  - ports:
+    - port: 5557
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      gantry.rs/cluster: mq
+      gantry.rs/component: gateway
   policyTypes:
   - Ingress
 ---
@@ -1464,6 +1520,292 @@ spec:
     name: mq-proxy
 ---
 apiVersion: v1
+data:
+  gateway.properties: |
+    aclFile=/etc/gantry/access/acl.properties
+    amqpPort=5672
+    amqpTlsPort=5671
+    bindAddress=0.0.0.0
+    healthPort=5557
+    innerUserFile=/etc/gantry/access/inner-users
+    logFormat=json
+    logLevel=info
+    mqttPort=1883
+    mqttTlsPort=8883
+    namesrvAddr=mq-namesrv-0.default.svc:9876
+    shutdownDelayMillis=5000
+    shutdownTimeoutMillis=30000
+    superUserFile=/etc/gantry/access/super-users
+    tls.config.file=/etc/gantry/access/tls-proxy.properties
+immutable: true
+kind: ConfigMap
+metadata:
+  annotations:
+    gantry.rs/intent-hash: acefec522706082d
+  labels:
+    app.kubernetes.io/component: gateway
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: gateway
+  name: mq-gateway-12e48673
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    gantry.rs/intent-hash: e877e608bab9fa32
+  labels:
+    app.kubernetes.io/component: gateway
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: gateway
+  name: mq-gateway
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ports:
+  - name: tcp-mqtt
+    port: 1883
+    protocol: TCP
+    targetPort: 1883
+  - name: tls-mqtt
+    port: 8883
+    protocol: TCP
+    targetPort: 8883
+  - name: tcp-amqp
+    port: 5672
+    protocol: TCP
+    targetPort: 5672
+  - name: tls-amqp
+    port: 5671
+    protocol: TCP
+    targetPort: 5671
+  publishNotReadyAddresses: false
+  selector:
+    gantry.rs/cluster: mq
+    gantry.rs/component: gateway
+  type: ClusterIP
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 8e518180354f3f0a
+  labels:
+    app.kubernetes.io/component: gateway
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: gateway
+  name: mq-gateway
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      gantry.rs/cluster: mq
+      gantry.rs/component: gateway
+  unhealthyPodEvictionPolicy: AlwaysAllow
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  annotations:
+    gantry.rs/intent-hash: 85a4d08781d92feb
+  labels:
+    app.kubernetes.io/component: gateway
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: gantry-operator
+    app.kubernetes.io/name: gantry
+    app.kubernetes.io/version: "0.1.0"
+    gantry.rs/cluster: mq
+    gantry.rs/component: gateway
+  name: mq-gateway
+  namespace: default
+  ownerReferences:
+  - apiVersion: gantry.rs/v1alpha1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RocketMQCluster
+    name: mq
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  replicas: 2
+  revisionHistoryLimit: 2
+  selector:
+    matchLabels:
+      gantry.rs/cluster: mq
+      gantry.rs/component: gateway
+  strategy:
+    rollingUpdate:
+      maxSurge: 1
+      maxUnavailable: 0
+    type: RollingUpdate
+  template:
+    metadata:
+      annotations:
+        gantry.rs/template-hash: 432b905f988ec4d8
+      labels:
+        app.kubernetes.io/component: gateway
+        app.kubernetes.io/instance: mq
+        app.kubernetes.io/managed-by: gantry-operator
+        app.kubernetes.io/name: gantry
+        app.kubernetes.io/version: "0.1.0"
+        gantry.rs/cluster: mq
+        gantry.rs/component: gateway
+    spec:
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  gantry.rs/cluster: mq
+                  gantry.rs/component: gateway
+              topologyKey: kubernetes.io/hostname
+            weight: 100
+      automountServiceAccountToken: false
+      containers:
+      - args:
+        - run
+        - --config=/etc/gantry/static/gateway.properties
+        env:
+        - name: POD_NAME
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.name
+        - name: POD_NAMESPACE
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.namespace
+        - name: POD_UID
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: metadata.uid
+        - name: POD_IP
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: status.podIP
+        - name: NODE_NAME
+          valueFrom:
+            fieldRef:
+              apiVersion: v1
+              fieldPath: spec.nodeName
+        image: gantry-gateway:0.1.0
+        imagePullPolicy: IfNotPresent
+        livenessProbe:
+          failureThreshold: 3
+          httpGet:
+            path: /livez
+            port: health
+            scheme: HTTP
+          periodSeconds: 10
+          timeoutSeconds: 1
+        name: gateway
+        ports:
+        - containerPort: 1883
+          name: tcp-mqtt
+          protocol: TCP
+        - containerPort: 8883
+          name: tls-mqtt
+          protocol: TCP
+        - containerPort: 5672
+          name: tcp-amqp
+          protocol: TCP
+        - containerPort: 5671
+          name: tls-amqp
+          protocol: TCP
+        - containerPort: 5557
+          name: health
+          protocol: TCP
+        readinessProbe:
+          failureThreshold: 2
+          httpGet:
+            path: /readyz
+            port: health
+            scheme: HTTP
+          periodSeconds: 2
+          timeoutSeconds: 1
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        startupProbe:
+          failureThreshold: 30
+          httpGet:
+            path: /startupz
+            port: health
+            scheme: HTTP
+          periodSeconds: 2
+          timeoutSeconds: 1
+        volumeMounts:
+        - mountPath: /etc/gantry/static
+          name: static
+        - mountPath: /etc/gantry/access
+          name: gantry-access
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: mq
+      terminationGracePeriodSeconds: 45
+      topologySpreadConstraints:
+      - labelSelector:
+          matchLabels:
+            gantry.rs/cluster: mq
+            gantry.rs/component: gateway
+        maxSkew: 1
+        topologyKey: topology.kubernetes.io/zone
+        whenUnsatisfiable: ScheduleAnyway
+      volumes:
+      - configMap:
+          name: mq-gateway-12e48673
+        name: static
+      - name: gantry-access
+        secret:
+          secretName: mq-access
+---
+apiVersion: v1
 kind: Secret
 metadata:
   annotations:
@@ -1525,7 +1867,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   annotations:
-    gantry.rs/intent-hash: 475a6caed4f33bbc
+    gantry.rs/intent-hash: b85e70c398d8192a
   labels:
     app.kubernetes.io/component: console
     app.kubernetes.io/instance: mq
@@ -1558,7 +1900,7 @@ spec:
   template:
     metadata:
       annotations:
-        gantry.rs/template-hash: 2d92a11fb27c8cb3
+        gantry.rs/template-hash: 5c669b60d2df2c6d
       labels:
         app.kubernetes.io/component: console
         app.kubernetes.io/instance: mq
@@ -1691,6 +2033,16 @@ spec:
         name: documents
       - name: gantry-access
         secret:
+          items:
+          - key: tls-proxy.properties
+            path: tls-proxy.properties
+          - key: member.crt
+            path: member.crt
+          - key: member.key
+            path: member.key
+          - key: member-ca.crt
+            path: member-ca.crt
+          optional: true
           secretName: mq-access
       - name: login
         secret:
@@ -1703,7 +2055,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: cc34638ad07c10c0
+    gantry.rs/intent-hash: 24a82a823c93146f
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: mq
@@ -1853,6 +2205,41 @@ spec:
         (rate(gantry_proxy_requests_total{namespace="default",pod=~"mq-proxy-[a-z0-9]+-[a-z0-9]{5}",code=~"42900|5...."}[5m])) > 0.05 * sum by (pod)
         (rate(gantry_proxy_requests_total{namespace="default",pod=~"mq-proxy-[a-z0-9]+-[a-z0-9]{5}"}[5m]))
       for: 10m
+      labels:
+        severity: warning
+    - alert: GantryNoGateway
+      annotations:
+        description: "`gantry explain mq` says why the pods do not run. A new gateway is ready once a name server has answered it."
+        runbook: docs/troubleshooting.md#nogateway
+        summary: "no gateway is ready: MQTT and AMQP clients cannot connect"
+      expr: >-
+        (sum(kube_pod_status_ready{namespace="default",pod=~"mq-gateway-[a-z0-9]+-[a-z0-9]{5}",condition="true"}) or vector(0)) == 0
+      for: 1m
+      labels:
+        severity: critical
+    - alert: GantryGatewaySendsFail
+      annotations:
+        description: Check the brokers with `gantry status mq`, and that the topics are writable.
+        runbook: docs/troubleshooting.md#gatewaysendsfail
+        summary: "{{ $labels.pod }} fails to store more than 5 percent of its messages"
+      expr: >-
+        sum by (pod)
+        (rate(gantry_gateway_send_failures_total{namespace="default",pod=~"mq-gateway-[a-z0-9]+-[a-z0-9]{5}"}[5m])) > 0.05 * (sum by (pod)
+        (rate(gantry_gateway_send_failures_total{namespace="default",pod=~"mq-gateway-[a-z0-9]+-[a-z0-9]{5}"}[5m])) + sum by (pod) (rate(gantry_gateway_messages_total{namespace="default",pod=~"mq-gateway-[a-z0-9]+-[a-z0-9]{5}",direction="in"}[5m])))
+      for: 10m
+      labels:
+        severity: warning
+    - alert: GantryGatewayFull
+      annotations:
+        description: >-
+          Add gateways, or raise `maxConnections` in `gateway.config`. Clients that are
+          connected stay where they are.
+        runbook: docs/troubleshooting.md#gatewayfull
+        summary: "{{ $labels.pod }} has reached its limit and refuses connections"
+      expr: >-
+        sum by (pod)
+        (rate(gantry_gateway_connections_refused_total{namespace="default",pod=~"mq-gateway-[a-z0-9]+-[a-z0-9]{5}"}[5m])) > 0
+      for: 5m
       labels:
         severity: warning
 ---

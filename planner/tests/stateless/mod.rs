@@ -139,3 +139,14 @@ fn the_console_mounts_neither_users_nor_the_servers_key() {
     );
     assert_eq!(keys, ["tls-proxy.properties", "member.crt", "member.key", "member-ca.crt"]);
 }
+
+#[test]
+fn a_gateway_at_which_nobody_can_log_in_is_reported() {
+    let acl = ("acl", json!({ "enabled": true, "superUserSecretRef": { "name": "admin" } }));
+    for allowed in [false, true] {
+        let gateway =
+            ("gateway", json!({ "enabled": true, "config": { "allowPlainPasswords": allowed.to_string() } }));
+        let said = json!(running(&[acl.clone(), gateway]).cluster.status.conditions).to_string();
+        assert_eq!(said.contains("nobody can log in at the gateway"), !allowed, "{said}");
+    }
+}
