@@ -100,7 +100,7 @@ fn a_gateway_replaces_the_ports_that_are_taken_and_status_says_where_it_is() {
     let run = |command| gantry().args([command, "-n", &place.name_server()]).output().unwrap();
     let started = std::time::Instant::now();
     while !run("status").stderr.starts_with(expected.as_bytes())
-        || !run("explain").stdout.starts_with(b"dev ")
+        || !run("explain").stdout.starts_with(b"dev: it is ready")
     {
         assert!(started.elapsed() < DEADLINE, "{:?}", ["status", "explain"].map(run));
         std::thread::sleep(std::time::Duration::from_millis(200));
