@@ -97,10 +97,10 @@ impl Store {
             // From here on there is no way back. Nobody finds any more what goes, and who reads it already reads again.
             self.end_with(|segments| segments.retain(|s| s.base <= place.segment.base), to);
             self.cuts.fetch_add(1, Ordering::AcqRel);
+            *spare = None;
             moved = if place.segment.base == tail.segment.base && !undone {
                 self.cut_last(&place, &mut tail).inspect_err(stop)?
             } else {
-                *spare = None;
                 self.cut_through(&place, &mut tail).inspect_err(stop)?
             };
         }
@@ -178,6 +178,8 @@ impl Store {
         tail.go_on_at(Tail::new(segment.clone(), *to, *last_time, tail.keys.clone()));
         segment.set_last_store_time(*last_time);
         segment.forget_synced();
+        // A file that is being cut is short for a moment. With the spare behind it, a start would find a gap.
+        self.remove_segments_behind(segment.base)?;
         torn::cut(segment, *to)?;
         Ok(moved)
     }
@@ -201,6 +203,10 @@ impl Store {
             self.disk.remove(&sealed::path(&self.index_dir, later))?;
         }
         self.sync_dir(&self.index_dir)?;
+        self.remove_segments_behind(base)
+    }
+
+    fn remove_segments_behind(&self, base: u64) -> io::Result<()> {
         let mut bases: Vec<u64> =
             self.disk.list(&self.log_dir)?.iter().filter_map(|n| segment::base_of(n)).collect();
         bases.sort_unstable();

@@ -336,3 +336,45 @@ fn a_file_made_ahead_of_what_was_cut_is_no_hole() {
     drop(store);
     assert_eq!(all_numbers(&open(&disk)).len(), 130);
 }
+
+/// Asserts what is wrong for now: index files that are written anew leave out deleted topics, and a cut that undoes the
+/// deletion trusts them. The records are in the log; a start without index files finds them.
+#[test]
+fn known_defect_an_undone_deletion_misses_messages_whose_index_was_rewritten_meanwhile() {
+    let disk = MemoryDisk::new(1 << 30);
+    let store = open(&disk);
+    fill(&store, 0..1);
+    let early = store.written();
+    fill(&store, 1..40);
+    let to = store.written();
+    fill(&store, 40..41);
+    store.delete_topic("T").unwrap();
+    store.drop_topic_at("Other", early).unwrap();
+    store.close();
+    drop(store);
+    let store = open(&disk);
+    store.cut(to).unwrap();
+    assert!(!numbers(&store, "T", 0).contains(&0), "mended: expect all of 0..40 here");
+    drop(store);
+    let index = Path::new("/s/index");
+    disk.list(index).unwrap().iter().for_each(|name| disk.remove(&index.join(name)).unwrap());
+    assert_eq!(numbers(&open(&disk), "T", 0), Vec::from_iter(0..40));
+}
+
+#[test]
+fn a_kill_in_a_cut_leaves_no_gap_before_a_segment_that_was_made_ahead() {
+    for changes in 0..8 {
+        let disk = FaultyDisk::new(Arc::new(MemoryDisk::new(1 << 30)));
+        let store = open(&disk);
+        fill(&store, 0..2);
+        let to = store.written();
+        fill(&store, 2..4);
+        let spare = format!("/s/commitlog/{SEGMENT:020}");
+        disk.open(Path::new(&spare), Create::Fresh).unwrap().allocate(SEGMENT).unwrap();
+        disk.die_after(changes);
+        let _ = store.cut(to);
+        drop(store);
+        disk.heal();
+        assert!(numbers(&open(&disk), "T", 0).starts_with(&[0, 1]), "after {changes} changes");
+    }
+}
