@@ -32,6 +32,7 @@ pub enum FieldValue<'a> {
 
 impl<'a> FieldValue<'a> {
     /// Returns the text; `None` if it is not UTF-8.
+    #[inline]
     pub fn text(self) -> Option<Cow<'a, str>> {
         match self {
             FieldValue::Text(text) => Some(text),
@@ -53,8 +54,16 @@ impl<'a> FieldValue<'a> {
     }
 
     /// Returns the number it states in decimal digits; `None` if it does not, or if that is too large.
+    #[inline(always)]
     pub fn int(&self) -> Option<i64> {
-        let bytes = self.bytes();
+        match self.bytes() {
+            // Most numbers of a send.
+            [digit @ b'0'..=b'9'] => Some(i64::from(digit - b'0')),
+            bytes => Self::parse_int(bytes),
+        }
+    }
+
+    fn parse_int(bytes: &[u8]) -> Option<i64> {
         let (negative, digits) = match bytes {
             [b'-', digits @ ..] => (true, digits),
             [b'+', digits @ ..] => (false, digits),
@@ -78,6 +87,7 @@ impl<'a> FieldValue<'a> {
 
     /// Says whether it is `true`, in any case of letters, as in Java; or `1`, as older clients for C++ write it. Java takes
     /// that for false, and stores their batches as one message that nobody can read.
+    #[inline]
     pub fn is_true(&self) -> bool {
         self.bytes() == b"1" || self.bytes().eq_ignore_ascii_case(b"true")
     }

@@ -122,7 +122,10 @@ impl<'a> NewRecord<'a> {
         out.reserve(total);
         out.extend_from_slice(&head.bytes[..head.len]);
         out.extend_from_slice(self.body);
-        out.extend_from_slice(&(self.topic.len() as u16).to_be_bytes()[2 - topic_len..]);
+        if long_topic {
+            out.push((self.topic.len() >> 8) as u8);
+        }
+        out.push(self.topic.len() as u8);
         out.extend_from_slice(self.topic.as_bytes());
         out.extend_from_slice(&(properties_len as u16).to_be_bytes());
         out.extend_from_slice(self.properties.as_bytes());
@@ -148,6 +151,7 @@ impl Head {
         self.len += N;
     }
 
+    #[inline(always)]
     fn put_host(&mut self, host: SocketAddr) {
         match host.ip() {
             IpAddr::V4(ip) => self.put(ip.octets()),
@@ -383,26 +387,31 @@ pub fn push_offset_msg_id(out: &mut String, store_host: SocketAddr, physical_off
 
 /// Returns the digits of [`offset_msg_id`] and how many there are, without memory of their own.
 pub fn offset_msg_id_digits(store_host: SocketAddr, physical_offset: i64) -> ([u8; 56], usize) {
-    const DIGITS: &[u8; 16] = b"0123456789ABCDEF";
-    let mut bytes = [0; 28];
-    let ip = match store_host.ip() {
-        IpAddr::V4(ip) => {
-            bytes[..4].copy_from_slice(&ip.octets());
-            4
-        }
-        IpAddr::V6(ip) => {
-            bytes[..16].copy_from_slice(&ip.octets());
-            16
-        }
-    };
-    bytes[ip..ip + 4].copy_from_slice(&(store_host.port() as u32).to_be_bytes());
-    bytes[ip + 4..ip + 12].copy_from_slice(&physical_offset.to_be_bytes());
     let mut text = [0; 56];
-    for (pair, b) in text.chunks_exact_mut(2).zip(&bytes[..ip + 12]) {
-        pair[0] = DIGITS[(b >> 4) as usize];
-        pair[1] = DIGITS[(b & 15) as usize];
+    let ip = match store_host.ip() {
+        IpAddr::V4(ip) => put_hex(&mut text, ip.octets()),
+        IpAddr::V6(ip) => put_hex(&mut text, ip.octets()),
+    };
+    put_hex(&mut text[ip..], u32::from(store_host.port()).to_be_bytes());
+    put_hex(&mut text[ip + 8..], physical_offset.to_be_bytes());
+    (text, ip + 24)
+}
+
+/// Writes two digits for each byte; returns how many that are.
+#[inline(always)]
+fn put_hex<const N: usize>(text: &mut [u8], bytes: [u8; N]) -> usize {
+    static PAIRS: [[u8; 2]; 256] = {
+        let (digits, mut pairs, mut byte) = (b"0123456789ABCDEF", [[0; 2]; 256], 0);
+        while byte < 256 {
+            pairs[byte] = [digits[byte >> 4], digits[byte & 15]];
+            byte += 1;
+        }
+        pairs
+    };
+    for (pair, byte) in text[..2 * N].chunks_exact_mut(2).zip(bytes) {
+        pair.copy_from_slice(&PAIRS[usize::from(byte)]);
     }
-    (text, 2 * (ip + 12))
+    2 * N
 }
 
 /// Reads [`offset_msg_id`]: the broker's address and the physical offset; `None` for any other text, and for most unique keys,

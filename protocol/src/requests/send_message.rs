@@ -42,31 +42,38 @@ impl<'a> SendMessage<'a> {
     /// Reads the header of a send of the given code. V2 keys are single letters; clients in other languages put
     /// either spelling into either code, so both are accepted.
     pub fn decode(code: RequestCode, ext: &ExtFields<'a>) -> Result<Self, MissingField> {
-        let mut s = Slots::default();
-        match ext {
-            // A loop of its own, in which it is known what values are: sends come this way by the million.
-            ExtFields::Binary(_) => {
-                ext.binary_entries().for_each(|(key, value)| s.set(key, FieldValue::Bytes(value)));
-            }
-            _ => ext.visit_raw(|key, value| s.set(key, value)),
+        // A loop of its own, in which it is known what values are: sends come this way by the million.
+        if let ExtFields::Binary(_) = ext {
+            let mut slots = [None; FIELDS + 1];
+            ext.binary_entries().for_each(|(key, value)| slots[slot_of(key)] = Some(value));
+            return Self::of_fields(code, |letter| slots[slot_of(&[letter])].map(FieldValue::Bytes));
         }
-        let batch = s.batch || code == RequestCode::SEND_BATCH_MESSAGE;
+        let mut slots = [const { None }; FIELDS + 1];
+        ext.visit_raw(|key, value| slots[slot_of(key)] = Some(value));
+        Self::of_fields(code, |letter| slots[slot_of(&[letter])].take())
+    }
+
+    /// `field` gives the value of a V2 letter.
+    #[inline(always)]
+    fn of_fields(
+        code: RequestCode,
+        mut field: impl FnMut(u8) -> Option<FieldValue<'a>>,
+    ) -> Result<Self, MissingField> {
         Ok(SendMessage {
-            producer_group: s.producer_group.ok_or(MissingField("producerGroup"))?,
-            topic: s.topic.ok_or(MissingField("topic"))?,
-            default_topic: s.default_topic.ok_or(MissingField("defaultTopic"))?,
-            default_topic_queue_nums: s
-                .default_topic_queue_nums
-                .ok_or(MissingField("defaultTopicQueueNums"))?,
-            queue_id: s.queue_id.ok_or(MissingField("queueId"))?,
-            sys_flag: s.sys_flag.ok_or(MissingField("sysFlag"))?,
-            born_timestamp: s.born_timestamp.ok_or(MissingField("bornTimestamp"))?,
-            flag: s.flag.ok_or(MissingField("flag"))?,
-            properties: s.properties.unwrap_or_default(),
-            reconsume_times: s.reconsume_times,
-            unit_mode: s.unit_mode,
-            max_reconsume_times: s.max_reconsume_times,
-            batch,
+            producer_group: field(b'a').ok_or(MissingField("producerGroup"))?,
+            topic: field(b'b').and_then(FieldValue::text).ok_or(MissingField("topic"))?,
+            default_topic: field(b'c').ok_or(MissingField("defaultTopic"))?,
+            default_topic_queue_nums: number(field(b'd')).ok_or(MissingField("defaultTopicQueueNums"))?,
+            queue_id: number(field(b'e')).ok_or(MissingField("queueId"))?,
+            sys_flag: number(field(b'f')).ok_or(MissingField("sysFlag"))?,
+            born_timestamp: number(field(b'g')).ok_or(MissingField("bornTimestamp"))?,
+            flag: number(field(b'h')).ok_or(MissingField("flag"))?,
+            properties: field(b'i').and_then(FieldValue::text).unwrap_or_default(),
+            reconsume_times: number(field(b'j')).unwrap_or(0),
+            unit_mode: field(b'k').is_some_and(|value| value.is_true()),
+            max_reconsume_times: number(field(b'l')),
+            batch: field(b'm').is_some_and(|value| value.is_true())
+                || code == RequestCode::SEND_BATCH_MESSAGE,
         })
     }
 }
@@ -92,53 +99,27 @@ impl EncodeExt for SendMessage<'_> {
     }
 }
 
-#[derive(Default)]
-struct Slots<'a> {
-    producer_group: Option<FieldValue<'a>>,
-    topic: Option<Cow<'a, str>>,
-    default_topic: Option<FieldValue<'a>>,
-    default_topic_queue_nums: Option<i32>,
-    queue_id: Option<i32>,
-    sys_flag: Option<i32>,
-    born_timestamp: Option<i64>,
-    flag: Option<i32>,
-    properties: Option<Cow<'a, str>>,
-    reconsume_times: i32,
-    unit_mode: bool,
-    max_reconsume_times: Option<i32>,
-    batch: bool,
+/// Fields of a send, `a` to `m`.
+const FIELDS: usize = 13;
+
+/// Returns the position of a field in either spelling; [`FIELDS`] for what is not a field of a send.
+#[inline(always)]
+fn slot_of(key: &[u8]) -> usize {
+    let letter = match key {
+        [letter] => *letter,
+        name => letter_of(name),
+    };
+    usize::from(letter.wrapping_sub(b'a')).min(FIELDS)
 }
 
-impl<'a> Slots<'a> {
-    #[inline(always)]
-    fn set(&mut self, key: &[u8], value: FieldValue<'a>) {
-        let letter = match key {
-            [letter] => *letter,
-            name => letter_of(name),
-        };
-        let int = |value: &FieldValue<'a>| value.int().and_then(|n| i32::try_from(n).ok());
-        match letter {
-            b'a' => self.producer_group = Some(value),
-            b'b' => self.topic = value.text(),
-            b'c' => self.default_topic = Some(value),
-            b'd' => self.default_topic_queue_nums = int(&value),
-            b'e' => self.queue_id = int(&value),
-            b'f' => self.sys_flag = int(&value),
-            b'g' => self.born_timestamp = value.int(),
-            b'h' => self.flag = int(&value),
-            b'i' => self.properties = value.text(),
-            b'j' => self.reconsume_times = int(&value).unwrap_or(0),
-            b'k' => self.unit_mode = value.is_true(),
-            b'l' => self.max_reconsume_times = int(&value),
-            b'm' => self.batch = value.is_true(),
-            _ => {}
-        }
-    }
+#[inline(always)]
+fn number<N: TryFrom<i64>>(value: Option<FieldValue<'_>>) -> Option<N> {
+    value?.int()?.try_into().ok()
 }
 
 /// Returns the V2 letter of a V1 name; 0 for a name that is not a field of a send.
 fn letter_of(name: &[u8]) -> u8 {
-    const NAMES: [&[u8]; 13] = [
+    const NAMES: [&[u8]; FIELDS] = [
         b"producerGroup",
         b"topic",
         b"defaultTopic",
