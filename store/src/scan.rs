@@ -18,8 +18,8 @@ pub(crate) struct ScanEnd {
     pub reason: &'static str,
 }
 
-/// Bytes read at once, unless a record is larger.
-const WINDOW: usize = 4 << 20;
+/// Bytes read at once, unless a record is larger: few enough to stay in the processor's cache.
+const WINDOW: usize = 256 << 10;
 
 /// Visits the intact records of a segment from a physical offset on. Any size that fits the segment is possible: the
 /// limit of today's configuration says nothing about what was stored under yesterday's.

@@ -436,7 +436,11 @@ impl Active {
                 self.pieces.push(piece);
             }
             // The first piece grows from small: most queues of a segment hold little.
-            None => self.pieces.push(vec![compact]),
+            None => {
+                let mut piece = Vec::with_capacity(4);
+                piece.push(compact);
+                self.pieces = vec![piece];
+            }
         }
     }
 

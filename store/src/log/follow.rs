@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use protocol::message::{self, BLANK_HEAD, Decoded};
+use protocol::message::{BLANK_HEAD, Record};
 use tracing::warn;
 
 use super::tail::{AbortOnPanic, AppendError, Tail, write_error};
@@ -91,7 +91,7 @@ impl Store {
         let _guard = AbortOnPanic;
         for run in runs {
             if !run.records.is_empty() {
-                self.write_records(tail, &bytes[run.records], visible)?;
+                self.write_records(tail, &bytes[run.bytes], &run.records, visible)?;
             }
             if let Some(blank) = run.blank {
                 self.go_on(tail, &bytes[blank])?;
@@ -105,6 +105,7 @@ impl Store {
         &self,
         tail: &mut Tail,
         bytes: &[u8],
+        records: &[Record<'_>],
         visible: &mut Vec<(Arc<Queue>, i64)>,
     ) -> Result<(), AppendError> {
         tail.repair()?;
@@ -117,12 +118,17 @@ impl Store {
         self.cache.write().append(begin, bytes);
         // Before the entries: whoever sees one can read its record.
         self.written.store(end, Ordering::Release);
-        let (mut rest, mut repeated) = (bytes, (0, None));
-        while let Decoded::Record(record) = message::decode(rest, rest.len()) {
-            match index_record(&record, &segment, &self.dropped, &self.queues, &tail.keys) {
+        let mut repeated = (0, None);
+        visible.reserve(records.len());
+        for record in records {
+            match index_record(record, &segment, &self.dropped, &self.queues, &tail.keys) {
                 Indexed::Entry(queue, tags_code) => {
                     if let Some(unconfirmed) = &mut tail.unconfirmed {
-                        unconfirmed.push(end - (rest.len() - record.total_size) as u64, &queue, tags_code);
+                        unconfirmed.push(
+                            record.physical_offset as u64 + record.total_size as u64,
+                            &queue,
+                            tags_code,
+                        );
                     }
                     visible.push((queue, tags_code));
                 }
@@ -131,7 +137,6 @@ impl Store {
             }
             segment.set_last_store_time(record.store_timestamp);
             tail.last_time = tail.last_time.max(record.store_timestamp);
-            rest = &rest[record.total_size..];
         }
         if let (n, Some(last)) = repeated {
             // Once for all of them: a master that lost count of a queue would fill the log with this.
@@ -143,9 +148,10 @@ impl Store {
 }
 
 /// What goes into one segment: positions in the bytes that came.
-#[derive(Debug, PartialEq, Eq)]
-struct Run {
-    records: Range<usize>,
+struct Run<'a> {
+    bytes: Range<usize>,
+    /// What stands there.
+    records: Vec<Record<'a>>,
     /// What ends the segment.
     blank: Option<Range<usize>>,
 }
@@ -156,8 +162,8 @@ fn plan_runs(
     bytes: &[u8],
     mut segment_end: u64,
     segment_bytes: u64,
-) -> Result<Vec<Run>, AppendLogError> {
-    let mut runs = Vec::new();
+) -> Result<Vec<Run<'_>>, AppendLogError> {
+    let (mut runs, mut records) = (Vec::new(), Vec::new());
     let (mut begin, mut used) = (0, 0);
     while used < bytes.len() {
         let here = at + used as u64;
@@ -167,13 +173,17 @@ fn plan_runs(
             Item::Record(r) if here + (r.total_size + BLANK_HEAD) as u64 > segment_end => {
                 return Err(other_size);
             }
-            Item::Record(r) => used += r.total_size,
+            Item::Record(r) => {
+                used += r.total_size;
+                records.push(r);
+            }
             Item::Blank(size) if size > bytes.len() - used => {
                 return Err(AppendLogError::Malformed { at: here, why: "blank cut short" });
             }
             Item::Blank(size) if here + size as u64 != segment_end => return Err(other_size),
             Item::Blank(size) => {
-                runs.push(Run { records: begin..used, blank: Some(used..used + size) });
+                let records = std::mem::take(&mut records);
+                runs.push(Run { bytes: begin..used, records, blank: Some(used..used + size) });
                 used += size;
                 begin = used;
                 segment_end += segment_bytes;
@@ -185,7 +195,7 @@ fn plan_runs(
         }
     }
     if begin < used {
-        runs.push(Run { records: begin..used, blank: None });
+        runs.push(Run { bytes: begin..used, records, blank: None });
     }
     Ok(runs)
 }

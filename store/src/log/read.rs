@@ -39,6 +39,8 @@ pub enum ReadError {
 
 /// Neighbours closer than this are read together.
 const MERGE_GAP: u64 = 64 * 1024;
+/// The same for a read from the page cache, where copying more than this costs more than another call.
+const MERGE_GAP_CACHED: u64 = 4 * 1024;
 /// A merged read is at most this long.
 const MERGE_MAX: u64 = 1 << 20;
 
@@ -52,6 +54,9 @@ impl Store {
     /// See [`ReadError`]; `WouldBlock` only when `wait` is false.
     pub fn read_entries(&self, entries: &[Entry], wait: bool, out: &mut Vec<u8>) -> Result<(), ReadError> {
         let begin = out.len();
+        let bytes: u64 = entries.iter().map(|e| u64::from(e.size)).sum();
+        // Bounded, because sizes are not checked yet.
+        out.reserve(bytes.min(MERGE_MAX) as usize);
         let result = if wait { self.read_merged(entries, out) } else { self.read_each(entries, out) };
         if result.is_err() {
             out.truncate(begin);
@@ -60,15 +65,12 @@ impl Store {
     }
 
     fn read_each(&self, entries: &[Entry], out: &mut Vec<u8>) -> Result<(), ReadError> {
-        let mut rest = entries;
-        loop {
+        let (mut rest, mut span) = (entries, Vec::new());
+        while !rest.is_empty() {
             rest = self.read_cached(rest, out)?;
-            let [missed, behind @ ..] = rest else { return Ok(()) };
-            let begin = out.len();
-            self.read_file(missed.physical, missed.size as usize, false, out)?;
-            check_entry(missed, &out[begin..])?;
-            rest = behind;
+            rest = self.read_neighbours(rest, false, &mut span, out)?;
         }
+        Ok(())
     }
 
     /// Takes what is in memory; returns the entries from the first that is not. Appends wait meanwhile, so nothing
@@ -84,34 +86,46 @@ impl Store {
     }
 
     fn read_merged(&self, entries: &[Entry], out: &mut Vec<u8>) -> Result<(), ReadError> {
-        let mut rest = entries;
-        let mut span = Vec::new();
-        while let [first, ..] = rest {
-            let segment = self.segment_of(first.physical)?;
-            let mut end = first.physical + first.size as u64;
-            let near = |e: &&Entry, end: &mut u64| {
-                let e_end = e.physical.saturating_add(e.size as u64);
-                let ok = e.physical >= *end
-                    && e.physical - *end <= MERGE_GAP
-                    && e_end - first.physical <= MERGE_MAX
-                    && e_end <= segment.end();
-                if ok {
-                    *end = e_end;
-                }
-                ok
-            };
-            let n = 1 + rest[1..].iter().take_while(|e| near(e, &mut end)).count();
-            span.clear();
-            self.read_file(first.physical, (end - first.physical) as usize, true, &mut span)?;
-            for e in &rest[..n] {
-                let at = (e.physical - first.physical) as usize;
-                let record = &span[at..at + e.size as usize];
-                check_entry(e, record)?;
-                out.extend_from_slice(record);
-            }
-            rest = &rest[n..];
+        let (mut rest, mut span) = (entries, Vec::new());
+        while !rest.is_empty() {
+            rest = self.read_neighbours(rest, true, &mut span, out)?;
         }
         Ok(())
+    }
+
+    /// Takes the first record and those close behind it with one read into `span`; returns the other entries.
+    fn read_neighbours<'e>(
+        &self,
+        rest: &'e [Entry],
+        wait: bool,
+        span: &mut Vec<u8>,
+        out: &mut Vec<u8>,
+    ) -> Result<&'e [Entry], ReadError> {
+        let [first, ..] = rest else { return Ok(rest) };
+        let gap = if wait { MERGE_GAP } else { MERGE_GAP_CACHED };
+        let segment = self.segment_of(first.physical)?;
+        let mut end = first.physical + first.size as u64;
+        let near = |e: &&Entry, end: &mut u64| {
+            let e_end = e.physical.saturating_add(e.size as u64);
+            let ok = e.physical >= *end
+                && e.physical - *end <= gap
+                && e_end - first.physical <= MERGE_MAX
+                && e_end <= segment.end();
+            if ok {
+                *end = e_end;
+            }
+            ok
+        };
+        let n = 1 + rest[1..].iter().take_while(|e| near(e, &mut end)).count();
+        span.clear();
+        self.read_file(first.physical, (end - first.physical) as usize, wait, span)?;
+        for e in &rest[..n] {
+            let at = (e.physical - first.physical) as usize;
+            let record = &span[at..at + e.size as usize];
+            check_entry(e, record)?;
+            out.extend_from_slice(record);
+        }
+        Ok(&rest[n..])
     }
 
     fn segment_of(&self, at: u64) -> Result<Arc<Segment>, ReadError> {

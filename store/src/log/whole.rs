@@ -1,4 +1,4 @@
-//! Whole records in a stream of log bytes that is cut anywhere. Pure; positions and checksums are the append's matter.
+//! Whole records in a stream of log bytes that is cut anywhere. Pure; fields and checksums are the append's matter.
 
 use protocol::message::{self, BLANK_HEAD, Decoded};
 
@@ -34,7 +34,8 @@ pub fn whole_records(bytes: &[u8], max_record: usize) -> Result<Whole, NoRecord>
         if rest.is_empty() {
             return Ok(Whole { len, next: None });
         }
-        let size = match message::decode(rest, max_record) {
+        // Size and magic only: the append decodes all of it.
+        let size = match message::decode(&rest[..rest.len().min(BLANK_HEAD)], max_record) {
             Decoded::Record(r) => r.total_size,
             Decoded::Blank(size) if size > max_record + BLANK_HEAD => {
                 return Err(NoRecord { at: len, why: "blank longer than any record" });
