@@ -53,6 +53,7 @@ chaos: ## the rings `wire`, `crash`, `replication`, `waiting`, `failover`, `migr
 	SECURITY_GROUPS=all cargo test --workspace --test security -- --nocapture
 	MQTT_KILLS=50 MQTT_PACKETS=20000 cargo test --workspace --test mqtt -- --nocapture faults
 	JMS_KILLS=50 JMS_FRAMES=10000 cargo test --workspace --test jms -- --nocapture
+	STORE_SEEDS=3000 LIVES_SEEDS=120 cargo test --package store --package replication --test model --test pair --test lives
 	POP_SEEDS=3000 cargo test --package broker --test pop
 	MODEL_SEEDS=2000 FIELDS=all cargo test --package planner --test model --test fields -- --nocapture
 	@tests/setup e2e

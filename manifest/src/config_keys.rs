@@ -147,6 +147,7 @@ pub const BROKER_KEYS: &[ConfigKey] = &[
     key("flushConsumerOffsetInterval", Restart(Number(100, 600_000))),
     key("flushDiskType", Field("spec.brokers.flush.mode")),
     key("flushIntervalCommitLog", Field("spec.brokers.flush.interval")),
+    key("flushPrewriteBytes", Restart(Bytes(0, 16 << 20))),
     key("frameTimeoutMillis", Restart(Number(100, 3_600_000))),
     key("haAddress", Forbidden),
     key("haCatchUpBytesPerSecond", Field("spec.brokers.replication.catchUpBytesPerSecond")),

@@ -232,7 +232,7 @@ async fn live(seed: u64) {
 async fn followers_that_come_and_go_have_what_counts_as_replicated_and_become_their_leader() {
     let seeds = match std::env::var("LIVES_SEED") {
         Ok(seed) => seed.parse().map(|seed| seed..=seed).unwrap(),
-        Err(_) => 0..=SEEDS - 1,
+        Err(_) => 0..=std::env::var("LIVES_SEEDS").map_or(SEEDS, |seeds| seeds.parse().unwrap()) - 1,
     };
     for seed in seeds {
         println!("LIVES_SEED={seed}");

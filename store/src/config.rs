@@ -20,6 +20,8 @@ pub struct StoreConfig {
     pub flush_interval: Duration,
     /// Written bytes after which the kernel is told to start writing back (`flushStartBytes`).
     pub writeback_bytes: u64,
+    /// Zeros written ahead of the log's end at a time, while small flushes are waited for; 0 for none (`flushPrewriteBytes`).
+    pub prewrite_bytes: u64,
     /// Bytes that everything in the folder may take, where that is less than the file system has (`storeSpaceBytes`).
     pub space_bytes: Option<u64>,
     /// When segments may go and when writes stop.
@@ -36,6 +38,7 @@ impl StoreConfig {
             cache_bytes: 64 << 20,
             flush_interval: Duration::from_millis(500),
             writeback_bytes: 16 << 20,
+            prewrite_bytes: 1 << 20,
             space_bytes: None,
             retention: RetentionPolicy::default(),
         }

@@ -31,6 +31,7 @@ use crate::index::keys::{ActiveKeys, Keys};
 use crate::index::queue::Queue;
 use crate::index::table::{MAX_QUEUES, QueueTable};
 use crate::log::cache::TailCache;
+use crate::log::prewrite::AwaitedFlushes;
 use crate::log::tail::{AppendError, Tail};
 use crate::noted::Noted;
 use crate::recover::{self, Folders};
@@ -99,6 +100,7 @@ pub struct Store {
     /// Somebody has asked for `appended`; set under the tail's lock.
     watched: AtomicBool,
     pub(crate) flushed: watch::Sender<u64>,
+    pub(crate) awaited_flushes: AwaitedFlushes,
     pub(crate) cache: RwLock<TailCache>,
     pub(crate) segments: RwLock<VecDeque<Arc<Segment>>>,
     pub(crate) queues: QueueTable,
@@ -182,6 +184,7 @@ impl Store {
             appended: Notify::new(),
             watched: AtomicBool::new(false),
             flushed: watch::Sender::new(durable),
+            awaited_flushes: AwaitedFlushes::default(),
             cache: RwLock::new(TailCache::new(config.cache_bytes)),
             segments: RwLock::new(found.segments.into()),
             queues: found.queues,

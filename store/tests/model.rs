@@ -25,7 +25,7 @@ fn no_life_of_a_store_breaks_a_promise() {
         return live(seed.parse().unwrap());
     }
     let failed: Vec<u64> =
-        (0..SEEDS).filter(|seed| std::panic::catch_unwind(|| live(*seed)).is_err()).collect();
+        (0..harness::seeds(SEEDS)).filter(|seed| std::panic::catch_unwind(|| live(*seed)).is_err()).collect();
     assert!(failed.is_empty(), "replay with STORE_SEED=<seed>: {failed:?}");
 }
 
@@ -142,6 +142,7 @@ impl Life {
             0..45 => self.append(),
             45..50 => self.cut(),
             50..60 => {
+                self.store().request_flush(u64::MAX);
                 self.store().flush_now();
                 self.did(format!("flush to {}", self.store().flushed_offset()));
             }
@@ -358,6 +359,7 @@ impl Life {
                 segment_bytes: 8192 + 4096 * self.chance.below(3),
                 max_record_bytes: 1024 << self.chance.below(3),
                 cache_bytes: (self.chance.below(3) << 20) as usize,
+                prewrite_bytes: 1500 * ((self.numbers + 1) % 5),
                 retention: RetentionPolicy {
                     reserved_ms: 2000,
                     delete_hours: (0..24).collect(),

@@ -26,7 +26,7 @@ fn a_follower_at_rest_is_its_master() {
         return live(seed.parse().unwrap());
     }
     let failed: Vec<u64> =
-        (0..SEEDS).filter(|seed| std::panic::catch_unwind(|| live(*seed)).is_err()).collect();
+        (0..harness::seeds(SEEDS)).filter(|seed| std::panic::catch_unwind(|| live(*seed)).is_err()).collect();
     assert!(failed.is_empty(), "replay with STORE_SEED=<seed>: {failed:?}");
 }
 
@@ -91,6 +91,7 @@ impl Life {
             segment_bytes: SEGMENT,
             max_record_bytes: 4096,
             cache_bytes: (self.chance.below(3) << 20) as usize,
+            prewrite_bytes: 1500 * self.chance.below(5),
             retention: RetentionPolicy {
                 reserved_ms: 2000,
                 delete_hours: (0..24).collect(),
@@ -218,6 +219,11 @@ impl Life {
         match outcome {
             Ok(end) => assert_eq!((end, follower.written()), (at + whole as u64, end)),
             Err(e) => assert!(matches!(e, store::AppendLogError::Append(_)), "{e}"),
+        }
+        if self.chance.percent(30) {
+            follower.request_flush(u64::MAX);
+            follower.flush_now();
+            self.did(format!("follower flushes to {}", follower.flushed_offset()));
         }
     }
 

@@ -490,3 +490,28 @@ fn a_start_that_reads_records_and_opens_segments_shows_its_progress() {
     drop(store);
     assert!(steps(&disk) >= when_empty + 10, "each record is a step");
 }
+
+#[test]
+fn zeros_are_written_ahead_only_while_small_flushes_are_waited_for() {
+    const MIB: u64 = 1 << 20;
+    // Stride, records of 50 kB in a flush, whether it is waited for, whether zeros follow.
+    for case in [(MIB, 1, true, true), (MIB, 1, false, false), (MIB, 6, true, false), (0, 1, true, false)] {
+        let (prewrite_bytes, group, is_awaited, expected) = case;
+        let (disk, segment_bytes) = (MemoryDisk::new(1 << 30), MIB + MIB / 2);
+        let config = StoreConfig { segment_bytes, prewrite_bytes, ..StoreConfig::new("/s") };
+        let store = Store::open(config, Arc::new(disk.clone())).unwrap();
+        // Zeros over zeros would not show.
+        let file = disk.open(Path::new("/s/commitlog/00000000000000000000"), Create::No).unwrap();
+        file.write_at(&[1], segment_bytes - 1).unwrap();
+        while store.written() < MIB {
+            append_all(&store, "T", 0, &vec![&[b'x'; 50_000][..]; group], 1).unwrap();
+            if is_awaited {
+                store.request_flush(store.written());
+            }
+            store.flush_now();
+        }
+        let mut last = [9];
+        file.read_at(&mut last, segment_bytes - 1).unwrap();
+        assert_eq!((last == [0], file.len().unwrap()), (expected, segment_bytes), "{case:?}");
+    }
+}

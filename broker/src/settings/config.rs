@@ -74,6 +74,9 @@ pub struct Config {
     /// `mappedFileSizeCommitLog`: bytes of a commit-log segment, for segments still to be made. Default 1GiB, 64KiB to
     /// 1GiB; it must hold the largest message.
     pub segment_bytes: u64,
+    /// `flushPrewriteBytes`: zeros written ahead of the log's end at a time, which makes small synchronous flushes faster.
+    /// Default 1MiB, up to 16MiB; 0 for none.
+    pub prewrite_bytes: u64,
     /// `tailCacheBytes`: bytes of the log's end kept in memory. Default 64MiB, 1MiB to 64GiB.
     pub cache_bytes: u64,
     /// `storeSpaceBytes`: bytes that the store may take where its folder has a limit that the file system does not know, as
@@ -263,6 +266,7 @@ impl Config {
             max_relayed: read.number("maxRelayed", 10_000, 1..=1_000_000),
             max_unanswered_sends: read.number("maxUnansweredSends", 8192, 1..=1_000_000),
             segment_bytes: read.bytes("mappedFileSizeCommitLog", 1 << 30, 64 << 10..=1 << 30),
+            prewrite_bytes: read.bytes("flushPrewriteBytes", 1 << 20, 0..=16 << 20),
             cache_bytes: read.bytes("tailCacheBytes", 64 << 20, 1 << 20..=64 << 30),
             space_bytes: read.bytes("storeSpaceBytes", 0, 0..=1 << 60),
             max_message_size: read.bytes("maxMessageSize", 4 << 20, 1 << 10..=15 << 20) as usize,
@@ -365,6 +369,7 @@ impl Config {
         StoreConfig {
             segment_bytes: self.segment_bytes,
             max_record_bytes: self.max_record_bytes(),
+            prewrite_bytes: self.prewrite_bytes,
             cache_bytes: self.cache_bytes as usize,
             flush_interval: self.live.flush_interval,
             space_bytes: Some(self.space_bytes).filter(|bytes| *bytes > 0),
@@ -398,6 +403,8 @@ impl Config {
             write_timeout: self.limits.write,
             max_buffered_bytes: self.limits.buffered as usize,
             max_unanswered_bytes: self.limits.unanswered as usize,
+            // The sends of one read share a write, a flush and a trip to the slaves.
+            read_buffer: 256 * 1024,
             ..Limits::default()
         }
     }

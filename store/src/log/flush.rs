@@ -21,6 +21,7 @@ impl Store {
     /// Asks for durability up to an offset. Returns at once; [`Store::flushed`] tells when.
     pub fn request_flush(&self, end: u64) {
         if self.flushed_offset() < end {
+            self.awaited_flushes.on_request();
             // Nobody can flush what is not written.
             self.threads.request_flush(end.min(self.written()));
         }
@@ -34,6 +35,7 @@ impl Store {
         if from >= target || self.is_stopped() {
             return;
         }
+        self.awaited_flushes.on_flush();
         let dirty: Vec<_> =
             self.segments.read().iter().filter(|s| s.base < target && s.end() > from).cloned().collect();
         for segment in dirty {

@@ -4,6 +4,7 @@ pub(crate) mod cache;
 pub(crate) mod find;
 pub(crate) mod flush;
 pub mod follow;
+pub(crate) mod prewrite;
 pub mod range;
 pub mod read;
 pub(crate) mod roll;

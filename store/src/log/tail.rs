@@ -13,6 +13,8 @@ use crate::index::queue::{Entry, Queue};
 use crate::segment::Segment;
 use crate::store::Store;
 
+pub(super) static ZEROS: [u8; 64 * 1024] = [0; 64 * 1024];
+
 /// A span in which one and the same owner appends. Whoever prepares a batch notes it before anything is checked, so that
 /// what was checked before the end of a term is not stored after it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -300,7 +302,8 @@ impl Store {
     /// Moves the tail behind what was written and lets the threads know what that asks for.
     #[inline]
     pub(super) fn move_to(&self, tail: &mut Tail, end: u64) {
-        tail.write = end;
+        let before = std::mem::replace(&mut tail.write, end);
+        self.prewrite(tail, before);
         if end - tail.hinted >= self.config.writeback_bytes {
             tail.hinted = end;
             self.threads.hint_writeback();
@@ -348,7 +351,6 @@ impl Tail {
 
     /// Overwrites with zeros what a failed write may have left behind the end, so that no scan can take it for data.
     pub(super) fn repair(&mut self) -> Result<(), AppendError> {
-        static ZEROS: [u8; 64 * 1024] = [0; 64 * 1024];
         let mut at = self.write;
         while at < self.repair_to {
             let n = (self.repair_to - at).min(ZEROS.len() as u64);

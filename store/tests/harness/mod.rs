@@ -12,6 +12,11 @@ use store::disk::{Create, Disk, read_all};
 use store::index::keys;
 use store::{AppendError, AppendLogError, Batch, Entry, ReadError, Store, Stored, whole_records};
 
+/// How many lives a model runs: `STORE_SEEDS`, or the usual number.
+pub fn seeds(usual: u64) -> u64 {
+    std::env::var("STORE_SEEDS").map_or(usual, |seeds| seeds.parse().unwrap())
+}
+
 /// A seeded source of chance; the same seed gives the same numbers.
 pub struct Chance(u64);
 

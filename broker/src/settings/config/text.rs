@@ -38,6 +38,7 @@ impl Config {
             ("maxRelayed", self.max_relayed.to_string()),
             ("maxUnansweredSends", self.max_unanswered_sends.to_string()),
             ("mappedFileSizeCommitLog", self.segment_bytes.to_string()),
+            ("flushPrewriteBytes", self.prewrite_bytes.to_string()),
             ("tailCacheBytes", self.cache_bytes.to_string()),
             ("storeSpaceBytes", self.space_bytes.to_string()),
             ("maxMessageSize", self.max_message_size.to_string()),
@@ -161,7 +162,7 @@ mod tests {
             channelExpiredTimeout=1001 defaultTopicQueueNums=9 deleteWhen=05 diskMaxUsedSpaceRatio=76 \
             diskSpaceCleanForciblyRatio=86 diskSpaceWarningLevelRatio=91 drainTimeoutMillis=1 enablePropertyFilter=false fileReservedTime=73 \
             externalListener=out externalNamesrvAddr=e:1;f:2 externalPermission=6 \
-            flushConsumerOffsetInterval=101 flushDiskType=SYNC_FLUSH flushIntervalCommitLog=501 \
+            flushConsumerOffsetInterval=101 flushDiskType=SYNC_FLUSH flushIntervalCommitLog=501 flushPrewriteBytes=0 \
             frameTimeoutMillis=101 haCatchUpBytesPerSecond=65536 haHousekeepingInterval=20001 haListenPort=77 \
             haMasterAddress=m:1 haMaxTimeSlaveNotCatchup=101 haSendHeartbeatInterval=5001 haTransferBatchSize=4096 \
             liteSubscriptionCheckTimeoutMills=1001 maxLiteSubscriptionCount=9 maxLmqConsumeQueueNum=9 \
