@@ -56,6 +56,7 @@ use crate::tables::requesters::Requesters;
 use crate::tables::topics::{self, Topics};
 use crate::tables::users::Users;
 use crate::transactions::verdicts::Transactions;
+use crate::writes::sendable::Sendable;
 
 /// Topics from which on clients make none any more: all of them must fit the frame that registers a broker.
 const MAX_AUTOMATIC_TOPICS: usize = 50_000;
@@ -114,6 +115,8 @@ pub struct Broker {
     pub clients: Clients,
     /// Queues held for ordered consumption.
     pub locks: QueueLocks,
+    /// Queues that sends have been admitted to.
+    pub sendable: Sendable,
     /// Pulls that wait for messages.
     pub waiting: Waiting,
     /// Clients that were asked something on behalf of others.
@@ -206,6 +209,7 @@ impl Broker {
             lite: Lite::default(),
             clients: Clients::default(),
             locks: QueueLocks::default(),
+            sendable: Sendable::default(),
             waiting: Waiting::new(config.max_parked_pulls),
             relay: Arc::new(Relay::new(config.max_relayed)),
             requesters: Requesters::default(),

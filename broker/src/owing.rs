@@ -239,14 +239,14 @@ impl Owing {
 
     fn answer_sends(&mut self, batch: SentBatch, code: ResponseCode, out: &mut Vec<u8>) {
         let SentBatch { begun, address, mut sends, mut stored, .. } = batch;
-        let latency = begun.elapsed();
+        let mut answers = SendAnswers::new(&self.broker, code, begun);
         for send in &sends {
             if code == ResponseCode::SERVICE_NOT_AVAILABLE {
                 self.refuse(&send.caller, &Refusal::master_no_more(), begun, out);
                 continue;
             }
             let stored = &stored[send.records.clone()];
-            answer_send(&SendReply { broker: &self.broker, address, send, stored }, code, latency, out);
+            answers.give(&SendReply { broker: &self.broker, address, send, stored }, out);
         }
         if sends.capacity() <= MAX_KEPT && stored.capacity() <= MAX_KEPT {
             sends.clear();
@@ -431,13 +431,47 @@ impl Owing {
     }
 }
 
-/// Answers one stored send.
-pub fn answer_send(reply: &SendReply<'_>, code: ResponseCode, latency: Duration, out: &mut Vec<u8>) {
-    let (before, caller) = (out.len(), &reply.send.caller);
-    if !caller.oneway {
-        frame::encode(out, &caller.head(code, None), reply, b"");
+/// Answers the stored sends of one batch. They are counted together, at the latest when it is dropped.
+pub struct SendAnswers<'a> {
+    broker: &'a Broker,
+    /// Of the last `uncounted` answers, which are to requests of one code.
+    sample: Sample,
+    uncounted: u64,
+}
+
+impl<'a> SendAnswers<'a> {
+    /// Begins to answer with a code; the first send came at `begun`.
+    pub fn new(broker: &'a Broker, code: ResponseCode, begun: Instant) -> SendAnswers<'a> {
+        let sample = Sample { result: code.0, latency: begun.elapsed(), ..Sample::default() };
+        SendAnswers { broker, sample, uncounted: 0 }
     }
-    record(reply.broker, caller.code, code, latency, out.len() - before);
+
+    /// Answers one.
+    pub fn give(&mut self, reply: &SendReply<'_>, out: &mut Vec<u8>) {
+        let (before, caller) = (out.len(), &reply.send.caller);
+        if !caller.oneway {
+            frame::encode(out, &caller.head(ResponseCode(self.sample.result), None), reply, b"");
+        }
+        if caller.code.0 != self.sample.request {
+            self.count();
+            self.sample.request = caller.code.0;
+        }
+        self.sample.bytes_out += out.len() - before;
+        self.uncounted += 1;
+    }
+
+    fn count(&mut self) {
+        if self.uncounted > 0 {
+            self.broker.requests.record_many(self.sample, self.uncounted);
+            (self.uncounted, self.sample.bytes_out) = (0, 0);
+        }
+    }
+}
+
+impl Drop for SendAnswers<'_> {
+    fn drop(&mut self) {
+        self.count();
+    }
 }
 
 fn record(broker: &Broker, request: RequestCode, result: ResponseCode, latency: Duration, bytes_out: usize) {

@@ -18,7 +18,7 @@ use crate::caller::Caller;
 use crate::forward::{Forwarder, Released};
 use crate::handlers::send_message::{self, Hindrance, LastTopic, PendingSend, SendReply};
 use crate::handlers::{first_send, send_reply};
-use crate::owing::{Owing, SentBatch, answer_send};
+use crate::owing::{Owing, SendAnswers, SentBatch};
 use crate::router;
 use crate::writes::append::{self, Appended};
 
@@ -91,8 +91,15 @@ impl BrokerSession {
 
     fn serve(&mut self, frame: &FrameView<'_>, out: &mut Vec<u8>) {
         if send_message::is_send(RequestCode(frame.header.code)) {
-            return self.on_send(frame, out);
+            self.on_send(frame, out);
+        } else {
+            self.on_request(frame, out);
         }
+    }
+
+    /// Anything but a send. Out of line, so that sends do not pay for its stack.
+    #[inline(never)]
+    fn on_request(&mut self, frame: &FrameView<'_>, out: &mut Vec<u8>) {
         // What is asked behind a send sees its message.
         self.commit(out);
         let (caller, begun) = (Caller::of(frame), Instant::now());
@@ -177,7 +184,7 @@ impl BrokerSession {
         let is_whole = stored == self.batch.len();
         self.stored.clear();
         self.stored.extend((0..self.batch.len()).map(|number| self.batch.stored(number).unwrap_or(NOWHERE)));
-        let latency = begun.elapsed();
+        let mut answers = SendAnswers::new(&self.broker, ResponseCode::SUCCESS, begun);
         let (mut sends, address) = (std::mem::take(&mut self.sends), self.address);
         sends.retain(|send| {
             if !is_whole && send.records.clone().any(|number| self.batch.stored(number).is_none()) {
@@ -190,7 +197,7 @@ impl BrokerSession {
             }
             let stored = &self.stored[send.records.clone()];
             let reply = SendReply { broker: &self.broker, address, send, stored };
-            answer_send(&reply, ResponseCode::SUCCESS, latency, out);
+            answers.give(&reply, out);
             false
         });
         self.sends = sends;
@@ -213,12 +220,14 @@ impl Session for BrokerSession {
         if self.broker.access.gate.is_on() && !self.admit(&frame, out) {
             return;
         }
-        if send_message::is_send(RequestCode(frame.header.code)) {
+        let is_send = send_message::is_send(RequestCode(frame.header.code));
+        if is_send {
             self.producer_version = frame.header.version;
         }
-        if !self.forwarder.as_mut().is_some_and(|forwarder| forwarder.takes(&frame, &mut self.peer)) {
-            self.serve(&frame, out);
+        if self.forwarder.as_mut().is_some_and(|forwarder| forwarder.takes(&frame, &mut self.peer)) {
+            return;
         }
+        if is_send { self.on_send(&frame, out) } else { self.on_request(&frame, out) }
     }
 
     fn on_read_end(&mut self, out: &mut Vec<u8>) {

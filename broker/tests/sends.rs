@@ -162,3 +162,37 @@ async fn pipelined_sends_are_answered_once_each_and_keep_their_order() {
         answers.iter().filter(|a| a.code == ResponseCode::SUCCESS).map(|a| a.field("queueOffset").to_owned());
     assert!(stored.eq((0..400).map(|i| i.to_string())));
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_change_of_a_topic_holds_at_once_for_queues_that_were_sent_to() {
+    use ResponseCode as R;
+    let dir = tempfile::tempdir().unwrap();
+    let broker = Running::start(dir.path(), &[("autoCreateTopicEnable", "false")]).await;
+    let (mut steady, mut roaming) = (broker.connect().await, broker.connect().await);
+    steady.make_topic("Other", "2", "6").await;
+    let send = async |wire: &mut Wire, topic| {
+        wire.call(RequestCode::SEND_MESSAGE_V2, &message_fields(topic, "1", ""), b"x").await
+    };
+    let changes = [
+        (Some(("2", "6")), Ok(0)),
+        (Some(("2", "4")), Err(R::NO_PERMISSION)),
+        (Some(("2", "6")), Ok(6)),
+        (Some(("1", "6")), Err(R::INVALID_PARAMETER)),
+        (Some(("2", "6")), Ok(12)),
+        (None, Err(R::TOPIC_NOT_EXIST)),
+        (Some(("2", "6")), Ok(0)),
+    ];
+    for (change, expected) in changes {
+        match change {
+            Some((queues, perm)) => steady.make_topic("T", queues, perm).await,
+            None => steady.call(RequestCode::DELETE_TOPIC_IN_BROKER, &[("topic", "T")], b"").await,
+        };
+        for n in 0..6 {
+            let answer = send(if n % 2 == 0 { &mut steady } else { &mut roaming }, "T").await;
+            let offset =
+                (answer.code == R::SUCCESS).then(|| answer.field("queueOffset").parse::<u64>().unwrap());
+            assert_eq!(offset.ok_or(answer.code), expected.map(|first| first + n), "{change:?}");
+            assert_eq!(send(&mut roaming, "Other").await.code, R::SUCCESS);
+        }
+    }
+}

@@ -28,6 +28,7 @@ use crate::role::Role;
 use crate::settings::live::FlushMode;
 use crate::tables::topics::MAX_QUEUES;
 use crate::transactions::half;
+use crate::writes::sendable::Recent;
 
 /// Messages in one batch: the answer lists their ids in a header of 1 MiB at most.
 const MAX_BATCH: usize = 30_000;
@@ -85,11 +86,7 @@ impl UniqKey {
 /// What the last send of a connection looked up: the next one mostly goes to the same topic.
 #[derive(Default)]
 pub struct LastTopic {
-    generation: u64,
-    config: Option<Arc<TopicConfig>>,
-    queues: Vec<Option<Arc<Queue>>>,
-    /// Whether sends to it are left to [`crate::lite::send`].
-    diverts: bool,
+    recent: Recent,
     admits_lite: bool,
 }
 
@@ -97,36 +94,6 @@ impl LastTopic {
     /// Makes one that never gives [`Hindrance::Lite`].
     pub(crate) fn admitting_lite() -> LastTopic {
         LastTopic { admits_lite: true, ..LastTopic::default() }
-    }
-
-    fn find(&mut self, broker: &Broker, topic: &str) -> Option<&Arc<TopicConfig>> {
-        let generation = broker.topics.generation();
-        if self.generation != generation || self.config.as_ref().is_none_or(|c| c.topic_name != topic) {
-            self.config = broker.topics.get(topic);
-            self.generation = generation;
-            self.diverts = !self.admits_lite && self.config.as_ref().is_some_and(|c| c.is_lite());
-            self.queues.clear();
-        }
-        self.config.as_ref()
-    }
-
-    /// Says whether topics have changed since the last one was looked up.
-    fn is_stale(&self, broker: &Broker) -> bool {
-        self.generation != broker.topics.generation()
-    }
-
-    fn queue(&mut self, broker: &Broker, topic: &str, id: u32) -> Option<Arc<Queue>> {
-        if id >= MAX_QUEUES as u32 {
-            return None;
-        }
-        if self.queues.len() <= id as usize {
-            self.queues.resize(id as usize + 1, None);
-        }
-        let slot = &mut self.queues[id as usize];
-        if slot.as_ref().is_none_or(|q| q.is_removed()) {
-            *slot = broker.store.queue_or_create(topic, id);
-        }
-        slot.clone()
     }
 }
 
@@ -163,7 +130,11 @@ pub fn prepare(
     batch: &mut Batch,
 ) -> Result<PendingSend, Hindrance> {
     let caller = Caller::of(frame);
-    check_limits(broker)?;
+    check_role(broker)?;
+    // Once for all that are written together.
+    if batch.is_empty() {
+        check_unflushed(broker)?;
+    }
     let mut request = SendMessage::decode(caller.code, &frame.header.ext)?;
     if request.topic.starts_with(names::RETRY_PREFIX) {
         send_back::divert(broker, &mut request)?;
@@ -212,24 +183,52 @@ fn find_queue(
     request: &SendMessage<'_>,
     last: &mut LastTopic,
 ) -> Result<(u32, Arc<Queue>), Hindrance> {
+    let Broker { sendable, topics, .. } = broker;
+    if let Ok(id) = u32::try_from(request.queue_id)
+        && let Some(queue) = sendable.get(&mut last.recent, topics.generation(), &request.topic, id)
+    {
+        return Ok((id, queue));
+    }
+    admit(broker, request, last.admits_lite)
+}
+
+/// Checks the topic of a send and chooses its queue.
+#[inline(never)]
+fn admit(
+    broker: &Broker,
+    request: &SendMessage<'_>,
+    admits_lite: bool,
+) -> Result<(u32, Arc<Queue>), Hindrance> {
     loop {
-        let topic = last.find(broker, &request.topic).cloned().ok_or(Hindrance::NoTopic)?;
-        if last.diverts {
+        let generation = broker.topics.generation();
+        let topic = broker.topics.get(&request.topic).ok_or(Hindrance::NoTopic)?;
+        let is_lite = topic.is_lite();
+        if is_lite && !admits_lite {
             return Err(Hindrance::Lite);
         }
         check_topic(&topic)?;
         let id = choose_queue(&topic, request)?;
         let illegal =
             || Refusal::new(ResponseCode::INVALID_PARAMETER, format!("request queueId[{id}] is illegal"));
-        let queue = last.queue(broker, &request.topic, id).ok_or_else(illegal)?;
+        let queue = (id < MAX_QUEUES as u32).then(|| broker.store.queue_or_create(&request.topic, id));
+        let queue = queue.flatten().ok_or_else(illegal)?;
         // Had the topic been deleted in between, this queue would hold messages of a topic that does not exist.
-        if !last.is_stale(broker) {
-            return Ok((id, queue));
+        if generation != broker.topics.generation() {
+            continue;
         }
+        if !is_lite && request.queue_id >= 0 {
+            broker.sendable.admit(generation, &queue);
+        }
+        return Ok((id, queue));
     }
 }
 
 pub(super) fn check_limits(broker: &Broker) -> Result<(), Refusal> {
+    check_role(broker).and_then(|()| check_unflushed(broker))
+}
+
+#[inline(always)]
+fn check_role(broker: &Broker) -> Result<(), Refusal> {
     if !broker.terms.leads() {
         // The term ends a moment after it takes nothing more.
         let has_led =
@@ -243,6 +242,10 @@ pub(super) fn check_limits(broker: &Broker) -> Result<(), Refusal> {
         let remark = format!("the broker[{}] sending message is forbidden", broker.address().ip());
         return Err(Refusal::new(ResponseCode::NO_PERMISSION, remark));
     }
+    Ok(())
+}
+
+fn check_unflushed(broker: &Broker) -> Result<(), Refusal> {
     let unflushed = broker.store.written().saturating_sub(broker.store.flushed_offset());
     if unflushed > broker.config.max_unflushed_bytes && broker.live.load().flush == FlushMode::Sync {
         let remark = format!(

@@ -91,7 +91,12 @@ impl RequestMetrics {
 
     /// Counts one answered request.
     pub fn record(&self, sample: Sample) {
-        self.table.slot(sample.request).record(&sample);
+        self.record_many(sample, 1);
+    }
+
+    /// Counts requests that were answered alike; the bytes of the sample are those of all of them.
+    pub fn record_many(&self, sample: Sample, count: u64) {
+        self.table.slot(sample.request).record(&sample, count);
     }
 
     /// Returns how long requests with these codes took: for each upper bound in seconds, the last infinite, how many took
@@ -134,19 +139,19 @@ impl Slot {
         }
     }
 
-    fn record(&self, sample: &Sample) {
+    fn record(&self, sample: &Sample, count: u64) {
         match sample.result {
             0 => {
-                self.successes.fetch_add(1, Ordering::Relaxed);
+                self.successes.fetch_add(count, Ordering::Relaxed);
             }
-            code => *self.refusals.lock().entry(code).or_default() += 1,
+            code => *self.refusals.lock().entry(code).or_default() += count,
         }
         self.bytes_in.fetch_add(sample.bytes_in as u64, Ordering::Relaxed);
         self.bytes_out.fetch_add(sample.bytes_out as u64, Ordering::Relaxed);
-        self.nanos.fetch_add(sample.latency.as_nanos() as u64, Ordering::Relaxed);
+        self.nanos.fetch_add(sample.latency.as_nanos() as u64 * count, Ordering::Relaxed);
         let seconds = sample.latency.as_secs_f64();
         let bucket = BOUNDS.iter().position(|bound| seconds <= *bound).unwrap_or(BOUNDS.len());
-        self.buckets[bucket].fetch_add(1, Ordering::Relaxed);
+        self.buckets[bucket].fetch_add(count, Ordering::Relaxed);
     }
 
     /// Counts by the upper bounds of the buckets.
