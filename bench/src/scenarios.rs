@@ -75,12 +75,12 @@ const fn row(name: Name, id: &'static str, window: usize, bar: Option<Bar>) -> R
 
 const ROWS: [Row; 15] = [
     row(Name::A, "a", 1, Some(Bar::Latency(1.3))),
-    row(Name::B, "b-64", 64, Some(Bar::Throughput(0.6))),
+    row(Name::B, "b-64", 64, Some(Bar::Throughput(0.8))),
     row(Name::B, "b-256", 256, None),
     Row { connections: 4, ..row(Name::B, "b-4x64", 64, None) },
     row(Name::C, "c-1", 1, Some(Bar::Latency(1.3))),
     row(Name::C, "c-16", 16, None),
-    row(Name::C, "c-64", 64, Some(Bar::Throughput(0.8))),
+    row(Name::C, "c-64", 64, Some(Bar::Throughput(0.9))),
     row(Name::C, "c-256", 256, None),
     row(Name::C, "c-1024", 1024, None),
     row(Name::D, "d-1", 1, Some(Bar::Latency(1.3))),
