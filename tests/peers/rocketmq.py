@@ -18,7 +18,8 @@ class RocketMQ(Side):
         name_server = self.spawn("namesrv", LOAD_CPU, self.server("namesrv", settings))
         for member in range(self.copies):
             self.start_broker(self.server("broker", self.settings(member)))
-        self.until("the topic", self.create_topic, name_server)
+            # A slave learns its master's address when it registers, so the master must be known by then.
+            self.until("the topic", self.create_topic, name_server)
         # Succeeds only when the slave is connected, if there is one.
         self.until("a send", lambda: ask(self.port(0), SEND, b"x", a="peers", b=TOPIC, c=TOPIC, d=1, e=0, f=0, g=0, h=0))
 
@@ -31,7 +32,7 @@ class RocketMQ(Side):
             "flushDiskType": "SYNC_FLUSH" if self.syncs else "ASYNC_FLUSH",
             # A JVM that is still compiling would refuse sends after the default of 200 ms.
             "waitTimeMillsInSendQueue": 5000,
-        } | ({"brokerRole": "SLAVE", "haMasterAddress": f"{HOST}:{self.port(0) + 1}"} if member else
+        } | ({"brokerRole": "SLAVE"} if member else
              {"brokerRole": "SYNC_MASTER", "totalReplicas": 2, "inSyncReplicas": 2} if self.copies > 1 else {})
 
     def server(self, role, settings):
