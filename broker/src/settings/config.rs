@@ -405,7 +405,6 @@ impl Config {
             max_unanswered_bytes: self.limits.unanswered as usize,
             // The sends of one read share a write, a flush and a trip to the slaves.
             read_buffer: 256 * 1024,
-            ..Limits::default()
         }
     }
 }
