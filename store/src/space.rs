@@ -75,6 +75,8 @@ impl Store {
 
     /// Notes how full the disk is and whether writes are refused; `None` when nobody can tell.
     pub(crate) fn look_at_use(&self) -> Option<u8> {
+        // Not while a segment is made: a reservation that fails fills the disk for a moment, and old segments would go for it.
+        let _no_reservation = self.spare.lock();
         let space = self.space().inspect_err(|e| warn!("disk use is not known: {e}")).ok()?;
         let used = space.used_percent();
         self.used_percent.store(used, Ordering::Relaxed);

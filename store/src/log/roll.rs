@@ -120,6 +120,23 @@ mod tests {
     }
 
     #[test]
+    fn a_reservation_that_is_about_to_fail_costs_no_old_segment() {
+        let disk = MemoryDisk::new(1 << 20);
+        let store = open(&disk);
+        let oldest = append(&store);
+        append(&store);
+        std::thread::scope(|scope| {
+            let _reserving = store.spare.lock();
+            let half_made = Segment::create(&disk, &store.log_dir, 1 << 30, 950 << 10).unwrap();
+            scope.spawn(|| store.look_after_space(1));
+            // Time to do the wrong thing; the right one does not depend on it.
+            std::thread::sleep(std::time::Duration::from_millis(200));
+            half_made.file.set_len(0).unwrap();
+        });
+        assert!(store.read_record(oldest).is_ok());
+    }
+
+    #[test]
     fn a_file_made_ahead_of_a_log_that_was_given_up_is_not_taken_for_the_next() {
         let disk = MemoryDisk::new(1 << 20);
         let store = open(&disk);
