@@ -161,7 +161,7 @@ fn pass(kube: &Kube, scenario: &'static Scenario) -> Outcome {
     }
     // The load of a failed scenario would slow down those that follow until they fail too.
     if figures.is_ok() || std::env::var_os("E2E_KEEP").is_none() {
-        kube.ctl(&format!("delete namespace {namespace} --wait=false"));
+        kube.ctl(&format!("delete namespace {namespace} --wait=false --ignore-not-found"));
     }
     Outcome { name, figures, time: begin.elapsed() }
 }
