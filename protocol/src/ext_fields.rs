@@ -73,14 +73,13 @@ impl<'a> FieldValue<'a> {
         if digits.is_empty() || digits.len() > 19 {
             return None;
         }
-        let (mut number, mut wrong) = (0u64, false);
-        for digit in digits {
-            let digit = digit.wrapping_sub(b'0');
-            wrong |= digit > 9;
-            number = number.wrapping_mul(10).wrapping_add(digit as u64);
+        let (eights, rest) = digits.as_chunks();
+        let mut number = 0;
+        for digits in eights {
+            number = number * 100_000_000 + eight_digits(*digits)?;
         }
-        if wrong {
-            return None;
+        for digit in rest {
+            number = number * 10 + u64::from(char::from(*digit).to_digit(10)?);
         }
         if negative { 0i64.checked_sub_unsigned(number) } else { number.try_into().ok() }
     }
@@ -91,6 +90,19 @@ impl<'a> FieldValue<'a> {
     pub fn is_true(&self) -> bool {
         self.bytes() == b"1" || self.bytes().eq_ignore_ascii_case(b"true")
     }
+}
+
+/// Reads eight decimal digits in one register: every send has a timestamp.
+fn eight_digits(digits: [u8; 8]) -> Option<u64> {
+    const EACH: u64 = 0x0101_0101_0101_0101;
+    let values = u64::from_le_bytes(digits) ^ (EACH * u64::from(b'0'));
+    // What is above 9 has its top bit set, or gets it by the addition.
+    if (values | values.wrapping_add(EACH * (0x80 - 10))) & (EACH * 0x80) != 0 {
+        return None;
+    }
+    let pairs = (values * 10 + (values >> 8)) & 0x00FF_00FF_00FF_00FF;
+    let fours = (pairs * 100 + (pairs >> 16)) & 0x0000_FFFF_0000_FFFF;
+    Some((fours & 0xFFFF) * 10_000 + (fours >> 32))
 }
 
 impl<'a> ExtFields<'a> {
@@ -156,6 +168,7 @@ impl fmt::Debug for ExtFields<'_> {
 }
 
 /// Splits one entry off a block; `None` at its end, or where a length points outside.
+#[inline(always)]
 fn binary_entry(bytes: &[u8]) -> Option<(&[u8], &[u8], &[u8])> {
     let (key_len, rest) = bytes.split_first_chunk::<2>()?;
     let (key, rest) = rest.split_at_checked(i16::from_be_bytes(*key_len).try_into().ok()?)?;
@@ -164,22 +177,29 @@ fn binary_entry(bytes: &[u8]) -> Option<(&[u8], &[u8], &[u8])> {
     Some((key, value, rest))
 }
 
-/// Checks that all lengths of a block are right. What [`binary_entry`] does, without making the parts.
-pub(crate) fn check_binary_entries(bytes: &[u8]) -> Result<(), HeaderDecodeError> {
-    let mut at = 0;
-    while at < bytes.len() {
-        let left = (bytes.len() - at) as i64;
-        at = after_entry(bytes, at).ok_or(HeaderDecodeError::Length("ext field", left))?;
+/// As [`binary_entry`], if the name is one letter, as all of a send are: everything is at a fixed place then.
+#[inline(always)]
+pub(crate) fn letter_entry(bytes: &[u8]) -> Option<(u8, &[u8], &[u8])> {
+    let (head, rest) = bytes.split_first_chunk::<7>()?;
+    let (key_len, value_len) = (head.first_chunk()?, head.last_chunk()?);
+    if *key_len != 1u16.to_be_bytes() {
+        return None;
     }
-    Ok(())
+    // Without its sign, a negative length is more than any header has.
+    let (value, rest) = rest.split_at_checked(u32::from_be_bytes(*value_len) as usize)?;
+    Some((head[2], value, rest))
 }
 
-fn after_entry(bytes: &[u8], at: usize) -> Option<usize> {
-    let key_len = i16::from_be_bytes(bytes.get(at..at + 2)?.try_into().ok()?);
-    let at = at + 2 + usize::try_from(key_len).ok()?;
-    let value_len = i32::from_be_bytes(bytes.get(at..at + 4)?.try_into().ok()?);
-    let at = at + 4 + usize::try_from(value_len).ok()?;
-    (at <= bytes.len()).then_some(at)
+/// Checks that all lengths of a block are right.
+pub(crate) fn check_binary_entries(mut bytes: &[u8]) -> Result<(), HeaderDecodeError> {
+    while let Some((_, _, rest)) = letter_entry(bytes) {
+        bytes = rest;
+    }
+    while !bytes.is_empty() {
+        (_, _, bytes) =
+            binary_entry(bytes).ok_or(HeaderDecodeError::Length("ext field", bytes.len() as i64))?;
+    }
+    Ok(())
 }
 
 /// A string that borrows from the text unless it holds escapes.
@@ -300,6 +320,16 @@ mod tests {
             "1.0",
         ] {
             assert_eq!(int(bad), None, "{bad}");
+        }
+    }
+
+    #[test]
+    fn any_byte_at_any_place_of_a_long_number_is_read_as_the_standard_library_does() {
+        for (at, byte) in (0..18).flat_map(|at| (0..=255).map(move |byte| (at, byte))) {
+            let mut text = *b"198765432109876543";
+            text[at] = byte;
+            let expected = std::str::from_utf8(&text).ok().and_then(|text| text.parse().ok());
+            assert_eq!(FieldValue::Bytes(&text).int(), expected, "{text:?}");
         }
     }
 

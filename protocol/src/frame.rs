@@ -91,6 +91,7 @@ pub enum MalformedFrame {
 }
 
 /// Decodes the frame at the front of `buf`.
+#[inline]
 pub fn decode(buf: &[u8]) -> Decoded<'_> {
     let Some((length, rest)) = buf.split_first_chunk::<4>() else { return Decoded::NeedMore(4) };
     let length = i32::from_be_bytes(*length);
@@ -233,7 +234,9 @@ fn encode_binary(out: &mut Vec<u8>, head: &CommandHead<'_>, ext: &(impl EncodeEx
     fixed[17..21].copy_from_slice(&head.flag.to_be_bytes());
     fixed[21..25].copy_from_slice(&(remark.len() as u32).to_be_bytes());
     out.extend_from_slice(&fixed);
-    out.extend_from_slice(remark.as_bytes());
+    if !remark.is_empty() {
+        out.extend_from_slice(remark.as_bytes());
+    }
     let at = out.len();
     out.extend_from_slice(&[0; 4]);
     ext.encode(&mut ExtWriter { out, json: false, first: true });
@@ -268,6 +271,7 @@ impl ExtWriter<'_> {
     }
 
     /// Writes fields that [`Prepared`] has put together.
+    #[inline]
     pub fn prepared(&mut self, fields: &Prepared) {
         if fields.json.is_empty() {
             return;
@@ -284,8 +288,8 @@ impl ExtWriter<'_> {
     /// Writes a number field.
     #[inline(always)]
     pub fn int(&mut self, key: &str, value: i64) {
-        let mut digits = [0u8; 20];
-        let text = format_int(value, &mut digits);
+        let mut digits = itoa::Buffer::new();
+        let text = digits.format(value).as_bytes();
         if self.json {
             self.json_key(key);
             self.out.push(b'"');
@@ -304,11 +308,23 @@ impl ExtWriter<'_> {
     #[inline(always)]
     fn binary_entry(&mut self, key: &str, value: &[u8]) {
         self.first = false;
-        self.out.reserve(6 + key.len() + value.len());
-        self.out.extend_from_slice(&(key.len() as u16).to_be_bytes());
-        self.out.extend_from_slice(key.as_bytes());
-        self.out.extend_from_slice(&(value.len() as u32).to_be_bytes());
-        self.out.extend_from_slice(value);
+        // Put together first, so that room is looked for once.
+        let mut head = [0; 32];
+        if let Some(head) = head.get_mut(..6 + key.len()) {
+            head[..2].copy_from_slice(&(key.len() as u16).to_be_bytes());
+            head[2..2 + key.len()].copy_from_slice(key.as_bytes());
+            head[2 + key.len()..].copy_from_slice(&(value.len() as u32).to_be_bytes());
+            self.out.extend_from_slice(head);
+        } else {
+            self.out.extend_from_slice(&(key.len() as u16).to_be_bytes());
+            self.out.extend_from_slice(key.as_bytes());
+            self.out.extend_from_slice(&(value.len() as u32).to_be_bytes());
+        }
+        match value {
+            // Most numbers; spares a call.
+            [one] => self.out.push(*one),
+            _ => self.out.extend_from_slice(value),
+        }
     }
 
     fn json_key(&mut self, key: &str) {
@@ -344,26 +360,7 @@ impl Prepared {
 }
 
 fn json_int(out: &mut Vec<u8>, value: i64) {
-    out.extend_from_slice(format_int(value, &mut [0; 20]));
-}
-
-/// Writes decimal digits from the back of `digits`; no formatting machinery, because every answer does this.
-fn format_int(value: i64, digits: &mut [u8; 20]) -> &[u8] {
-    let mut at = digits.len();
-    let mut rest = value.unsigned_abs();
-    loop {
-        at -= 1;
-        digits[at] = b'0' + (rest % 10) as u8;
-        rest /= 10;
-        if rest == 0 {
-            break;
-        }
-    }
-    if value < 0 {
-        at -= 1;
-        digits[at] = b'-';
-    }
-    &digits[at..]
+    out.extend_from_slice(itoa::Buffer::new().format(value).as_bytes());
 }
 
 /// Appends a quoted JSON string.
@@ -487,7 +484,9 @@ mod tests {
     #[test]
     fn integers_are_written_as_text() {
         for v in [0, 7, -1, 1234567890123, i64::MIN, i64::MAX] {
-            assert_eq!(format_int(v, &mut [0; 20]), v.to_string().as_bytes());
+            let mut out = Vec::new();
+            json_int(&mut out, v);
+            assert_eq!(out, v.to_string().as_bytes());
         }
     }
 }

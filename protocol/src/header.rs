@@ -78,6 +78,7 @@ pub enum HeaderDecodeError {
 }
 
 /// Decodes a header of the given encoding.
+#[inline]
 pub fn decode(serialization: Serialization, bytes: &[u8]) -> Result<Header<'_>, HeaderDecodeError> {
     match serialization {
         Serialization::Json => decode_json(bytes),
@@ -103,6 +104,7 @@ struct JsonHeader<'a> {
     ext: Option<&'a RawValue>,
 }
 
+#[inline(never)]
 fn decode_json(bytes: &[u8]) -> Result<Header<'_>, HeaderDecodeError> {
     let fail = |e: serde_json::Error| HeaderDecodeError::Json(e.to_string());
     if bytes.trim_ascii_start().first() != Some(&b'{') {
@@ -129,6 +131,7 @@ fn decode_json(bytes: &[u8]) -> Result<Header<'_>, HeaderDecodeError> {
     })
 }
 
+#[inline]
 fn decode_binary(bytes: &[u8]) -> Result<Header<'_>, HeaderDecodeError> {
     let mut r = Reader(bytes);
     let word = r.i16("code")?;
@@ -162,22 +165,26 @@ fn decode_binary(bytes: &[u8]) -> Result<Header<'_>, HeaderDecodeError> {
 struct Reader<'a>(&'a [u8]);
 
 impl<'a> Reader<'a> {
+    #[inline(always)]
     fn take(&mut self, what: &'static str, n: usize) -> Result<&'a [u8], HeaderDecodeError> {
         let (head, tail) = self.0.split_at_checked(n).ok_or(HeaderDecodeError::Length(what, n as i64))?;
         self.0 = tail;
         Ok(head)
     }
 
+    #[inline(always)]
     fn i16(&mut self, what: &'static str) -> Result<i16, HeaderDecodeError> {
         let b = self.take(what, 2)?;
         Ok(i16::from_be_bytes([b[0], b[1]]))
     }
 
+    #[inline(always)]
     fn i32(&mut self, what: &'static str) -> Result<i32, HeaderDecodeError> {
         let b = self.take(what, 4)?;
         Ok(i32::from_be_bytes([b[0], b[1], b[2], b[3]]))
     }
 
+    #[inline(always)]
     fn block(&mut self, what: &'static str) -> Result<&'a [u8], HeaderDecodeError> {
         let n = self.i32(what)?;
         let len = usize::try_from(n).map_err(|_| HeaderDecodeError::Length(what, n as i64))?;

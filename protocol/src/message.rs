@@ -96,31 +96,47 @@ impl<'a> NewRecord<'a> {
 
     /// Appends the record to `out`; the fields of [`assign`] are zero. The caller has checked the limits of P§4.2.
     pub fn encode(&self, out: &mut Vec<u8>) {
+        // One copy of the code for each kind of address, in which every field has a fixed place.
+        match (self.born_host.ip(), self.store_host.ip()) {
+            (IpAddr::V4(born), IpAddr::V4(store)) => self.encode_with(born.octets(), store.octets(), out),
+            (IpAddr::V4(born), IpAddr::V6(store)) => self.encode_with(born.octets(), store.octets(), out),
+            (IpAddr::V6(born), IpAddr::V4(store)) => self.encode_with(born.octets(), store.octets(), out),
+            (IpAddr::V6(born), IpAddr::V6(store)) => self.encode_with(born.octets(), store.octets(), out),
+        }
+    }
+
+    fn encode_with<const B: usize, const S: usize>(&self, born: [u8; B], store: [u8; S], out: &mut Vec<u8>) {
         let long_topic = self.topic.len() > MAX_TOPIC_V1;
         let properties_len = self.properties_len();
         let sys_flag = (self.sys_flag & !(SYS_BORN_V6 | SYS_STORE_V6))
-            | if self.born_host.is_ipv6() { SYS_BORN_V6 } else { 0 }
-            | if self.store_host.is_ipv6() { SYS_STORE_V6 } else { 0 };
-        // The fixed part is put together on the stack: one copy into the buffer instead of sixteen.
-        let mut head = Head { bytes: [0; LONGEST_HEAD], len: 4 };
+            | if B > 4 { SYS_BORN_V6 } else { 0 }
+            | if S > 4 { SYS_STORE_V6 } else { 0 };
+        let (head_len, topic_len) = (HEAD_WITHOUT_IPS + B + S, if long_topic { 2 } else { 1 });
+        let total = head_len + self.body.len() + topic_len + self.topic.len() + 2 + properties_len;
+        let crc = body_crc(self.body);
+        out.reserve(total);
+        let start = out.len();
+        // A fixed length needs no call.
+        out.extend_from_slice(&[0; HEAD_WITHOUT_IPS]);
+        out.extend_from_slice(&[0; B]);
+        out.extend_from_slice(&[0; S]);
+        let mut head = Head(&mut out[start..][..head_len]);
+        head.put((total as u32).to_be_bytes());
         head.put((if long_topic { MAGIC_V2 } else { MAGIC_V1 }).to_be_bytes());
-        head.put(body_crc(self.body).to_be_bytes());
+        head.put(crc.to_be_bytes());
         head.put(self.queue_id.to_be_bytes());
         head.put(self.flag.to_be_bytes());
         head.put([0; 16]);
         head.put(sys_flag.to_be_bytes());
         head.put(self.born_timestamp.to_be_bytes());
-        head.put_host(self.born_host);
+        head.put(born);
+        head.put(u32::from(self.born_host.port()).to_be_bytes());
         head.put([0; 8]);
-        head.put_host(self.store_host);
+        head.put(store);
+        head.put(u32::from(self.store_host.port()).to_be_bytes());
         head.put(self.reconsume_times.to_be_bytes());
         head.put(self.prepared_transaction_offset.to_be_bytes());
         head.put((self.body.len() as u32).to_be_bytes());
-        let topic_len = if long_topic { 2 } else { 1 };
-        let total = head.len + self.body.len() + topic_len + self.topic.len() + 2 + properties_len;
-        head.bytes[..4].copy_from_slice(&(total as u32).to_be_bytes());
-        out.reserve(total);
-        out.extend_from_slice(&head.bytes[..head.len]);
         out.extend_from_slice(self.body);
         if long_topic {
             out.push((self.topic.len() >> 8) as u8);
@@ -136,32 +152,23 @@ impl<'a> NewRecord<'a> {
     }
 }
 
-/// Bytes before the body when both addresses are IPv6.
-const LONGEST_HEAD: usize = 88 + 24;
+/// Bytes before the body, less the two IP addresses.
+const HEAD_WITHOUT_IPS: usize = 80;
 
-/// The fixed part of a record.
-struct Head {
-    bytes: [u8; LONGEST_HEAD],
-    len: usize,
-}
+/// What is left to be written of the fixed part of a record.
+struct Head<'a>(&'a mut [u8]);
 
-impl Head {
-    fn put<const N: usize>(&mut self, field: [u8; N]) {
-        self.bytes[self.len..self.len + N].copy_from_slice(&field);
-        self.len += N;
-    }
-
+impl Head<'_> {
     #[inline(always)]
-    fn put_host(&mut self, host: SocketAddr) {
-        match host.ip() {
-            IpAddr::V4(ip) => self.put(ip.octets()),
-            IpAddr::V6(ip) => self.put(ip.octets()),
-        }
-        self.put((host.port() as u32).to_be_bytes());
+    fn put<const N: usize>(&mut self, field: [u8; N]) {
+        let (place, rest) = std::mem::take(&mut self.0).split_at_mut(N);
+        place.copy_from_slice(&field);
+        self.0 = rest;
     }
 }
 
 /// Fills in what only the log's tail knows.
+#[inline]
 pub fn assign(record: &mut [u8], queue_offset: i64, physical_offset: i64, store_timestamp: i64) {
     record[QUEUE_OFFSET..QUEUE_OFFSET + 8].copy_from_slice(&queue_offset.to_be_bytes());
     record[PHYSICAL_OFFSET..PHYSICAL_OFFSET + 8].copy_from_slice(&physical_offset.to_be_bytes());
@@ -186,6 +193,7 @@ pub fn store_timestamp(prefix: &[u8]) -> Option<i64> {
 }
 
 /// CRC-32 of a body with the sign bit cleared (P§4.5).
+#[inline]
 pub fn body_crc(body: &[u8]) -> u32 {
     crc32fast::hash(body) & 0x7FFF_FFFF
 }
@@ -386,6 +394,7 @@ pub fn push_offset_msg_id(out: &mut String, store_host: SocketAddr, physical_off
 }
 
 /// Returns the digits of [`offset_msg_id`] and how many there are, without memory of their own.
+#[inline]
 pub fn offset_msg_id_digits(store_host: SocketAddr, physical_offset: i64) -> ([u8; 56], usize) {
     let mut text = [0; 56];
     let ip = match store_host.ip() {

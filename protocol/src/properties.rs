@@ -90,6 +90,7 @@ pub struct Reserved<'p> {
 }
 
 /// Finds the reserved properties in one pass.
+#[inline]
 pub fn reserved(properties: &str) -> Reserved<'_> {
     let mut r = Reserved::default();
     let mut rest = properties;
@@ -98,28 +99,37 @@ pub fn reserved(properties: &str) -> Reserved<'_> {
         // Separators are ASCII, so everything is cut between whole characters.
         let (entry, behind) = rest.split_at(end);
         rest = behind.get(1..).unwrap_or("");
-        if let Some(at @ 1..) = memchr(NAME_VALUE, entry.as_bytes()) {
-            r.set(&entry.as_bytes()[..at], &entry[at + 1..]);
-        }
+        r.set(entry);
     }
     r
 }
 
 impl<'p> Reserved<'p> {
-    fn set(&mut self, name: &[u8], value: &'p str) {
-        // Most names are the user's; their first letter tells most of them apart.
+    /// Compares with name and separator at once, which spares the search for the separator.
+    #[inline(always)]
+    fn set(&mut self, entry: &'p str) {
+        if let Some(value) = entry.strip_prefix("UNIQ_KEY\u{1}") {
+            self.uniq_key = Some(value);
+        } else if let Some(value) = entry.strip_prefix("WAIT\u{1}") {
+            self.no_wait = value == "false";
+        } else if let Some(value) = entry.strip_prefix("TAGS\u{1}") {
+            self.tags = Some(value);
+        } else if let Some(value) = entry.strip_prefix("KEYS\u{1}") {
+            self.keys = Some(value);
+        } else if let Some(at) = memchr(NAME_VALUE, entry.as_bytes()) {
+            self.set_rare(&entry[..at], &entry[at + 1..]);
+        }
+    }
+
+    fn set_rare(&mut self, name: &str, value: &'p str) {
         match name {
-            b"TAGS" => self.tags = Some(value),
-            b"KEYS" => self.keys = Some(value),
-            b"UNIQ_KEY" => self.uniq_key = Some(value),
-            b"REPLY_TO_CLIENT" => self.names_requester = true,
-            b"WAIT" => self.no_wait = value == "false",
-            b"DELAY" | b"TIMER_DELAY_MS" | b"TIMER_DELAY_SEC" | b"TIMER_DELIVER_MS" => {
+            names::REPLY_TO_CLIENT => self.names_requester = true,
+            names::DELAY | names::TIMER_DELAY_MS | names::TIMER_DELAY_SEC | names::TIMER_DELIVER_MS => {
                 self.delay = Some(value)
             }
-            b"TRAN_MSG" => self.transaction = value == "true",
-            b"POP_CK" => self.pop_handle = true,
-            b"_SYS_MSG_PRIORITY_" => self.priority = true,
+            names::TRANSACTION_PREPARED => self.transaction = value == "true",
+            names::POP_HANDLE => self.pop_handle = true,
+            names::PRIORITY => self.priority = true,
             _ => {}
         }
     }

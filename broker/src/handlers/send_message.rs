@@ -69,6 +69,7 @@ pub enum UniqKey {
 }
 
 impl UniqKey {
+    #[inline]
     fn new(text: &str) -> UniqKey {
         text.as_bytes().try_into().map_or_else(|_| UniqKey::Other(text.into()), UniqKey::Usual)
     }
@@ -121,6 +122,7 @@ impl From<MissingField> for Hindrance {
 }
 
 /// Checks a send and puts its records into the batch; `address` is the broker's.
+#[inline]
 pub fn prepare(
     broker: &Broker,
     address: SocketAddr,
@@ -457,7 +459,7 @@ fn push_half(
     Ok(())
 }
 
-#[inline]
+#[inline(always)]
 fn push_with_id(
     queue: Arc<Queue>,
     record: NewRecord<'_>,
@@ -465,18 +467,29 @@ fn push_with_id(
     batch: &mut Batch,
     pending: &mut PendingSend,
 ) {
-    if let Some(key) = reserved.uniq_key {
-        pending.uniq_key = UniqKey::new(key);
-        push(queue, &record, reserved, Some(key), batch);
-        return;
-    }
-    // A client of another language may leave the id to us.
+    let Some(key) = reserved.uniq_key else {
+        return push_with_new_id(queue, record, reserved, batch, pending);
+    };
+    pending.uniq_key = UniqKey::new(key);
+    push(queue, &record, reserved, Some(key), batch);
+}
+
+/// A client of another language may leave the id to us.
+#[inline(never)]
+fn push_with_new_id(
+    queue: Arc<Queue>,
+    record: NewRecord<'_>,
+    reserved: &Reserved<'_>,
+    batch: &mut Batch,
+    pending: &mut PendingSend,
+) {
     let key = format!("{:032X}", unique_number());
     let more = format!("{}{}\u{1}{key}\u{2}", record.more_properties, properties::names::UNIQ_KEY);
     pending.uniq_key = UniqKey::new(&key);
     push(queue, &NewRecord { more_properties: &more, ..record }, reserved, Some(&key), batch);
 }
 
+#[inline(never)]
 fn push_batch(
     queue: Arc<Queue>,
     record: NewRecord<'_>,

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use super::{DecodeExt, EncodeExt, MissingField, headers};
 use crate::codes::RequestCode;
+use crate::ext_fields::letter_entry;
 use crate::frame::ExtWriter;
 use crate::header::{ExtFields, FieldValue};
 
@@ -41,13 +42,25 @@ pub struct SendMessage<'a> {
 impl<'a> SendMessage<'a> {
     /// Reads the header of a send of the given code. V2 keys are single letters; clients in other languages put
     /// either spelling into either code, so both are accepted.
+    #[inline]
     pub fn decode(code: RequestCode, ext: &ExtFields<'a>) -> Result<Self, MissingField> {
         // A loop of its own, in which it is known what values are: sends come this way by the million.
-        if let ExtFields::Binary(_) = ext {
+        if let ExtFields::Binary(mut entries) = *ext {
             let mut slots = [None; FIELDS + 1];
-            ext.binary_entries().for_each(|(key, value)| slots[slot_of(key)] = Some(value));
+            while let Some((letter, value, rest)) = letter_entry(entries) {
+                slots[slot_of(&[letter])] = Some(value);
+                entries = rest;
+            }
+            for (key, value) in ExtFields::Binary(entries).binary_entries() {
+                slots[slot_of(key)] = Some(value);
+            }
             return Self::of_fields(code, |letter| slots[slot_of(&[letter])].map(FieldValue::Bytes));
         }
+        Self::of_json(code, ext)
+    }
+
+    #[inline(never)]
+    fn of_json(code: RequestCode, ext: &ExtFields<'a>) -> Result<Self, MissingField> {
         let mut slots = [const { None }; FIELDS + 1];
         ext.visit_raw(|key, value| slots[slot_of(key)] = Some(value));
         Self::of_fields(code, |letter| slots[slot_of(&[letter])].take())
