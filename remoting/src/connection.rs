@@ -28,6 +28,9 @@ pub const DRAIN: Duration = Duration::from_secs(3);
 const GO_AWAY: Duration = Duration::from_millis(500);
 /// Reads after which a connection lets others run, though there is more to read.
 const READS_IN_A_ROW: u32 = 8;
+/// Bytes of answers after which it writes them and lets others run. A consumer with a backlog would otherwise keep its thread
+/// for milliseconds, and the sends on that thread would wait.
+const ANSWERS_IN_A_ROW: usize = 64 * 1024;
 /// A connection without anything to say keeps no larger buffer for answers.
 const MAX_IDLE_OUT: usize = 16 * 1024;
 
@@ -182,6 +185,7 @@ pub(crate) async fn run(
         mailbox: peer.mailbox.clone(),
         input: Input::new(shared.clone()),
         out: Vec::new(),
+        written_in_a_row: 0,
         shared,
         shutdown,
         stopping: None,
@@ -214,6 +218,8 @@ struct Connection {
     mailbox: Arc<Mailbox>,
     input: Input,
     out: Vec<u8>,
+    /// Bytes since it last let others run for that reason.
+    written_in_a_row: usize,
     shared: Arc<Shared>,
     shutdown: Shutdown,
     /// When a stopping connection ends, whatever is due.
@@ -238,9 +244,12 @@ impl Connection {
         let mut told_to_stop = false;
         let mut reads = 0;
         loop {
+            // Then it reads again before it rests.
+            let mut has_read = false;
             match self.next_event(&mut session.0, timer.as_mut()).await {
                 Event::Readable => {
-                    if self.input.read(&mut self.stream)? {
+                    has_read = self.input.read(&mut self.stream)?;
+                    if has_read {
                         last_activity = Instant::now();
                         self.handle_frames(session).await?;
                         reads += 1;
@@ -278,6 +287,10 @@ impl Connection {
                 self.write().await?;
                 last_activity = Instant::now();
             }
+            if !has_read && self.out.capacity() > MAX_IDLE_OUT {
+                // Not an empty one, which would be copied at every doubling for the next batch.
+                self.out = Vec::with_capacity(MAX_IDLE_OUT);
+            }
             if self.mailbox.is_closing() {
                 return Err(Ended::Asked);
             }
@@ -304,6 +317,7 @@ impl Connection {
     }
 
     async fn handle_frames(&mut self, session: &mut Closing<impl Session>) -> Result<(), Ended> {
+        let most = self.shared.limits.max_unanswered_bytes.min(ANSWERS_IN_A_ROW);
         loop {
             let (used, more) = self.input.each_frame(|frame| {
                 if self.going_away.is_some() && !frame.header.is_oneway() && !frame.header.is_response() {
@@ -311,7 +325,7 @@ impl Connection {
                 } else {
                     session.0.on_frame(frame, &mut self.out);
                 }
-                self.out.len() < self.shared.limits.max_unanswered_bytes
+                self.out.len() < most
             })?;
             session.0.on_read_end(&mut self.out);
             self.input.consume(used);
@@ -379,8 +393,10 @@ impl Connection {
         }
         self.shared.stats.bytes_out.fetch_add(at as u64, Ordering::Relaxed);
         self.out.clear();
-        if self.out.capacity() > MAX_IDLE_OUT {
-            self.out = Vec::new();
+        self.written_in_a_row += at;
+        if self.written_in_a_row >= ANSWERS_IN_A_ROW {
+            self.written_in_a_row = 0;
+            tokio::task::yield_now().await;
         }
         Ok(())
     }

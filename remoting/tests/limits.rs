@@ -92,6 +92,20 @@ async fn answers_to_pipelined_requests_are_written_as_they_come() {
     assert!(server.seen.most_waiting.load(SeqCst) < 2 * MIB);
 }
 
+/// On one thread, so that the other connection runs only when the busy one lets it.
+#[tokio::test]
+async fn a_connection_with_many_large_answers_lets_another_in_between() {
+    let server = Server::start(Limits::default()).await;
+    let (mut busy, mut other) = (server.connect().await, server.connect().await);
+    busy.echo(0).await;
+    other.echo(0).await;
+    let all: Vec<u8> = (0..16).flat_map(|i| request(BIG, i, &40_000u32.to_be_bytes())).collect();
+    busy.write(&all).await;
+    until("it has begun", || server.seen.frames.load(SeqCst) > 2).await;
+    other.echo(1).await;
+    assert!(server.seen.frames.load(SeqCst) < 2 + 16, "the echo waited for all of them");
+}
+
 /// Asks for more than the system's buffers hold and reads nothing of it.
 async fn slow_reader(server: &Server) -> Wire {
     let mut wire = server.connect().await;
