@@ -188,6 +188,7 @@ pub const BROKER_KEYS: &[ConfigKey] = &[
     key("namesrvAddr", Forbidden),
     key("offsetReplicationInterval", Restart(Number(10, 600_000))),
     key("openFilesReserve", Restart(Number(16, 1_000_000))),
+    key("pageCacheKeepBytes", Restart(Bytes(0, 64 << 30))),
     key("podIP", Forbidden),
     key("popInflightMessageThreshold", Restart(Number(1, 1_000_000))),
     key("popPollingSize", Restart(Number(1, 1_000_000))),

@@ -95,7 +95,7 @@ impl Store {
             self.sync_dir(&self.index_dir)?;
             let Some(Keys::Sealed(file)) = self.keys.read().get(&segment.base).cloned() else { continue };
             let keys = Arc::new(ActiveKeys::default());
-            keys.push_all(file.all_keys()?.into_iter());
+            keys.push_all(&file.all_keys()?);
             self.keys.write().insert(segment.base, Keys::Active(keys.clone()));
             self.pending_seals.lock().push_front((segment, keys));
         }

@@ -2,8 +2,8 @@
 //!
 //! - [`disk`]: the only access to files; real, memory (can lose power) and faulty ones
 //! - `log`: the commit log: `tail` appends, `follow` appends what a master appended, `roll` goes on in the next
-//!   segment, `flush` makes durable, sooner where `prewrite` has put zeros;
-//!   `read`, `find` and `cache` give records back, `range` gives bytes to replicas, and
+//!   segment, `flush` makes durable; `prewrite` and `page_cache` make new pages cheaper;
+//!   `read` and `find` give records back, from the tail `cache` or from `blocks` where they can; `range` gives bytes to replicas, and
 //!   `whole` finds the records in them
 //! - [`index`]: where the messages of a queue or with a key are; derived from the log, one file per sealed segment
 //! - `recover`: opens what is there, `scan`s what no index covers, and cuts the `torn` tail; an `item` is what stands

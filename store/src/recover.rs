@@ -299,7 +299,7 @@ fn load_partial(
         }
         loaded.push((row, entries));
     }
-    active.push_all(file.all_keys()?.into_iter());
+    active.push_all(&file.all_keys()?);
     for (row, entries) in loaded {
         queues.get_or_create(&row.topic, row.queue).load(segment.base, &row.row, file, Some(entries));
     }

@@ -20,6 +20,7 @@ pub(crate) struct ScanEnd {
 
 /// Bytes read at once, unless a record is larger: few enough to stay in the processor's cache.
 const WINDOW: usize = 256 << 10;
+const EVICTED_AT_ONCE: u64 = 8 << 20;
 
 /// Visits the intact records of a segment from a physical offset on. Any size that fits the segment is possible: the
 /// limit of today's configuration says nothing about what was stored under yesterday's.
@@ -30,7 +31,15 @@ pub(crate) fn scan(
 ) -> io::Result<ScanEnd> {
     let mut window = vec![0; WINDOW.min(segment.size as usize)];
     let mut at = from;
+    // What has to come from the disk leaves the page cache again, so that the next reads reuse its memory: new pages can cost
+    // more than the whole scan.
+    let is_cold = segment.file.try_read_at(&mut [0], from - segment.base).is_err();
+    let mut evicted = from - segment.base;
     loop {
+        if is_cold && at - segment.base >= evicted + 2 * EVICTED_AT_ONCE {
+            segment.file.evict(evicted, EVICTED_AT_ONCE);
+            evicted += EVICTED_AT_ONCE;
+        }
         let n = segment.file.read_at(&mut window, at - segment.base)?;
         let end = (n as u64).min(segment.end() - at) as usize;
         let mut used = 0;

@@ -95,6 +95,7 @@ impl Store {
         // Within the lock, so that nobody measures the new segment by the old end.
         self.written.store(begin, Ordering::Release);
         drop(segments);
+        self.cuts.fetch_add(1, Ordering::AcqRel);
         self.flushed.send_replace(begin);
     }
 }

@@ -30,7 +30,9 @@ use crate::epochs::{self, Epochs};
 use crate::index::keys::{ActiveKeys, Keys};
 use crate::index::queue::Queue;
 use crate::index::table::{MAX_QUEUES, QueueTable};
+use crate::log::blocks::BlockCache;
 use crate::log::cache::TailCache;
+use crate::log::page_cache::PageUse;
 use crate::log::prewrite::AwaitedFlushes;
 use crate::log::tail::{AppendError, Tail};
 use crate::noted::Noted;
@@ -94,7 +96,7 @@ pub struct Store {
     /// Number of the present term; changes only under the tail's lock.
     pub(crate) term: AtomicU64,
     pub(crate) written: AtomicU64,
-    /// How often the log was cut back.
+    /// How often the log was cut back or given up.
     pub(crate) cuts: AtomicU64,
     appended: Notify,
     /// Somebody has asked for `appended`; set under the tail's lock.
@@ -102,6 +104,8 @@ pub struct Store {
     pub(crate) flushed: watch::Sender<u64>,
     pub(crate) awaited_flushes: AwaitedFlushes,
     pub(crate) cache: RwLock<TailCache>,
+    pub(crate) blocks: BlockCache,
+    pub(crate) page_use: PageUse,
     pub(crate) segments: RwLock<VecDeque<Arc<Segment>>>,
     pub(crate) queues: QueueTable,
     /// Keys of each segment, by its base.
@@ -186,6 +190,8 @@ impl Store {
             flushed: watch::Sender::new(durable),
             awaited_flushes: AwaitedFlushes::default(),
             cache: RwLock::new(TailCache::new(config.cache_bytes)),
+            blocks: BlockCache::new(config.cache_bytes / 4),
+            page_use: PageUse::default(),
             segments: RwLock::new(found.segments.into()),
             queues: found.queues,
             keys: RwLock::new(keys),

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use parking_lot::{Condvar, Mutex};
 
+use crate::log::page_cache::Recycler;
 use crate::store::Store;
 
 /// How often disk use and the age of segments are looked at.
@@ -152,6 +153,7 @@ impl Threads {
 
 fn run_flush(threads: &Threads, store: &Weak<Store>) {
     let (mut flushed, mut told, mut last) = (0, 0, Instant::now());
+    let mut recycler = Recycler::new(last, store.upgrade().map_or(0, |store| store.written()));
     loop {
         let work = threads.flush_work(flushed, last);
         let Some(store) = store.upgrade() else { return };
@@ -164,6 +166,9 @@ fn run_flush(threads: &Threads, store: &Weak<Store>) {
             last = Instant::now();
         } else if work.writeback {
             told = store.start_writeback(told);
+        }
+        if work.writeback {
+            store.recycle_pages(&mut recycler, Instant::now());
         }
         if store.is_stopped() {
             return;

@@ -492,6 +492,25 @@ fn a_start_that_reads_records_and_opens_segments_shows_its_progress() {
 }
 
 #[test]
+fn a_write_that_needs_new_pages_is_padded_to_a_folio_unless_that_is_switched_off() {
+    for (prewrite_bytes, expected) in [(1 << 20, [0, 1]), (0, [1, 1])] {
+        let disk = MemoryDisk::new(1 << 30);
+        let config = StoreConfig { segment_bytes: 2 << 20, prewrite_bytes, ..StoreConfig::new("/s") };
+        let store = Store::open(config, Arc::new(disk.clone())).unwrap();
+        // On both sides of where the folio ends: zeros over zeros would not show.
+        let file = disk.open(Path::new("/s/commitlog/00000000000000000000"), Create::No).unwrap();
+        let folio_end = (1 << 20) + (128 << 10);
+        file.write_at(&[1, 1], folio_end - 1).unwrap();
+        while store.written() <= folio_end - (64 << 10) {
+            append(&store, "T", 0, &[b'x'; 5000], 1).unwrap();
+        }
+        let mut around = [9; 2];
+        file.read_at(&mut around, folio_end - 1).unwrap();
+        assert_eq!(around, expected, "flushPrewriteBytes={prewrite_bytes}");
+    }
+}
+
+#[test]
 fn zeros_are_written_ahead_only_while_small_flushes_are_waited_for() {
     const MIB: u64 = 1 << 20;
     // Stride, records of 50 kB in a flush, whether it is waited for, whether zeros follow.

@@ -87,6 +87,8 @@ fn costs(broker: &Broker<'_>, from: u64, count: u64, options: &Options) -> Resul
     let before = broker.ends()?;
     let send = broker.send(Shape::pipelined(1, 64), options.sends)?;
     let sent: Vec<_> = before.into_iter().zip(broker.ends()?).map(|(start, end)| start..end).collect();
+    // The broker may have recycled their pages.
+    broker.read(1, &sent)?;
     let newest = broker.sample(|| broker.read(1, &sent))?;
     Ok([send, newest, broker.sample(|| broker.read(1, &within))?].map(|run| run.cpu_us()))
 }

@@ -75,9 +75,13 @@ pub struct Config {
     /// 1GiB; it must hold the largest message.
     pub segment_bytes: u64,
     /// `flushPrewriteBytes`: zeros written ahead of the log's end at a time, which makes small synchronous flushes faster.
-    /// Default 1MiB, up to 16MiB; 0 for none.
+    /// Default 1MiB, up to 16MiB; 0 for none, and for no padding of writes.
     pub prewrite_bytes: u64,
-    /// `tailCacheBytes`: bytes of the log's end kept in memory. Default 64MiB, 1MiB to 64GiB.
+    /// `pageCacheKeepBytes`: bytes of the log's end that stay in the page cache while new pages slow appends down, and older
+    /// ones are evicted to make room. Default 128MiB, up to 64GiB; 0 never evicts.
+    pub page_cache_keep_bytes: u64,
+    /// `tailCacheBytes`: bytes of the log's end that a master keeps in memory. Reading a backlog takes up to a quarter as many
+    /// again. Default 64MiB, 1MiB to 64GiB.
     pub cache_bytes: u64,
     /// `storeSpaceBytes`: bytes that the store may take where its folder has a limit that the file system does not know, as
     /// an `emptyDir` has. Default 0: all that the file system has.
@@ -267,6 +271,7 @@ impl Config {
             max_unanswered_sends: read.number("maxUnansweredSends", 8192, 1..=1_000_000),
             segment_bytes: read.bytes("mappedFileSizeCommitLog", 1 << 30, 64 << 10..=1 << 30),
             prewrite_bytes: read.bytes("flushPrewriteBytes", 1 << 20, 0..=16 << 20),
+            page_cache_keep_bytes: read.bytes("pageCacheKeepBytes", 128 << 20, 0..=64 << 30),
             cache_bytes: read.bytes("tailCacheBytes", 64 << 20, 1 << 20..=64 << 30),
             space_bytes: read.bytes("storeSpaceBytes", 0, 0..=1 << 60),
             max_message_size: read.bytes("maxMessageSize", 4 << 20, 1 << 10..=15 << 20) as usize,
@@ -370,6 +375,7 @@ impl Config {
             segment_bytes: self.segment_bytes,
             max_record_bytes: self.max_record_bytes(),
             prewrite_bytes: self.prewrite_bytes,
+            page_cache_keep_bytes: self.page_cache_keep_bytes,
             cache_bytes: self.cache_bytes as usize,
             flush_interval: self.live.flush_interval,
             space_bytes: Some(self.space_bytes).filter(|bytes| *bytes > 0),

@@ -35,6 +35,10 @@ pub trait File: Send + Sync {
     /// Writes all bytes at a position; visible to reads when it returns, durable only after [`File::sync`]. After
     /// an error any part of the range may have been written.
     fn write_at(&self, bytes: &[u8], at: u64) -> io::Result<()>;
+    /// As [`File::write_at`], with `padding` behind the bytes in the same write.
+    fn write_padded_at(&self, bytes: &[u8], padding: &[u8], at: u64) -> io::Result<()> {
+        self.write_at(&[bytes, padding].concat(), at)
+    }
     /// Reads until the buffer is full or the file ends; returns how much it read. May wait for the device.
     fn read_at(&self, buffer: &mut [u8], at: u64) -> io::Result<usize>;
     /// Reads like [`File::read_at`], but fails with `WouldBlock` instead of waiting for the device.
@@ -50,6 +54,8 @@ pub trait File: Send + Sync {
     fn len(&self) -> io::Result<u64>;
     /// Lets the kernel begin to write back a range. A hint.
     fn start_writeback(&self, _at: u64, _len: u64) {}
+    /// Lets the kernel drop a range from the page cache, as far as it is written back. A hint.
+    fn evict(&self, _at: u64, _len: u64) {}
 }
 
 /// Whether [`Disk::open`] makes the file.
@@ -136,7 +142,7 @@ mod tests {
         let file = disk.open(&path, Create::IfMissing).unwrap();
         file.allocate(100).unwrap();
         assert_eq!(file.len().unwrap(), 100);
-        file.write_at(b"hello", 10).unwrap();
+        file.write_padded_at(b"hel", b"lo", 10).unwrap();
         let mut buffer = [9; 20];
         assert_eq!(file.read_at(&mut buffer, 8).unwrap(), 20);
         assert_eq!(&buffer[..9], b"\0\0hello\0\0");

@@ -3,13 +3,14 @@
 
 use std::fs;
 use std::io;
+use std::num::NonZeroU64;
 use std::os::fd::AsFd;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
 
-use rustix::fs::{FallocateFlags, FlockOperation, fallocate, fdatasync, flock, statvfs};
-use rustix::io::{Errno, ReadWriteFlags, preadv2, retry_on_intr};
+use rustix::fs::{Advice, FallocateFlags, FlockOperation, fadvise, fallocate, fdatasync, flock, statvfs};
+use rustix::io::{Errno, ReadWriteFlags, preadv2, pwritev, retry_on_intr};
 
 use super::{Create, Disk, File, Space};
 
@@ -96,6 +97,15 @@ impl File for RealFile {
         self.0.write_all_at(bytes, at)
     }
 
+    fn write_padded_at(&self, bytes: &[u8], padding: &[u8], at: u64) -> io::Result<()> {
+        let slices = [bytes, padding].map(io::IoSlice::new);
+        let written = retry_on_intr(|| pwritev(&self.0, &slices, at))?;
+        // After a short write, the next one finishes it or tells why.
+        let of_bytes = written.min(bytes.len());
+        self.write_at(&bytes[of_bytes..], at + of_bytes as u64)?;
+        self.write_at(&padding[written - of_bytes..], at + written.max(bytes.len()) as u64)
+    }
+
     fn read_at(&self, buffer: &mut [u8], at: u64) -> io::Result<usize> {
         let mut done = 0;
         while done < buffer.len() {
@@ -142,21 +152,15 @@ impl File for RealFile {
         Ok(self.0.metadata()?.len())
     }
 
+    /// rustix does not offer `sync_file_range`. But Linux begins to write back a range that is to be evicted, and keeps
+    /// the pages that are dirty or under way.
     fn start_writeback(&self, at: u64, len: u64) {
-        writeback::start(&self.0, at, len);
+        self.evict(at, len);
     }
-}
 
-mod writeback {
-    //! `sync_file_range`, which rustix does not offer; the nearest safe call is `posix_fadvise`, which on Linux
-    //! begins writing back dirty pages of the range before it drops the clean ones.
-    use std::fs::File;
-
-    use rustix::fs::{Advice, fadvise};
-
-    pub(super) fn start(file: &File, at: u64, len: u64) {
+    fn evict(&self, at: u64, len: u64) {
         // A hint: an error costs nothing but speed.
-        let _ = fadvise(file, at, std::num::NonZeroU64::new(len), Advice::DontNeed);
+        let _ = fadvise(&self.0, at, NonZeroU64::new(len), Advice::DontNeed);
     }
 }
 

@@ -23,23 +23,37 @@ pub fn hash(topic: &str, key: &str) -> u32 {
     (h ^ h >> 32) as u32
 }
 
+const FACTOR: u64 = 0x9E37_79B9_7F4A_7C15;
+
 /// Eight bytes at a step; the length goes in, so that what is shorter differs from what is padded.
+#[inline(always)]
 fn mix(mut h: u64, bytes: &[u8]) -> u64 {
-    const FACTOR: u64 = 0x9E37_79B9_7F4A_7C15;
     let mut step = |word: u64| h = (h ^ word).wrapping_mul(FACTOR).rotate_left(29);
     let (words, rest) = bytes.as_chunks::<8>();
     words.iter().for_each(|w| step(u64::from_le_bytes(*w)));
-    let mut last = [0; 8];
-    last[..rest.len()].copy_from_slice(rest);
-    step(u64::from_le_bytes(last));
+    // The rest, padded with zeros. Shifted into place: a word that is put together in memory stalls its load.
+    step(match bytes.last_chunk::<8>() {
+        Some(last) => u64::from_le_bytes(*last).unbounded_shr(64 - 8 * rest.len() as u32),
+        None => rest.iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte)),
+    });
     step(bytes.len() as u64);
     h.wrapping_mul(FACTOR)
 }
 
 /// The keys a record is found by: the unique key and each of the user's.
+#[inline]
 pub fn of_record<'p>(uniq_key: Option<&'p str>, keys: Option<&'p str>) -> impl Iterator<Item = &'p str> {
-    let more = keys.into_iter().flat_map(|keys| keys.split(' '));
-    uniq_key.into_iter().chain(more).filter(|k| !k.is_empty())
+    let (mut first, mut rest) = (uniq_key, keys);
+    // By hand, because chained adapters cost more than the hash of a key.
+    let next = move || {
+        first.take().or_else(|| {
+            let keys = rest.take()?;
+            let Some((key, more)) = keys.split_once(' ') else { return Some(keys) };
+            rest = Some(more);
+            Some(key)
+        })
+    };
+    std::iter::from_fn(next).filter(|key| !key.is_empty())
 }
 
 const PIECE: usize = 4096;
@@ -49,14 +63,17 @@ const PIECE: usize = 4096;
 pub(crate) struct ActiveKeys(RwLock<Vec<Vec<KeyEntry>>>);
 
 impl ActiveKeys {
-    pub fn push_all(&self, keys: impl Iterator<Item = KeyEntry>) {
+    pub fn push_all(&self, mut keys: &[KeyEntry]) {
         let mut pieces = self.0.write();
-        for key in keys {
+        while !keys.is_empty() {
             match pieces.last_mut() {
-                Some(piece) if piece.len() < PIECE => piece.push(key),
-                _ => {
-                    let mut piece = Vec::with_capacity(if pieces.is_empty() { 64 } else { PIECE });
-                    piece.push(key);
+                Some(piece) if piece.len() < PIECE => {
+                    let (fitting, rest) = keys.split_at(keys.len().min(PIECE - piece.len()));
+                    piece.extend_from_slice(fitting);
+                    keys = rest;
+                }
+                last => {
+                    let piece = Vec::with_capacity(if last.is_none() { 64 } else { PIECE });
                     pieces.push(piece);
                 }
             }
@@ -71,7 +88,8 @@ impl ActiveKeys {
 
     /// Returns all keys, sorted by hash and then by position.
     pub fn sorted(&self) -> Vec<KeyEntry> {
-        sort(self.0.read().iter().flatten().copied().collect())
+        let keys = self.0.read().concat();
+        sort(keys)
     }
 
     fn find(&self, hash: u32) -> Vec<u32> {
@@ -90,10 +108,12 @@ impl ActiveKeys {
 /// four passes whatever the number, which for millions of keys is a quarter of what comparing them costs.
 fn sort(mut keys: Vec<KeyEntry>) -> Vec<KeyEntry> {
     let mut other = vec![KeyEntry { hash: 0, relative: 0 }; keys.len()];
-    for shift in [0, 8, 16, 24] {
+    let mut counts = [[0; 256]; 4];
+    for k in &keys {
+        counts.iter_mut().zip(k.hash.to_le_bytes()).for_each(|(count, byte)| count[usize::from(byte)] += 1);
+    }
+    for (shift, mut next) in [0, 8, 16, 24].into_iter().zip(counts) {
         let byte = |k: &KeyEntry| (k.hash >> shift) as usize & 0xff;
-        let mut next = [0; 256];
-        keys.iter().for_each(|k| next[byte(k)] += 1);
         let mut begin = 0;
         for n in &mut next {
             begin += std::mem::replace(n, begin);
@@ -152,6 +172,18 @@ mod tests {
             (0..10_000).map(|i| hash("T", &format!("{i:032X}"))).collect();
         assert!(all.len() > 9_990, "{}", all.len());
         assert_ne!(hash("T", "k"), hash("Tk", ""));
+    }
+
+    #[test]
+    fn the_rest_of_any_length_counts_as_if_padded_with_zeros() {
+        let step = |h: u64, word: u64| (h ^ word).wrapping_mul(FACTOR).rotate_left(29);
+        for len in 0..=24 {
+            let mut padded: Vec<u8> = (0..len as u8).map(|i| 0xF1 - i).collect();
+            padded.resize(len / 8 * 8 + 8, 0);
+            let words = padded.as_chunks().0.iter().map(|word| u64::from_le_bytes(*word));
+            let expected = step(words.fold(7, step), len as u64).wrapping_mul(FACTOR);
+            assert_eq!(mix(7, &padded[..len]), expected, "{len} bytes");
+        }
     }
 
     const HASHES: [u32; 3] = [637_733_215, 0, 1_585_165_682];

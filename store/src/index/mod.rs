@@ -6,7 +6,9 @@
 //! | sealed index | `index/<base>.idx` | [`sealed`] |
 //! | dropped topics | `dropped.json` | `dropped.rs` |
 
+mod active;
 pub mod keys;
+mod parts;
 pub mod queue;
 pub(crate) mod record;
 pub mod sealed;

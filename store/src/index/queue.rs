@@ -1,17 +1,17 @@
 //! One queue: which records it holds, as parts, one per segment. A part is in memory while its segment is written to
 //! and in the segment's index file after that.
 
-use std::collections::VecDeque;
 use std::fmt;
 use std::io;
-use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
 use parking_lot::RwLock;
 use tracing::warn;
 
-use super::sealed::IndexFile;
+use super::active::Active;
+use super::parts::{Body, Part, Parts};
+use super::sealed::{ENTRY, IndexFile};
 use crate::confirmed::Confirmed;
 
 /// Where one message is.
@@ -53,68 +53,16 @@ impl fmt::Debug for Queue {
 
 #[derive(Default)]
 struct Inner {
-    parts: VecDeque<Part>,
+    parts: Parts,
     next: u64,
 }
 
-struct Part {
-    segment: u64,
-    first: u64,
-    count: u32,
-    min_time: i64,
-    max_time: i64,
-    body: Body,
-}
-
-enum Body {
-    Active(Active),
-    Sealed { file: Arc<IndexFile>, at: u64 },
-}
-
 impl Inner {
-    /// Returns where the parts of a segment are, or would be. Searches from the end, where sealing happens: a long log has
-    /// hundreds of parts in each queue.
-    fn parts_of(&self, segment: u64) -> Range<usize> {
-        let behind = |last: Option<usize>| last.map_or(0, |at| at + 1);
-        behind(self.parts.iter().rposition(|p| p.segment < segment))
-            ..behind(self.parts.iter().rposition(|p| p.segment <= segment))
-    }
-
     /// Returns the offset behind the entries whose records end up to a physical offset.
     fn end_at(&self, at: u64) -> u64 {
         let end = |part: &Part| Some(part.count_up_to(at)).filter(|n| *n > 0).map(|n| part.first + n);
         let first = || self.parts.front().map(|part| part.first);
         self.parts.iter().rev().find_map(end).or_else(first).unwrap_or(self.next)
-    }
-}
-
-impl Part {
-    /// Returns how many of its records end up to a physical offset. Reads the index file when that lies inside of a sealed
-    /// segment; what cannot be read counts as behind it.
-    fn count_up_to(&self, at: u64) -> u64 {
-        match &self.body {
-            _ if at <= self.segment => 0,
-            Body::Active(active) => {
-                let end = |entry: &Compact| self.segment + entry.relative as u64 + entry.size as u64;
-                active.count_while(|entry| end(entry) <= at) as u64
-            }
-            Body::Sealed { file, .. } if file.covers <= at => self.count as u64,
-            Body::Sealed { file, at: entries } => {
-                let (mut low, mut high, mut one) = (0, self.count as u64, Vec::with_capacity(1));
-                while low < high {
-                    let middle = low + (high - low) / 2;
-                    one.clear();
-                    let read = file.entries(entries + middle * sealed_size(), 0, 1, true, &mut one);
-                    match one.first() {
-                        Some(entry) if read.is_ok() && entry.physical + entry.size as u64 <= at => {
-                            low = middle + 1
-                        }
-                        _ => high = middle,
-                    }
-                }
-                low
-            }
-        }
     }
 }
 
@@ -191,7 +139,7 @@ impl Queue {
                         (n, None)
                     }
                     Body::Sealed { file, at } => {
-                        (n, Some((file.clone(), at + (from - part.first) * sealed_size())))
+                        (n, Some((file.clone(), at + (from - part.first) * ENTRY as u64)))
                     }
                 }
             };
@@ -344,8 +292,8 @@ impl Queue {
     pub(crate) fn seal_row(&self, segment: u64) -> Option<Row> {
         let inner = self.inner.read();
         let mut row: Option<Row> = None;
-        let parts = inner.parts_of(segment);
-        for part in inner.parts.range(parts.clone()) {
+        let parts = inner.parts.of_segment(segment);
+        for part in parts.clone().filter_map(|at| inner.parts.get(at)) {
             row = Some(match row {
                 Some(r) if r.first + r.count as u64 == part.first => {
                     Row { count: r.count + part.count, max_time: r.max_time.max(part.max_time), ..r }
@@ -375,15 +323,13 @@ impl Queue {
     /// Lets reads go to the index file from now on.
     pub(crate) fn sealed(&self, segment: u64, row: &Row, file: &Arc<IndexFile>) {
         let mut inner = self.inner.write();
-        let parts = inner.parts_of(segment);
+        let parts = inner.parts.of_segment(segment);
         if parts.is_empty() {
             return;
         }
-        let at = parts.start;
-        inner.parts.drain(parts);
         let body = Body::Sealed { file: file.clone(), at: row.at };
         let (first, count, min_time, max_time) = (row.first, row.count, row.min_time, row.max_time);
-        inner.parts.insert(at, Part { segment, first, count, min_time, max_time, body });
+        inner.parts.replace(parts, Part { segment, first, count, min_time, max_time, body });
     }
 
     /// Forgets the parts of segments that begin before `base`.
@@ -402,78 +348,6 @@ impl Queue {
     /// Says whether its topic was deleted.
     pub fn is_removed(&self) -> bool {
         self.removed.load(Ordering::Acquire)
-    }
-}
-
-fn sealed_size() -> u64 {
-    super::sealed::ENTRY as u64
-}
-
-/// Entries in memory, in pieces, so that growing never copies much while the tail is locked.
-#[derive(Default)]
-struct Active {
-    pieces: Vec<Vec<Compact>>,
-}
-
-/// An entry without what its part already says: 16 bytes.
-#[derive(Clone, Copy)]
-struct Compact {
-    relative: u32,
-    size: u32,
-    tags_code: i64,
-}
-
-const PIECE: usize = 1024;
-
-impl Active {
-    fn push(&mut self, relative: u32, size: u32, tags_code: i64) {
-        let compact = Compact { relative, size, tags_code };
-        match self.pieces.last_mut() {
-            Some(piece) if piece.len() < PIECE => piece.push(compact),
-            Some(_) => {
-                let mut piece = Vec::with_capacity(PIECE);
-                piece.push(compact);
-                self.pieces.push(piece);
-            }
-            // The first piece grows from small: most queues of a segment hold little.
-            None => {
-                let mut piece = Vec::with_capacity(4);
-                piece.push(compact);
-                self.pieces = vec![piece];
-            }
-        }
-    }
-
-    fn get(&self, i: usize) -> Compact {
-        self.pieces[i / PIECE][i % PIECE]
-    }
-
-    /// Returns how many entries at the front are so; behind them none is.
-    fn count_while(&self, is_so: impl Fn(&Compact) -> bool) -> usize {
-        let begun = self.pieces.partition_point(|piece| is_so(&piece[0]));
-        let Some(i) = begun.checked_sub(1) else { return 0 };
-        i * PIECE + self.pieces[i].partition_point(is_so)
-    }
-
-    fn truncate(&mut self, n: usize) {
-        self.pieces.truncate(n.div_ceil(PIECE));
-        if let Some(last) = self.pieces.last_mut() {
-            last.truncate((n - 1) % PIECE + 1);
-        }
-    }
-
-    fn copy(&self, segment: u64, first: u64, from: u64, n: usize, out: &mut Vec<Entry>) {
-        let start = (from - first) as usize;
-        let entry = |i: usize| {
-            let c = self.get(i);
-            Entry {
-                queue_offset: first + i as u64,
-                physical: segment + c.relative as u64,
-                size: c.size,
-                tags_code: c.tags_code,
-            }
-        };
-        out.extend((start..start + n).map(entry));
     }
 }
 

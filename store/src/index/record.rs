@@ -79,6 +79,6 @@ pub(crate) fn index_record(
     }
     let relative = (physical - segment.base) as u32;
     let hashes = keys::of_record(reserved.uniq_key, reserved.keys).map(|k| keys::hash(record.topic, k));
-    active.push_all(hashes.map(|hash| KeyEntry { hash, relative }));
+    hashes.for_each(|hash| active.push_all(&[KeyEntry { hash, relative }]));
     indexed
 }

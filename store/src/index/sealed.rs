@@ -139,16 +139,17 @@ fn write_all(
                 )));
             }
             for e in &part {
-                sink.put(&e.physical.to_be_bytes())?;
-                sink.put(&e.size.to_be_bytes())?;
-                sink.put(&e.tags_code.to_be_bytes())?;
+                let mut entry = [0; ENTRY];
+                entry[..8].copy_from_slice(&e.physical.to_be_bytes());
+                entry[8..12].copy_from_slice(&e.size.to_be_bytes());
+                entry[12..].copy_from_slice(&e.tags_code.to_be_bytes());
+                sink.put(&entry)?;
             }
             from += part.len() as u64;
         }
     }
     for k in &content.keys {
-        sink.put(&k.hash.to_be_bytes())?;
-        sink.put(&k.relative.to_be_bytes())?;
+        sink.put(&(u64::from(k.hash) << 32 | u64::from(k.relative)).to_be_bytes())?;
     }
     sink.flush()?;
     file.sync()?;

@@ -1,10 +1,13 @@
 //! Making the log durable: one `fdatasync` for everything that was written by then (group commit), then the watched
 //! offset moves. A failed sync stops the store for good.
 
+use std::ops::Range;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use tokio::sync::watch;
 
+use crate::segment::Segment;
 use crate::store::Store;
 
 impl Store {
@@ -36,15 +39,18 @@ impl Store {
             return;
         }
         self.awaited_flushes.on_flush();
-        let dirty: Vec<_> =
-            self.segments.read().iter().filter(|s| s.base < target && s.end() > from).cloned().collect();
-        for segment in dirty {
+        for segment in self.segments_of(&(from..target)) {
             if let Err(e) = segment.sync_to(target) {
                 self.stop_for_good(format!("sync segment {:020}: {e}", segment.base));
                 return;
             }
         }
         self.flushed.send_replace(target);
+    }
+
+    /// Returns the segments that hold a part of a range.
+    pub(super) fn segments_of(&self, range: &Range<u64>) -> Vec<Arc<Segment>> {
+        self.segments.read().iter().filter(|s| s.base < range.end && s.end() > range.start).cloned().collect()
     }
 
     /// Lets the kernel begin to write back what was appended behind `from`; returns up to where.

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use protocol::message::{BLANK_HEAD, Record};
 use tracing::warn;
 
-use super::tail::{AbortOnPanic, AppendError, Tail, write_error};
+use super::tail::{AbortOnPanic, AppendError, Tail};
 use crate::index::queue::Queue;
 use crate::index::record::{Indexed, index_record};
 use crate::item::{Item, item};
@@ -111,11 +111,8 @@ impl Store {
         tail.repair()?;
         let (begin, segment) = (tail.write, tail.segment.clone());
         let end = begin + bytes.len() as u64;
-        if let Err(e) = segment.file.write_at(bytes, begin - segment.base) {
-            tail.repair_to = tail.repair_to.max(end);
-            return Err(write_error(begin, e));
-        }
-        self.cache.write().append(begin, bytes);
+        self.write_at_tail(tail, bytes)?;
+        // Not into the tail cache: consumers that keep up read from the master, and the copy is a sixth of a slave's work.
         // Before the entries: whoever sees one can read its record.
         self.written.store(end, Ordering::Release);
         let mut repeated = (0, None);

@@ -39,6 +39,7 @@ impl Store {
         if bytes > 0 {
             return Ok(LogRead { bytes, from_memory: true });
         }
+        self.page_use.on_read();
         let begin = out.len();
         let read = read_segment(&segment, at, wanted, wait, out);
         read.inspect_err(|_| out.truncate(begin)).map(|()| LogRead { bytes: wanted, from_memory: false })

@@ -57,18 +57,27 @@ impl Store {
         let bytes: u64 = entries.iter().map(|e| u64::from(e.size)).sum();
         // Bounded, because sizes are not checked yet.
         out.reserve(bytes.min(MERGE_MAX) as usize);
-        let result = if wait { self.read_merged(entries, out) } else { self.read_each(entries, out) };
+        let result = self.read_each(entries, wait, out);
         if result.is_err() {
             out.truncate(begin);
         }
         result
     }
 
-    fn read_each(&self, entries: &[Entry], out: &mut Vec<u8>) -> Result<(), ReadError> {
-        let (mut rest, mut span) = (entries, Vec::new());
-        while !rest.is_empty() {
-            rest = self.read_cached(rest, out)?;
-            rest = self.read_neighbours(rest, false, &mut span, out)?;
+    fn read_each(&self, entries: &[Entry], wait: bool, out: &mut Vec<u8>) -> Result<(), ReadError> {
+        let mut rest = self.read_cached(entries, out)?;
+        let (by_blocks, mut span) = (self.blocks.suits(rest), Vec::new());
+        while let [first, others @ ..] = rest {
+            self.page_use.on_read();
+            if by_blocks {
+                let begin = out.len();
+                self.read_from_blocks(first, wait, out)?;
+                check_entry(first, &out[begin..])?;
+                rest = others;
+            } else {
+                rest = self.read_neighbours(rest, wait, &mut span, out)?;
+                rest = self.read_cached(rest, out)?;
+            }
         }
         Ok(())
     }
@@ -83,14 +92,6 @@ impl Store {
             out.extend_from_slice(bytes);
         }
         Ok(&[])
-    }
-
-    fn read_merged(&self, entries: &[Entry], out: &mut Vec<u8>) -> Result<(), ReadError> {
-        let (mut rest, mut span) = (entries, Vec::new());
-        while !rest.is_empty() {
-            rest = self.read_neighbours(rest, true, &mut span, out)?;
-        }
-        Ok(())
     }
 
     /// Takes the first record and those close behind it with one read into `span`; returns the other entries.
@@ -117,6 +118,11 @@ impl Store {
             ok
         };
         let n = 1 + rest[1..].iter().take_while(|e| near(e, &mut end)).count();
+        if n == 1 {
+            let begin = out.len();
+            self.read_file(first.physical, first.size as usize, wait, out)?;
+            return check_entry(first, &out[begin..]).map(|()| &rest[1..]);
+        }
         span.clear();
         self.read_file(first.physical, (end - first.physical) as usize, wait, span)?;
         for e in &rest[..n] {
@@ -128,7 +134,7 @@ impl Store {
         Ok(&rest[n..])
     }
 
-    fn segment_of(&self, at: u64) -> Result<Arc<Segment>, ReadError> {
+    pub(super) fn segment_of(&self, at: u64) -> Result<Arc<Segment>, ReadError> {
         let segments = self.segments.read();
         let found = segments.partition_point(|s| s.base <= at).checked_sub(1).map(|i| &segments[i]);
         match found {
@@ -232,14 +238,19 @@ pub(super) fn read_segment(
 ) -> Result<(), ReadError> {
     let begin = out.len();
     out.resize(begin + len, 0);
+    fill(segment, at, wait, &mut out[begin..])
+}
+
+/// As [`read_segment`], into a buffer that has the length of the range.
+pub(super) fn fill(segment: &Segment, at: u64, wait: bool, buffer: &mut [u8]) -> Result<(), ReadError> {
     let relative = at - segment.base;
     let read = if wait {
-        segment.file.read_at(&mut out[begin..], relative)
+        segment.file.read_at(buffer, relative)
     } else {
-        segment.file.try_read_at(&mut out[begin..], relative)
+        segment.file.try_read_at(buffer, relative)
     };
     match read {
-        Ok(n) if n == len => Ok(()),
+        Ok(n) if n == buffer.len() => Ok(()),
         Ok(_) => Err(ReadError::Io { at, source: io::ErrorKind::UnexpectedEof.into() }),
         Err(e) if e.kind() == io::ErrorKind::WouldBlock && !wait => Err(ReadError::WouldBlock),
         Err(source) => Err(ReadError::Io { at, source }),

@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 
 use protocol::message::{self, BLANK_HEAD, NewRecord};
 
+use super::prewrite::Prewritten;
 use crate::confirmed::Unconfirmed;
 use crate::index::keys::{ActiveKeys, KeyEntry};
 use crate::index::queue::{Entry, Queue};
@@ -28,7 +29,8 @@ pub struct Batch {
     frees_space: bool,
     bytes: Vec<u8>,
     items: Vec<Item>,
-    keys: Vec<u32>,
+    /// Their positions are filled in by the append.
+    keys: Vec<KeyEntry>,
 }
 
 struct Item {
@@ -79,7 +81,7 @@ impl Batch {
     ) -> usize {
         let start = self.bytes.len();
         record.encode(&mut self.bytes);
-        self.keys.extend(keys);
+        keys.for_each(|hash| self.keys.push(KeyEntry { hash, relative: 0 }));
         let (len, keys_end) = (self.bytes.len() - start, self.keys.len());
         self.items.push(Item { queue, start, len, tags_code, keys_end, stored: None });
         self.items.len() - 1
@@ -159,6 +161,7 @@ pub(crate) struct Tail {
     pub keys: Arc<ActiveKeys>,
     /// A failed write may have left bytes up to here; they must be zeros before anything else is written.
     pub repair_to: u64,
+    pub prewritten: Prewritten,
     /// Up to where the kernel has been told to write back.
     pub hinted: u64,
     /// The store is being closed.
@@ -253,13 +256,12 @@ impl Store {
             at += item.len as u64;
         }
         let run = &batch.bytes[batch.items[from].start..batch.items[to - 1].start + batch.items[to - 1].len];
-        if let Err(e) = segment.file.write_at(run, begin - segment.base) {
+        if let Err(e) = self.write_at_tail(tail, run) {
             for item in &mut batch.items[from..to] {
                 item.queue.unassign();
                 item.stored = None;
             }
-            tail.repair_to = tail.repair_to.max(at);
-            return Err(write_error(begin, e));
+            return Err(e);
         }
         if from == 0 && to == batch.items.len() {
             // Nobody looks at the encoded bytes again, so the cache can have them as they are.
@@ -270,7 +272,8 @@ impl Store {
         }
         // Before the entries: whoever sees one can read its record.
         self.written.store(at, Ordering::Release);
-        let mut keys_from = if from == 0 { 0 } else { batch.items[from - 1].keys_end };
+        let keys_from = if from == 0 { 0 } else { batch.items[from - 1].keys_end };
+        let mut key = keys_from;
         for item in &batch.items[from..to] {
             let Some(s) = item.stored else { continue };
             let entry = Entry {
@@ -280,14 +283,12 @@ impl Store {
                 tags_code: item.tags_code,
             };
             item.queue.push(segment.base, &entry, time);
+            batch.keys[key..item.keys_end]
+                .iter_mut()
+                .for_each(|k| k.relative = (s.physical - segment.base) as u32);
+            key = item.keys_end;
         }
-        let keys = &batch.keys;
-        tail.keys.push_all(batch.items[from..to].iter().flat_map(|item| {
-            let hashes = &keys[keys_from..item.keys_end];
-            keys_from = item.keys_end;
-            let relative = (item.stored.map_or(begin, |s| s.physical) - segment.base) as u32;
-            hashes.iter().map(move |hash| KeyEntry { hash: *hash, relative })
-        }));
+        tail.keys.push_all(&batch.keys[keys_from..key]);
         if let Some(unconfirmed) = &mut tail.unconfirmed {
             for (item, stored) in batch.items[from..to].iter().filter_map(|i| Some((i, i.stored?))) {
                 unconfirmed.push(stored.physical + stored.size as u64, &item.queue, item.tags_code);
@@ -302,8 +303,7 @@ impl Store {
     /// Moves the tail behind what was written and lets the threads know what that asks for.
     #[inline]
     pub(super) fn move_to(&self, tail: &mut Tail, end: u64) {
-        let before = std::mem::replace(&mut tail.write, end);
-        self.prewrite(tail, before);
+        tail.write = end;
         if end - tail.hinted >= self.config.writeback_bytes {
             tail.hinted = end;
             self.threads.hint_writeback();
@@ -323,6 +323,7 @@ impl Tail {
             last_time,
             keys,
             repair_to: 0,
+            prewritten: Prewritten::default(),
             hinted: end,
             closed: false,
             unconfirmed: None,

@@ -39,6 +39,7 @@ impl Config {
             ("maxUnansweredSends", self.max_unanswered_sends.to_string()),
             ("mappedFileSizeCommitLog", self.segment_bytes.to_string()),
             ("flushPrewriteBytes", self.prewrite_bytes.to_string()),
+            ("pageCacheKeepBytes", self.page_cache_keep_bytes.to_string()),
             ("tailCacheBytes", self.cache_bytes.to_string()),
             ("storeSpaceBytes", self.space_bytes.to_string()),
             ("maxMessageSize", self.max_message_size.to_string()),
@@ -171,7 +172,7 @@ mod tests {
             maxMessageSize=1025 maxParkedPulls=9 maxRelayed=9 maxTransferBytesOnMessageInMemory=4097 \
             maxTransferCountOnMessageInMemory=9 maxUnansweredBytes=1025 maxUnansweredSends=9 \
             maxUnflushedBytes=2000000 messageDelayLevel=90s namesrvAddr=a:1;b:2 offsetReplicationInterval=10 openFilesReserve=17 proxyProtocolFrom=fd00::/8 regionId=r \
-            secureListenPort=6 tls.config.file=/tls \
+            pageCacheKeepBytes=0 secureListenPort=6 tls.config.file=/tls \
             registerNameServerPeriod=10001 serverChannelMaxIdleTimeSeconds=9 slaveReadEnable=true slaveTimeout=9 \
             recallMessageEnable=false timerEntriesInMemory=300 timerMaxDelaySec=9 timerMaxPendingRatio=9 timerWheelEnable=false \
             storePathRootDir=/x storeSpaceBytes=7 syncFlushTimeout=9 tailCacheBytes=2000000 traceTopicEnable=false transactionCheckInterval=11 transactionCheckMax=2 transactionCheckRate=3 transactionTimeOut=7 writeGraceMillis=9 writeTimeoutMillis=101";

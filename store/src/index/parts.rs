@@ -1,0 +1,121 @@
+//! A queue's entries, divided by the segment that their records are in.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::sync::Arc;
+
+use super::active::{Active, Compact};
+use super::sealed::{ENTRY, IndexFile};
+
+/// Entries with consecutive queue offsets, all of one segment.
+pub(super) struct Part {
+    pub segment: u64,
+    pub first: u64,
+    pub count: u32,
+    pub min_time: i64,
+    pub max_time: i64,
+    pub body: Body,
+}
+
+pub(super) enum Body {
+    Active(Active),
+    Sealed { file: Arc<IndexFile>, at: u64 },
+}
+
+impl Part {
+    /// Returns how many of its records end up to a physical offset. Reads the index file when that lies inside of a sealed
+    /// segment; what cannot be read counts as behind it.
+    pub fn count_up_to(&self, at: u64) -> u64 {
+        match &self.body {
+            _ if at <= self.segment => 0,
+            Body::Active(active) => {
+                let end = |entry: &Compact| self.segment + entry.relative as u64 + entry.size as u64;
+                active.count_while(|entry| end(entry) <= at) as u64
+            }
+            Body::Sealed { file, .. } if file.covers <= at => self.count as u64,
+            Body::Sealed { file, at: entries } => {
+                let (mut low, mut high, mut one) = (0, self.count as u64, Vec::with_capacity(1));
+                while low < high {
+                    let middle = low + (high - low) / 2;
+                    one.clear();
+                    let read = file.entries(entries + middle * ENTRY as u64, 0, 1, true, &mut one);
+                    match one.first() {
+                        Some(entry) if read.is_ok() && entry.physical + entry.size as u64 <= at => {
+                            low = middle + 1
+                        }
+                        _ => high = middle,
+                    }
+                }
+                low
+            }
+        }
+    }
+}
+
+/// The parts of a queue, oldest first. The newest stands inside the queue: with tens of thousands of queues, every pointer that
+/// an append follows is a miss of the processor's cache.
+#[derive(Default)]
+pub(super) struct Parts {
+    older: VecDeque<Part>,
+    /// `None` only when there is no part at all.
+    newest: Option<Part>,
+}
+
+impl Parts {
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = &Part> {
+        self.older.iter().chain(&self.newest)
+    }
+
+    pub fn get(&self, at: usize) -> Option<&Part> {
+        if at == self.older.len() { self.newest.as_ref() } else { self.older.get(at) }
+    }
+
+    pub fn front(&self) -> Option<&Part> {
+        self.get(0)
+    }
+
+    pub fn back_mut(&mut self) -> Option<&mut Part> {
+        self.newest.as_mut()
+    }
+
+    /// Returns how many parts at the front are so; behind them none is.
+    pub fn partition_point(&self, is_so: impl Fn(&Part) -> bool) -> usize {
+        match &self.newest {
+            Some(newest) if is_so(newest) => self.older.len() + 1,
+            _ => self.older.partition_point(is_so),
+        }
+    }
+
+    /// Returns where the parts of a segment are, or would be. Searches from the end, where sealing happens: a long log has
+    /// hundreds of parts in each queue.
+    pub fn of_segment(&self, segment: u64) -> Range<usize> {
+        let len = self.older.len() + usize::from(self.newest.is_some());
+        let from = |base: u64| len - self.iter().rev().take_while(|part| part.segment >= base).count();
+        from(segment)..from(segment + 1)
+    }
+
+    pub fn push_back(&mut self, part: Part) {
+        self.older.extend(self.newest.replace(part));
+    }
+
+    pub fn pop_back_if(&mut self, is_so: impl FnOnce(&mut Part) -> bool) -> Option<Part> {
+        let part = self.newest.take_if(is_so)?;
+        self.newest = self.older.pop_back();
+        Some(part)
+    }
+
+    pub fn pop_front(&mut self) -> Option<Part> {
+        self.older.pop_front().or_else(|| self.newest.take())
+    }
+
+    /// Puts one part in the place of one or more.
+    pub fn replace(&mut self, parts: Range<usize>, part: Part) {
+        if parts.end > self.older.len() {
+            self.older.truncate(parts.start);
+            self.newest = Some(part);
+        } else {
+            self.older.drain(parts.start + 1..parts.end);
+            self.older[parts.start] = part;
+        }
+    }
+}

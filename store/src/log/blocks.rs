@@ -1,0 +1,109 @@
+//! Blocks of the log that were read for a backlog. The records of a queue lie between those of the other queues, whose
+//! consumers are usually close by: one large read serves them all, where each record would cost a system call.
+
+use std::ops::Range;
+use std::sync::atomic::Ordering;
+
+use parking_lot::Mutex;
+
+use super::read::{ReadError, fill};
+use crate::index::queue::Entry;
+use crate::store::Store;
+
+/// Bytes of a block at most.
+const BLOCK: usize = 128 << 10;
+/// Copying this much of the log costs about twice a read of one record: what is lost if nobody wants the rest.
+const DENSE: u64 = 20 << 10;
+
+/// Each block has one slot where it can be, so there is nothing to search and no order to keep.
+pub(crate) struct BlockCache {
+    slots: Box<[Mutex<Block>]>,
+    block_bytes: u64,
+}
+
+#[derive(Default)]
+struct Block {
+    /// Physical offset.
+    at: u64,
+    /// How often the log had been cut when it was read.
+    cuts: u64,
+    data: Vec<u8>,
+}
+
+impl BlockCache {
+    /// Takes memory only when blocks are read.
+    pub fn new(budget: usize) -> BlockCache {
+        let block_bytes = (budget / 16).clamp(512, BLOCK);
+        let slots = (0..(budget / block_bytes).max(1)).map(|_| Mutex::default()).collect();
+        BlockCache { slots, block_bytes: block_bytes as u64 }
+    }
+
+    /// Says whether these records are small, close together, and spread over much of a block.
+    pub fn suits(&self, entries: &[Entry]) -> bool {
+        let [first, .., last] = entries else { return false };
+        let spread = last.physical.saturating_sub(first.physical);
+        (self.block_bytes / 2..entries.len() as u64 * DENSE).contains(&spread)
+            && entries.iter().all(|entry| u64::from(entry.size) <= DENSE)
+    }
+}
+
+impl Block {
+    /// Appends what it has of the front of a range; returns how much that is.
+    fn copy(&self, range: &Range<u64>, out: &mut Vec<u8>) -> u64 {
+        let rest = range.start.checked_sub(self.at).and_then(|start| self.data.get(start as usize..));
+        let rest = rest.unwrap_or_default();
+        let part = &rest[..rest.len().min((range.end - range.start) as usize)];
+        out.extend_from_slice(part);
+        part.len() as u64
+    }
+}
+
+impl Store {
+    /// Appends the bytes of an entry to `out`.
+    pub(super) fn read_from_blocks(
+        &self,
+        entry: &Entry,
+        wait: bool,
+        out: &mut Vec<u8>,
+    ) -> Result<(), ReadError> {
+        let begin = out.len();
+        self.again_if_cut(|| {
+            out.truncate(begin);
+            let mut left = entry.physical..entry.physical.saturating_add(entry.size.into());
+            while !left.is_empty() {
+                left.start += self.copy_from_block(&left, wait, out)?;
+            }
+            Ok(())
+        })
+    }
+
+    /// Appends the front of a range, as far as it is in one block; returns how much that is.
+    fn copy_from_block(&self, range: &Range<u64>, wait: bool, out: &mut Vec<u8>) -> Result<u64, ReadError> {
+        let BlockCache { slots, block_bytes } = &self.blocks;
+        let number = range.start / block_bytes;
+        let slot = &slots[number as usize % slots.len()];
+        // Before the segment is looked up: a block that is read during a cut must not count after it.
+        let cuts = self.cuts.load(Ordering::Acquire);
+        let mut block = slot.lock();
+        if block.cuts == cuts
+            && let copied @ 1.. = block.copy(range, out)
+        {
+            return Ok(copied);
+        }
+        let mut data = std::mem::take(&mut block.data);
+        // Nobody waits for our read.
+        drop(block);
+        let segment = self.segment_of(range.start)?;
+        let at = (number * block_bytes).max(segment.base);
+        let end = ((number + 1) * block_bytes).min(segment.end()).min(self.written());
+        if end <= range.start {
+            return Err(ReadError::Outside { at: range.start, begin: self.begin(), end });
+        }
+        data.resize((end - at) as usize, 0);
+        fill(&segment, at, wait, &mut data)?;
+        let block = Block { at, cuts, data };
+        let copied = block.copy(range, out);
+        *slot.lock() = block;
+        Ok(copied)
+    }
+}

@@ -1,0 +1,147 @@
+//! Keeps the log's share of the page cache from growing while that is expensive: where a hypervisor has to map every new page,
+//! or the kernel has to reclaim one first. Older pages are evicted then, and the next appends get their memory.
+//!
+//! That costs whoever reads them later a read from the disk. So it happens only while new pages slow appends down, and while
+//! nobody reads from the files.
+
+use std::ops::Range;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use crate::store::Store;
+
+const MIB: u64 = 1 << 20;
+/// New pages are expensive from here on. Memory that is at hand takes a third of it.
+const EXPENSIVE_PER_MIB: Duration = Duration::from_micros(600);
+/// They matter when they take more than one part in so many of the time.
+const MATTERS_ONE_IN: u32 = 10;
+/// Recycled pages are cheap, so they do not tell whether new ones still are not. That is tried again after so many bytes.
+const RECYCLED_AT_ONCE: u64 = 1 << 30;
+
+/// What appends and reads have done since the last look.
+#[derive(Default)]
+pub(crate) struct PageUse {
+    new_bytes: AtomicU64,
+    new_nanos: AtomicU64,
+    is_read: AtomicBool,
+}
+
+impl PageUse {
+    /// Runs a write that needs new pages for so many bytes.
+    pub fn timed<T>(&self, bytes: u64, write: impl FnOnce() -> T) -> T {
+        let begun = Instant::now();
+        let written = write();
+        self.new_nanos.fetch_add(begun.elapsed().as_nanos() as u64, Ordering::Relaxed);
+        self.new_bytes.fetch_add(bytes, Ordering::Relaxed);
+        written
+    }
+
+    /// A consumer or a follower was not served from the tail cache.
+    pub fn on_read(&self) {
+        self.is_read.store(true, Ordering::Relaxed);
+    }
+}
+
+/// The same, taken at one moment.
+#[derive(Debug, Clone, Copy)]
+struct Look {
+    now: Instant,
+    /// End of the log.
+    end: u64,
+    new_bytes: u64,
+    new_time: Duration,
+    is_read: bool,
+}
+
+/// Decides what is evicted. Pure.
+pub(crate) struct Recycler {
+    last_look: Instant,
+    last_end: u64,
+    /// Pages are recycled until the log ends here.
+    until: u64,
+}
+
+impl Recycler {
+    pub fn new(now: Instant, end: u64) -> Recycler {
+        Recycler { last_look: now, last_end: end, until: 0 }
+    }
+
+    /// Returns as much of the log as was appended since the last look, `keep` bytes behind that; or nothing.
+    fn decide(&mut self, look: Look, keep: u64) -> Range<u64> {
+        let elapsed = look.now - std::mem::replace(&mut self.last_look, look.now);
+        let last_end = std::mem::replace(&mut self.last_end, look.end);
+        let expensive = EXPENSIVE_PER_MIB.mul_f64(look.new_bytes as f64 / MIB as f64);
+        if look.new_time > expensive.max(elapsed / MATTERS_ONE_IN) {
+            self.until = look.end + RECYCLED_AT_ONCE;
+        }
+        if keep == 0 || look.is_read || look.end >= self.until {
+            return 0..0;
+        }
+        // A folio that is only partly inside would stay.
+        let behind = |end: u64| end.saturating_sub(keep) / MIB * MIB;
+        behind(last_end)..behind(look.end)
+    }
+}
+
+impl Store {
+    /// Evicts what the recycler says.
+    pub(crate) fn recycle_pages(&self, recycler: &mut Recycler, now: Instant) {
+        let look = Look {
+            now,
+            end: self.written(),
+            new_bytes: self.page_use.new_bytes.swap(0, Ordering::Relaxed),
+            new_time: Duration::from_nanos(self.page_use.new_nanos.swap(0, Ordering::Relaxed)),
+            is_read: self.page_use.is_read.swap(false, Ordering::Relaxed),
+        };
+        let range = recycler.decide(look, self.config.page_cache_keep_bytes);
+        if range.is_empty() {
+            return;
+        }
+        for segment in self.segments_of(&range) {
+            let from = range.start.max(segment.base);
+            segment.file.evict(from - segment.base, range.end.min(segment.end()) - from);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Looks after every 16 MiB, the first at 1,000 MiB. Each step is its ms, those of its new pages, and whether files were
+    /// read. Returns the MiB that were evicted at each.
+    fn evicted(keep_mib: u64, steps: &[(u64, u64, bool)]) -> Vec<Range<u64>> {
+        let (mut now, mut end) = (Instant::now(), 984 * MIB);
+        let mut recycler = Recycler::new(now, end);
+        let step = |&(ms, new_ms, is_read): &(u64, u64, bool)| {
+            (now, end) = (now + Duration::from_millis(ms), end + 16 * MIB);
+            let look =
+                Look { now, end, new_bytes: 16 * MIB, new_time: Duration::from_millis(new_ms), is_read };
+            let range = recycler.decide(look, keep_mib * MIB);
+            range.start / MIB..range.end / MIB
+        };
+        steps.iter().map(step).collect()
+    }
+
+    #[test]
+    fn pages_stay_unless_new_ones_are_expensive_and_matter_and_nobody_reads() {
+        let cases = [
+            ("expensive", 128, (50, 30, false), 856..872),
+            ("cheap", 128, (20, 4, false), 0..0),
+            ("few", 128, (5000, 30, false), 0..0),
+            ("read", 128, (50, 30, true), 0..0),
+            ("switched off", 0, (50, 30, false), 0..0),
+            ("nothing is old enough", 4096, (50, 30, false), 0..0),
+        ];
+        for (name, keep, step, expected) in cases {
+            assert_eq!(evicted(keep, &[step]), [expected], "{name}");
+        }
+    }
+
+    #[test]
+    fn recycling_goes_on_without_a_gap_for_a_gibibyte_and_then_new_pages_are_tried() {
+        let steps = [&[(50, 30, false)][..], &[(20, 4, false); 64]].concat();
+        let expected: Vec<_> = (0..64).map(|n| 856 + 16 * n..872 + 16 * n).chain(Some(0..0)).collect();
+        assert_eq!(evicted(128, &steps), expected);
+    }
+}
