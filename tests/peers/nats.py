@@ -11,6 +11,8 @@ STREAM = "peers"
 
 
 class Nats(Side):
+    warm_up_share = 0.1
+
     def start(self):
         routes = [f"{HOST}:{self.port(member) + 1}" for member in range(self.copies)]
         for member, route in enumerate(routes):

@@ -6,7 +6,7 @@ import subprocess
 from pathlib import Path
 
 CACHE = Path(os.environ.get("GANTRY_CACHE") or Path.home() / ".cache/gantry").resolve() / "peers"
-VERSIONS = {"rocketmq": "5.5.0", "kafka": "4.4.0", "nats-server": "2.15.3", "nats": "0.5.0"}
+VERSIONS = {"rocketmq": "5.5.0", "kafka": "4.4.0", "nats-server": "2.15.3", "nats": "0.5.0", "rocketmq-broker": "1.0.0"}
 GO_PACKAGES = {"nats-server": "github.com/nats-io/nats-server/v2", "nats": "github.com/nats-io/natscli/nats"}
 
 
@@ -25,6 +25,13 @@ def go_program(name):
     if not program.exists():
         fetch(name, ["go", "install", f"{GO_PACKAGES[name]}@v{VERSIONS[name]}"], GOBIN=str(program.parent), CGO_ENABLED="0")
     return program
+
+
+def rust_program(crate, name):
+    root = CACHE / f"{crate}-{VERSIONS[crate]}"
+    if not (root / "bin" / name).exists():
+        fetch(crate, ["cargo", "install", "--locked", "--root", root, f"{crate}@{VERSIONS[crate]}"])
+    return root / "bin" / name
 
 
 def fetch(name, command, **variables):

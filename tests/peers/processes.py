@@ -49,6 +49,9 @@ class Process:
 class Side:
     """A product under one profile. A subclass has start(), generator(load) and stored()."""
 
+    # Of --warm-up, which is for a broker that is a JVM.
+    warm_up_share = 1
+
     def __init__(self, options, profile, folder, cleanup):
         self.options, self.folder, self.cleanup = options, folder, cleanup
         self.syncs, self.copies = profile == "sync", 2 if profile == "replicated" else 1

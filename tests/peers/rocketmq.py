@@ -1,9 +1,9 @@
-"""Apache RocketMQ and Gantry, with the same settings and under Apache's benchmark producers."""
+"""Apache RocketMQ, rocketmq-rust and Gantry, with the same settings and under Apache's benchmark producers."""
 
 import json
 import re
 
-from packages import class_path
+from packages import class_path, rust_program
 from processes import HOST, LOAD_CPU, Side, exchange
 
 TOPIC, QUEUES = "Peers", 8
@@ -60,13 +60,37 @@ class RocketMQ(Side):
 
 
 class Gantry(RocketMQ):
+    # Only the generator is a JVM.
+    warm_up_share = 0.5
+
     def server(self, role, settings):
         port = settings["listenPort"]
         return [self.options.gantry, "member", role, "--config", self.properties(port, settings | {"healthPort": port + 3})]
 
 
+class RocketMQRust(Gantry):
+    """Its broker, with Gantry's name server: that only gives the generator its route."""
+
+    def server(self, role, settings):
+        if role == "namesrv":
+            return super().server(role, settings)
+        take = lambda *keys: {key: settings[key] for key in keys if key in settings}
+        root = {"storePathRootDir": str(settings["storePathRootDir"])}
+        tables = {
+            "broker": take("namesrvAddr", "listenPort", "brokerRole", "waitTimeMillsInSendQueue") | root | {"brokerIp1": HOST, "brokerIp2": HOST},
+            "broker.brokerServerConfig": take("bindAddress"),
+            "broker.brokerIdentity": take("brokerName", "brokerId"),
+            "store": take("brokerRole", "flushDiskType", "haListenPort", "totalReplicas", "inSyncReplicas")
+                     | root | {"haListenAddress": HOST},
+        }
+        file = self.folder / f"{settings['listenPort']}.toml"
+        file.write_text("".join(f"[{name}]\n" + "".join(f"{key} = {json.dumps(value)}\n" for key, value in table.items())
+                                for name, table in tables.items()))
+        return [rust_program("rocketmq-broker", "rocketmq-broker-rust"), "-c", file, "--log-filter", "warn"]
+
+
 def ask(port, code, body=b"", **fields):
-    header = json.dumps({"code": code, "language": "JAVA", "version": 475, "opaque": 1, "flag": 0,
+    header = json.dumps({"code": code, "language": "JAVA", "version": 475, "opaque": 1, "flag": 0, "serializeTypeCurrentRPC": "JSON",
                          "extFields": {key: str(value) for key, value in fields.items()}}).encode()
     frame = exchange(port, len(header).to_bytes(4, "big") + header + body)
     answer = json.loads(frame[4:4 + int.from_bytes(frame[1:4], "big")])
