@@ -74,14 +74,18 @@ class RocketMQRust(Gantry):
     def server(self, role, settings):
         if role == "namesrv":
             return super().server(role, settings)
-        take = lambda *keys: {key: settings[key] for key in keys if key in settings}
-        root = {"storePathRootDir": str(settings["storePathRootDir"])}
+
+        def take(*keys):
+            return {key: settings[key] for key in keys if key in settings}
+
+        both = take("brokerRole") | {"storePathRootDir": str(settings["storePathRootDir"])}
         tables = {
-            "broker": take("namesrvAddr", "listenPort", "brokerRole", "waitTimeMillsInSendQueue") | root | {"brokerIp1": HOST, "brokerIp2": HOST},
+            "broker": both | take("namesrvAddr", "listenPort", "waitTimeMillsInSendQueue") | {"brokerIp1": HOST, "brokerIp2": HOST},
             "broker.brokerServerConfig": take("bindAddress"),
             "broker.brokerIdentity": take("brokerName", "brokerId"),
-            "store": take("brokerRole", "flushDiskType", "haListenPort", "totalReplicas", "inSyncReplicas")
-                     | root | {"haListenAddress": HOST},
+            # With micro-batches, its default, it takes a tenth as many sends here.
+            "store": both | take("flushDiskType", "haListenPort", "totalReplicas", "inSyncReplicas")
+                     | {"haListenAddress": HOST, "commitLogMicroBatchEnabled": False},
         }
         file = self.folder / f"{settings['listenPort']}.toml"
         file.write_text("".join(f"[{name}]\n" + "".join(f"{key} = {json.dumps(value)}\n" for key, value in table.items())
