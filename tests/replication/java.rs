@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use protocol::codes::{RequestCode, ResponseCode};
 use tests::group::{Group, Maker, Setup};
-use tests::ledger::{Ledger, bound, pull};
+use tests::ledger::{Ledger, Report, bound, pull};
 use tests::load::{Load, Plan};
 use tests::server::Server;
 use tests::setting::setting;
@@ -15,7 +15,7 @@ use tests::sizes::Sizes;
 use tests::talk::Talk;
 use tests::wait::{until, until_ok};
 
-use crate::{LIMIT, QUEUES, TOPIC, assert_has_everything, plan};
+use crate::{LIMIT, QUEUES, TOPIC, assert_has_everything, assert_is_complete, plan};
 
 /// How long a million messages may take.
 const LONG: Duration = Duration::from_secs(3_600);
@@ -65,10 +65,18 @@ fn follow_through_cuts(master: Maker, slave: Maker, sync: bool) {
     load.stop();
 
     let compared = group.assert_logs_identical();
-    for member in [&group.master, group.slave()] {
-        wait_until_readable(member, &group.master);
-        assert_has_everything(&ledger, &member.addr());
-    }
+    wait_until_readable(&group.master, &group.master);
+    assert_has_everything(&ledger, &group.master.addr());
+    wait_until_readable(group.slave(), &group.master);
+    // Each time a Java slave copies its master's topics, it deletes its own for a moment.
+    let missed_its_topic = |report: &Report| {
+        slave == Maker::Java && report.broken.iter().any(|broken| broken.contains("TOPIC_NOT_EXIST"))
+    };
+    let addr = group.slave().addr();
+    let report = until("the slave to be read with its topic in place", LIMIT, || {
+        Some(ledger.judge(&addr, TOPIC, QUEUES as i32)).filter(|report| !missed_its_topic(report))
+    });
+    assert_is_complete(&report, &addr);
     let (acknowledged, late) = (ledger.acknowledged(), ledger.late(ResponseCode::FLUSH_SLAVE_TIMEOUT));
     println!(
         "{slave:?} slave of a {master:?} master, {}: {acknowledged} acknowledged, {late} late, {cuts} cuts, \

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tests::group::Group;
-use tests::ledger::Ledger;
+use tests::ledger::{Ledger, Report};
 use tests::load::Plan;
 use tests::sizes::Sizes;
 
@@ -60,7 +60,10 @@ fn plan(group: &Group) -> Plan {
 
 /// Judges a member that has everything, also what was answered late.
 fn assert_has_everything(ledger: &Arc<Ledger>, addr: &str) {
-    let report = ledger.judge(addr, TOPIC, QUEUES as i32);
+    assert_is_complete(&ledger.judge(addr, TOPIC, QUEUES as i32), addr);
+}
+
+fn assert_is_complete(report: &Report, addr: &str) {
     assert!(report.broken.is_empty(), "{addr}: {report:#?}");
     assert!(report.stored >= report.acknowledged + report.late, "{addr} has fewer: {report:#?}");
 }
