@@ -68,9 +68,6 @@ impl<'a> Migration<'a> {
     /// Replaces the old brokers, switches them off, and returns figures. One group is away meanwhile, and one is stuck.
     pub fn replace(&mut self) -> String {
         self.all_is_consumed();
-        until_ok("the groups that go away to have offsets", PATIENCE, || {
-            self.old.has_offsets(&["plain-4@nightly-4", "plain-5@nightly-5"])
-        });
         self.tell("stop nightly");
         self.tell("stall broadcast");
         assert!(self.done("check").contains("topic ordered-5 counts as ordered"));

@@ -15,12 +15,16 @@ pub struct Application {
 }
 
 impl Application {
-    /// Creates its topics and starts it with client 4 or 5.
+    /// Creates its topics and groups and starts it with client 4 or 5.
     pub fn start(old: &OldCluster, client: u8, rate: u64, route_seconds: u64) -> Application {
         old.create_topic(&format!("plain-{client}"));
         old.create_topic(&format!("ordered-{client}"));
+        for (group, topic) in [("push", "plain"), ("nightly", "plain"), ("orderly", "ordered")] {
+            old.create_group(&format!("{group}-{client}"), &format!("{topic}-{client}"));
+        }
         let pops = client == 5 && old.has_pop();
         if pops {
+            old.create_group("pop-5", "plain-5");
             old.let_pop("plain-5", "pop-5");
         }
         let home = old.folder().join(format!("client-{client}"));

@@ -108,27 +108,24 @@ impl OldCluster {
         });
     }
 
-    /// With offsets, for a group without them would pop from the end.
     pub(super) fn let_pop(&self, topic: &str, group: &str) {
+        let mode = json!({ "topic": topic, "consumerGroup": group, "mode": "POP" });
+        self.call_masters(RequestCode::SET_MESSAGE_REQUEST_MODE, &[], &mode.to_string());
+    }
+
+    /// With offsets. Java's broker has none for a new group on an empty queue, so the client asks for the queue's end, and
+    /// skips what has been sent between its two questions.
+    pub(super) fn create_group(&self, group: &str, topic: &str) {
         self.call_masters(
             RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP,
             &[],
             &json!({ "groupName": group }).to_string(),
         );
-        let mode = json!({ "topic": topic, "consumerGroup": group, "mode": "POP" });
-        self.call_masters(RequestCode::SET_MESSAGE_REQUEST_MODE, &[], &mode.to_string());
         for queue in ["0", "1"] {
             let fields =
                 [("consumerGroup", group), ("topic", topic), ("queueId", queue), ("commitOffset", "0")];
             self.call_masters(RequestCode::UPDATE_CONSUMER_OFFSET, &fields, "");
         }
-    }
-
-    /// Checks that the masters have offsets for each `topic@group`.
-    pub(super) fn has_offsets(&self, keys: &[&str]) -> Result<(), String> {
-        let all = self.call_masters(RequestCode::GET_ALL_CONSUMER_OFFSET, &[], "").concat();
-        let all = String::from_utf8_lossy(&all).into_owned();
-        if keys.iter().all(|key| all.contains(key)) { Ok(()) } else { Err(all) }
     }
 
     pub(super) fn kill_brokers(&self) {

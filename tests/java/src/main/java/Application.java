@@ -36,7 +36,8 @@ public class Application {
 
     static class Stream {
         final AtomicInteger next = new AtomicInteger();
-        final Set<Integer> acknowledged = ConcurrentHashMap.newKeySet();
+        /** By number, where each message was stored. */
+        final Map<Integer, String> acknowledged = new ConcurrentHashMap<>();
         final Semaphore running = new Semaphore(SENDERS, true);
     }
 
@@ -54,7 +55,14 @@ public class Application {
             stream = name.equals("orderly") ? ordered : plain;
         }
 
-        void mark() { missing.addAll(stream.acknowledged); }
+        void mark() { missing.addAll(stream.acknowledged.keySet()); }
+
+        /** Says where the first of them were stored, which tells the stage and the broker that lost them. */
+        String describeMissing() {
+            StringJoiner first = new StringJoiner(", ", name + "-" + suffix + " lacks " + missing.size() + " (", ")");
+            missing.stream().sorted().limit(5).forEach(number -> first.add("number " + number + " in " + stream.acknowledged.get(number)));
+            return first.toString();
+        }
 
         void onMessage(MessageExt message, MessageQueue queue) {
             int number = number(message);
@@ -111,7 +119,7 @@ public class Application {
         StringJoiner missing = new StringJoiner(" ");
         groups.forEach((name, group) -> {
             group.missing.removeIf(group.seen::contains);
-            if (!group.missing.isEmpty()) missing.add(name + ":" + group.missing.size());
+            if (!group.missing.isEmpty()) missing.add(group.describeMissing());
         });
         return String.format("{\"old\":%s,\"new\":%s,\"ordered\":%s,\"repeats\":%s,\"missing\":\"%s\",\"faults\":\"%s\"}",
             toOld, toNew, ordered.acknowledged.size(), repeats, missing, String.join("; ", faults).replaceAll("[\"\\\\\\s]", " "));
@@ -138,8 +146,9 @@ public class Application {
                 int number = stream.next.getAndIncrement();
                 SendResult sent = send(producer, stream, number);
                 if (sent.getSendStatus() != SendStatus.SEND_OK) fault("send: " + sent.getSendStatus());
-                stream.acknowledged.add(number);
-                (isOld(sent.getMessageQueue()) ? toOld : toNew).incrementAndGet();
+                MessageQueue queue = sent.getMessageQueue();
+                stream.acknowledged.put(number, queue.getBrokerName() + "/" + queue.getQueueId() + " at " + sent.getQueueOffset());
+                (isOld(queue) ? toOld : toNew).incrementAndGet();
             } catch (Exception e) {
                 fault("send: " + e + ", " + e.getCause());
             } finally {
