@@ -90,6 +90,23 @@ fn usable(blocks: u64, free: u64, available: u64, size: u64) -> Space {
     Space { total: (taken + available) * size, free: available * size }
 }
 
+/// After a short write, the next one continues it or tells why it cannot.
+fn write_all_slices(
+    mut slices: &mut [io::IoSlice<'_>],
+    mut at: u64,
+    mut write: impl FnMut(&[io::IoSlice<'_>], u64) -> io::Result<usize>,
+) -> io::Result<()> {
+    while slices.iter().any(|slice| !slice.is_empty()) {
+        let written = write(slices, at)?;
+        if written == 0 {
+            return Err(io::ErrorKind::WriteZero.into());
+        }
+        io::IoSlice::advance_slices(&mut slices, written);
+        at += written as u64;
+    }
+    Ok(())
+}
+
 struct RealFile(fs::File);
 
 impl File for RealFile {
@@ -98,12 +115,8 @@ impl File for RealFile {
     }
 
     fn write_padded_at(&self, bytes: &[u8], padding: &[u8], at: u64) -> io::Result<()> {
-        let slices = [bytes, padding].map(io::IoSlice::new);
-        let written = retry_on_intr(|| pwritev(&self.0, &slices, at))?;
-        // After a short write, the next one finishes it or tells why.
-        let of_bytes = written.min(bytes.len());
-        self.write_at(&bytes[of_bytes..], at + of_bytes as u64)?;
-        self.write_at(&padding[written - of_bytes..], at + written.max(bytes.len()) as u64)
+        let mut slices = [bytes, padding].map(io::IoSlice::new);
+        write_all_slices(&mut slices, at, |slices, at| Ok(retry_on_intr(|| pwritev(&self.0, slices, at))?))
     }
 
     fn read_at(&self, buffer: &mut [u8], at: u64) -> io::Result<usize> {
@@ -167,6 +180,20 @@ impl File for RealFile {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_short_write_is_continued_where_it_ended() {
+        for most in 0..=10 {
+            let mut file = [b'.'; 12];
+            let mut slices = [&b"record"[..], b"000"].map(io::IoSlice::new);
+            let written = write_all_slices(&mut slices, 2, |slices, at| {
+                let at = at as usize;
+                io::Write::write_vectored(&mut &mut file[at..(at + most).min(12)], slices)
+            });
+            let expected = if most > 0 { Ok(b"..record000.") } else { Err(io::ErrorKind::WriteZero) };
+            assert_eq!(written.map(|()| &file).map_err(|e| e.kind()), expected, "{most} bytes at a time");
+        }
+    }
 
     #[test]
     fn blocks_kept_for_root_do_not_make_a_disk_look_full() {

@@ -1,4 +1,4 @@
-//! The log's end in memory: what was appended last, for consumers that keep up and, later, for replicas. Whole runs
+//! The log's end in memory: what was appended last, for consumers and slaves that keep up. Whole runs
 //! stand in one piece, so a record is one slice.
 
 use std::collections::VecDeque;
