@@ -13,7 +13,7 @@ use tracing::{info, warn};
 
 use crate::disk;
 use crate::epochs;
-use crate::index::queue::Queue;
+use crate::index::queue::{Queue, Row};
 use crate::index::sealed::{self, Content, DirectoryRow, IndexError, IndexFile};
 use crate::log::tail::Tail;
 use crate::recover::{self, Folders, Recovered, index_bases};
@@ -91,7 +91,7 @@ impl Store {
             info!(from = tail.write, to, "cutting the log back");
             self.shorten_index_file(&place)?;
             if undone {
-                self.dropped.forget_behind(&*self.disk, kept)?;
+                self.dropped.forget_behind(&*self.disk, kept).inspect_err(stop)?;
                 self.sync_dir(&self.config.dir)?;
             }
             // From here on there is no way back. Nobody finds any more what goes, and who reads it already reads again.
@@ -159,12 +159,9 @@ impl Store {
                 return self.sync_dir(&self.index_dir);
             }
         };
-        let idle = |mut row: DirectoryRow| {
-            (row.row.count, row.row.min_time, row.row.max_time) = (0, 0, 0);
-            row
-        };
+        let idle = |r: DirectoryRow| DirectoryRow { row: Row { first: r.row.first, ..Row::default() }, ..r };
         let rows = rows.into_iter().map(idle).collect();
-        let mut content = Content { base, covers: base, last_store_time: 0, rows, keys: Vec::new() };
+        let mut content = Content { base, covers: base, rows, ..Content::default() };
         sealed::write(&*self.disk, &self.index_dir, &mut content, |_, _, _, _| Ok(()))?;
         self.sync_dir(&self.index_dir)
     }

@@ -19,7 +19,7 @@ impl Store {
     /// Deletes a topic: its messages belong to nobody from now on, and a new topic of the name begins empty. Durable
     /// on return; the bytes go with their segments. On error the topic is as it was, or the store has stopped.
     pub fn delete_topic(&self, topic: &str) -> io::Result<()> {
-        // Their index files name the topic then: by them a cut that undoes the deletion finds its messages again.
+        // Their index files name the topic then: a cut that undoes the deletion need not scan their segments.
         self.seal_pending();
         // Appends wait until the note is durable: a message of the new topic acknowledged before that would repeat
         // offsets of the old one after a crash, and be lost.

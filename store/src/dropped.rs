@@ -33,6 +33,16 @@ impl Dropped {
         !topics.is_empty() && topics.get(topic).is_some_and(|end| physical < *end)
     }
 
+    /// Returns the topics that are deleted at an offset.
+    pub fn topics_at(&self, physical: u64) -> Vec<String> {
+        self.topics
+            .read()
+            .iter()
+            .filter(|(_, end)| physical < **end)
+            .map(|(topic, _)| topic.clone())
+            .collect()
+    }
+
     /// Returns up to where a topic is deleted.
     pub fn end_of(&self, topic: &str) -> Option<u64> {
         self.topics.read().get(topic).copied()

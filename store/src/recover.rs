@@ -203,6 +203,12 @@ fn is_dropped(row: &DirectoryRow, file: &IndexFile, dropped: &Dropped) -> bool {
     dropped.covers(&row.topic, file.covers.saturating_sub(1))
 }
 
+/// An index file is outdated when a cut has emptied it, or when it leaves out a topic that is no longer deleted. What the log
+/// says counts then.
+fn is_outdated(file: &IndexFile, dropped: &Dropped) -> bool {
+    file.covers == file.base || file.left_out.iter().any(|topic| !dropped.covers(topic, file.base))
+}
+
 fn is_possible(row: &DirectoryRow) -> bool {
     if row.queue >= MAX_QUEUES {
         warn!(
@@ -222,7 +228,8 @@ fn take_segment(
     r: &mut Recovered,
 ) -> Result<Option<ScanEnd>, OpenError> {
     (at.progress)();
-    let index = usable_index(at, segment);
+    let mut index = usable_index(at, segment);
+    let outdated = index.take_if(|(file, _)| is_outdated(file, dropped));
     if let Some((file, rows)) = &index
         && file.covers == segment.end()
     {
@@ -255,6 +262,14 @@ fn take_segment(
         r.last_time = r.last_time.max(record.store_timestamp);
         segment.set_last_store_time(record.store_timestamp);
     })?;
+    if let Some((file, rows)) = &outdated {
+        // Older releases kept no index file of an expired segment, so only this one may know the next offset of an idle queue.
+        for row in rows.iter().filter(|row| is_possible(row) && !is_dropped(row, file, dropped)) {
+            if r.queues.get(&row.topic, row.queue).is_none() {
+                r.queues.get_or_create(&row.topic, row.queue).begin_at(row.row.first);
+            }
+        }
+    }
     r.scanned += scan.end - from;
     r.keys.push(Keys::Active(active.clone()));
     if scan.full {

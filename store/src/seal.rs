@@ -8,7 +8,7 @@ use tracing::warn;
 
 use crate::index::keys::{ActiveKeys, Keys};
 use crate::index::sealed::{self, Content, DirectoryRow};
-use crate::segment::{self, Segment};
+use crate::segment::Segment;
 use crate::store::Store;
 
 /// Complete segments that may be without an index file before appends are held back.
@@ -59,8 +59,11 @@ impl Store {
                 queues.push(queue);
             }
         }
+        // After the queues: a deletion is noted before its queues go, so no topic is missing from both.
+        let left_out = self.dropped.topics_at(segment.base);
         let last_store_time = segment.last_store_time();
-        let mut content = Content { base: segment.base, covers, last_store_time, rows, keys: keys.sorted() };
+        let mut content =
+            Content { base: segment.base, covers, last_store_time, rows, left_out, keys: keys.sorted() };
         let file = sealed::write(&*self.disk, &self.index_dir, &mut content, |i, from, n, out| {
             queues[i].entries(from, n, true, out)
         })?;
@@ -73,20 +76,6 @@ impl Store {
             }
             if let Some(keys) = self.keys.write().get_mut(&segment.base) {
                 *keys = Keys::Sealed(file);
-            }
-        }
-        if let Err(e) = self.remove_orphans() {
-            warn!("index files of removed segments stay for now: {e}");
-        }
-        Ok(())
-    }
-
-    /// Removes index files of removed segments once a newer file tells the next offsets.
-    fn remove_orphans(&self) -> io::Result<()> {
-        let begin = self.begin();
-        for name in self.disk.list(&self.index_dir)? {
-            if name.strip_suffix(".idx").and_then(segment::base_of).is_some_and(|base| base < begin) {
-                self.disk.remove(&self.index_dir.join(name))?;
             }
         }
         Ok(())

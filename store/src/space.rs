@@ -7,7 +7,6 @@ use std::sync::atomic::Ordering;
 use tracing::{info, warn};
 
 use crate::disk::{self, Create, Space};
-use crate::index::sealed;
 use crate::retention::{self, RetentionPolicy, SegmentFacts};
 use crate::segment::{self, Segment};
 use crate::store::Store;
@@ -117,7 +116,6 @@ impl Store {
     }
 
     fn remove_segment(&self, base: u64) -> io::Result<()> {
-        let newest_sealed = self.sealed_facts().last().map(|f| f.base);
         // Not there when it was removed by hand.
         disk::remove_if_there(&*self.disk, &segment::path(&self.log_dir, base))?;
         // One at a time: with the next one gone and this one back after power loss, the log would have a hole.
@@ -126,9 +124,11 @@ impl Store {
         self.keys.write().remove(&base);
         let begin = self.begin();
         self.queues.sorted().iter().for_each(|q| q.forget_before(begin));
-        // The newest index file stays: it alone tells the next offsets of idle queues.
-        if newest_sealed != Some(base) {
-            disk::remove_if_there(&*self.disk, &sealed::path(&self.index_dir, base))?;
+        // Its index file stays and tells the next offsets of idle queues. Newer ones do too, but a failover may rewrite them.
+        for name in self.disk.list(&self.index_dir)? {
+            if name.strip_suffix(".idx").and_then(segment::base_of).is_some_and(|older| older < base) {
+                self.disk.remove(&self.index_dir.join(name))?;
+            }
         }
         Ok(())
     }

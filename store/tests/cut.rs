@@ -13,7 +13,8 @@ use harness::{Chance, append, assert_same, copy_of, fill, numbered, numbers, pus
 use store::disk::faulty::{Fault, FaultyDisk};
 use store::disk::memory::MemoryDisk;
 use store::disk::real::RealDisk;
-use store::disk::{Create, Disk};
+use store::disk::{Create, Disk, read_all};
+use store::retention::RetentionPolicy;
 use store::{Batch, CutError, ReadError, Store, StoreConfig};
 
 const SEGMENT: u64 = 8192;
@@ -217,8 +218,9 @@ fn an_idle_queue_whose_offset_only_the_shortened_index_file_tells_keeps_it() {
     assert!(store.begin() > 0 && store.queue("idle", 0).unwrap().bounds() == (1, 1));
     store.close();
     drop(store);
-    // By now the file of the last segment, which was closed, is the only one.
+    // Older releases left the file of the last segment, which was closed, as the only one.
     let store = open(&disk);
+    disk.remove(Path::new(&format!("/s/index/{:020}.idx", store.begin() - SEGMENT))).unwrap();
     let names = disk.list(Path::new("/s/index")).unwrap();
     assert_eq!(names, [format!("{:020}.idx", store.begin())]);
     store.cut(store.begin()).unwrap();
@@ -337,12 +339,9 @@ fn a_file_made_ahead_of_what_was_cut_is_no_hole() {
     assert_eq!(all_numbers(&open(&disk)).len(), 130);
 }
 
-/// Asserts what is wrong for now: index files that are written anew leave out deleted topics, and a cut that undoes the
-/// deletion trusts them. The records are in the log; a start without index files finds them.
 #[test]
-fn known_defect_an_undone_deletion_misses_messages_whose_index_was_rewritten_meanwhile() {
-    let disk = MemoryDisk::new(1 << 30);
-    let store = open(&disk);
+fn an_undone_deletion_brings_back_messages_whose_index_was_rewritten_meanwhile() {
+    let (disk, store) = empty();
     fill(&store, 0..1);
     let early = store.written();
     fill(&store, 1..40);
@@ -353,12 +352,116 @@ fn known_defect_an_undone_deletion_misses_messages_whose_index_was_rewritten_mea
     store.close();
     drop(store);
     let store = open(&disk);
+    assert_eq!(store.opened().scanned, 0, "while the deletion holds, the index files are used");
     store.cut(to).unwrap();
-    assert!(!numbers(&store, "T", 0).contains(&0), "mended: expect all of 0..40 here");
+    assert_eq!(numbers(&store, "T", 0), Vec::from_iter(0..40));
+    assert_eq!(numbers(&open(&copy_of(&disk)), "T", 0), Vec::from_iter(0..40), "after a kill");
+    store.close();
     drop(store);
-    let index = Path::new("/s/index");
-    disk.list(index).unwrap().iter().for_each(|name| disk.remove(&index.join(name)).unwrap());
-    assert_eq!(numbers(&open(&disk), "T", 0), Vec::from_iter(0..40));
+    let store = open(&disk);
+    assert_eq!((store.opened().scanned, numbers(&store, "T", 0)), (0, Vec::from_iter(0..40)));
+}
+
+#[test]
+fn an_undone_deletion_brings_back_messages_that_arrived_after_it_was_announced() {
+    let (_, master) = empty();
+    full(&master, ALL);
+    let (_, store) = empty();
+    store.drop_topic_at("T", master.written() + 1).unwrap();
+    harness::follow(&master, &store, &mut Chance::new(1)).unwrap();
+    store.look_after_space(0);
+    assert_eq!(all_numbers(&store), [0; 0]);
+    store.cut(master.written()).unwrap();
+    assert_eq!(all_numbers(&store), Vec::from_iter(0..ALL));
+}
+
+/// The only message of topic `idle` has expired with the first segment, and the second is sealed.
+fn with_an_idle_queue(disk: &MemoryDisk, before_the_second: impl FnOnce(&Store)) -> Arc<Store> {
+    let retention =
+        RetentionPolicy { reserved_ms: 1000, delete_hours: (0..24).collect(), ..Default::default() };
+    let store = Store::open(StoreConfig { retention, ..config() }, Arc::new(disk.clone())).unwrap();
+    let fill_to = |end, time| {
+        while store.written() < end {
+            append(&store, "filler", 0, &numbered(0, 308), time).unwrap();
+        }
+        store.look_after_space(5000);
+    };
+    append(&store, "idle", 0, b"", 0).unwrap();
+    fill_to(SEGMENT, 0);
+    before_the_second(&store);
+    fill_to(2 * SEGMENT, 5000);
+    assert_eq!(store.begin(), SEGMENT);
+    store
+}
+
+#[test]
+fn an_idle_queue_keeps_its_next_offset_when_a_deletion_is_undone() {
+    // Older releases removed the index file of an expired segment.
+    for (deleted, has_expired_index) in [("idle", true), ("other", false)] {
+        let disk = MemoryDisk::new(1 << 26);
+        let store =
+            with_an_idle_queue(&disk, |store| _ = store.drop_topic_at(deleted, 10 * SEGMENT).unwrap());
+        if !has_expired_index {
+            disk.remove(Path::new(&format!("/s/index/{:020}.idx", 0))).unwrap();
+        }
+        store.cut(store.written()).unwrap();
+        assert_eq!(store.queue("idle", 0).map(|queue| queue.next()), Some(1), "{deleted} was deleted");
+    }
+}
+
+#[test]
+fn an_idle_queue_keeps_its_next_offset_after_a_kill_while_the_oldest_index_file_is_rewritten() {
+    let disk = MemoryDisk::new(1 << 26);
+    let store = with_an_idle_queue(&disk, |_| ());
+    store.drop_topic_at("other", SEGMENT).unwrap();
+    assert_eq!(open(&copy_of(&disk)).queue("idle", 0).map(|queue| queue.next()), Some(1));
+}
+
+/// The deletion is forgotten before the log is cut. A start in between takes the messages of both topics for one topic's.
+#[test]
+fn a_kill_in_a_cut_that_undoes_the_deletion_of_a_recreated_topic_leaves_no_trace_of_the_new_one() {
+    // The cut is in the segment of the old topic's messages, or in one without any.
+    for (fillers, changes) in
+        [0, 30].into_iter().flat_map(|fillers| (0..40).map(move |changes| (fillers, changes)))
+    {
+        let (_, disk) = disks();
+        let store = open(&disk);
+        let send = |topic, n: u64, len| _ = append(&store, topic, 0, &numbered(n, len), 1).unwrap();
+        (0..2).for_each(|n| send("T", n, 10));
+        (0..fillers).for_each(|n| send("filler", n, 308));
+        let to = store.written();
+        (0..25).for_each(|n| send("filler", n, 308));
+        store.delete_topic("T").unwrap();
+        (100..140).for_each(|n| send("T", n, 308));
+        store.close();
+        drop(store);
+        let store = open(&disk);
+        disk.die_after(changes);
+        let _ = store.cut(to);
+        drop(store);
+        disk.heal();
+        let store = open(&disk);
+        store.look_after_space(0);
+        store.cut(to).unwrap();
+        let found = (numbers(&store, "T", 0), store.queue("T", 0).unwrap().next());
+        assert_eq!(found, (vec![0, 1], 2), "{fillers} fillers, after {changes} changes");
+    }
+}
+
+/// Retention relies on the index files. With one that was shortened, idle queues would lose their next offsets.
+#[test]
+fn a_cut_that_fails_after_it_has_shortened_an_index_file_stops_the_store() {
+    for changes in 0..12 {
+        let (memory, disk) = disks();
+        let store = open(&disk);
+        full(&store, ALL);
+        store.delete_topic("Other").unwrap();
+        let index = || read_all(&memory, Path::new(&format!("/s/index/{:020}.idx", 0))).unwrap().unwrap();
+        let before = index();
+        disk.die_after(changes);
+        store.cut(end_of(3)).unwrap_err();
+        assert!(index() == before || store.stopped().borrow().is_some(), "after {changes} changes");
+    }
 }
 
 #[test]

@@ -6,7 +6,7 @@
 
 mod harness;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use harness::{Chance, content, number, numbered, push};
@@ -63,8 +63,8 @@ struct QueueModel {
     /// All that was acknowledged, also what retention took.
     records: BTreeMap<u64, Acknowledged>,
     next: u64,
-    /// Refused numbers; a crash may bring them back, as the producer sends them again.
-    refused: BTreeSet<u64>,
+    /// Refused numbers, with the log's end at that time. A crash may bring them back, as the producer sends them again.
+    refused: BTreeMap<u64, u64>,
 }
 
 impl QueueModel {
@@ -208,7 +208,7 @@ impl Life {
                         .records
                         .insert(s.queue_offset, Acknowledged { number, physical, end, time: self.now });
                 }
-                None => _ = model.refused.insert(number),
+                None => _ = model.refused.insert(number, store.written()),
             }
         }
     }
@@ -272,7 +272,7 @@ impl Life {
         }
     }
 
-    /// What stood behind is gone for good, also what was refused, and deletions behind are undone.
+    /// What stood behind is gone for good, also what was refused there, and deletions behind are undone.
     fn was_cut(&mut self, to: u64) {
         let store = self.store();
         let undone: Vec<_> = self.deletions.extract_if(.., |d| d.end > to).collect();
@@ -293,7 +293,7 @@ impl Life {
         }
         for model in self.queues.values_mut() {
             model.end_at(to);
-            model.refused.clear();
+            model.refused.retain(|_, at| *at < to);
         }
         self.flushed = self.flushed.min(to);
         self.compare(Since::Nothing);
@@ -445,7 +445,7 @@ fn compare_queue(store: &Store, topic: &str, queue: u32, model: &mut QueueModel,
     for (entry, body) in &there {
         assert!(entry.physical >= store.begin());
         let known = model.records.get(&entry.queue_offset).is_some_and(|r| r.number == number(body));
-        let came_back = since != Since::Nothing && model.refused.contains(&number(body));
+        let came_back = since != Since::Nothing && model.refused.contains_key(&number(body));
         assert!(known || came_back, "{topic}/{queue} at {} holds {}", entry.queue_offset, number(body));
         if !known {
             let time = store.store_time(entry).unwrap();

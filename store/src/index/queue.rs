@@ -67,7 +67,7 @@ impl Inner {
 }
 
 /// What a directory row of an index file says of a queue.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Row {
     /// First queue offset of the segment; the next one to come when `count` is 0.
     pub first: u64,
@@ -308,16 +308,16 @@ impl Queue {
                 },
             });
         }
-        let next = || inner.parts.get(parts.end).map_or(inner.next, |p| p.first);
-        row.or_else(|| {
-            Some(next()).filter(|n| *n > 0).map(|first| Row {
-                first,
-                count: 0,
-                min_time: 0,
-                max_time: 0,
-                at: 0,
-            })
-        })
+        // Offsets may be missing before a later part. A cut that takes it must leave no gap.
+        let next = || match (
+            parts.start.checked_sub(1).and_then(|at| inner.parts.get(at)),
+            inner.parts.get(parts.end),
+        ) {
+            (_, None) => inner.next,
+            (Some(earlier), Some(_)) => earlier.first + earlier.count as u64,
+            (None, Some(later)) => later.first,
+        };
+        row.or_else(|| Some(next()).filter(|n| *n > 0).map(|first| Row { first, ..Row::default() }))
     }
 
     /// Lets reads go to the index file from now on.

@@ -9,6 +9,9 @@
 //!
 //! `covers` is the physical offset up to which the log is indexed: the segment's end, or less when the store was
 //! closed cleanly before that. Every queue has a row, also an idle one, so its next offset survives retention.
+//!
+//! After the queues' rows comes an empty one with queue number 2³² − 1 for each deleted topic whose records the file leaves
+//! out. A failover can undo a deletion, and the file is incomplete then. Releases that do not know such rows skip them.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -24,6 +27,8 @@ const KEY: usize = 8;
 const HEADER: usize = 64;
 const MAGIC: u32 = 0x4749_4458;
 const VERSION: u32 = 1;
+/// The queue number of a row that names a topic which is left out.
+const LEFT_OUT: u32 = u32::MAX;
 /// Directories larger than this are damage, not data: ten million queues.
 const MAX_DIRECTORY: u64 = 4 << 30;
 
@@ -36,6 +41,8 @@ pub struct IndexFile {
     pub covers: u64,
     /// Store time of the last record.
     pub last_store_time: i64,
+    /// Deleted topics whose records it leaves out.
+    pub left_out: Vec<String>,
     keys_at: u64,
     keys: u32,
 }
@@ -62,7 +69,7 @@ pub struct DirectoryRow {
     pub row: Row,
 }
 
-/// An index file with its directory.
+/// An index file with the rows of its queues.
 pub type Opened = (Arc<IndexFile>, Vec<DirectoryRow>);
 
 /// Returns the path of a segment's index file.
@@ -71,6 +78,7 @@ pub fn path(dir: &Path, base: u64) -> PathBuf {
 }
 
 /// What goes into an index file.
+#[derive(Default)]
 pub struct Content {
     /// Base of the segment.
     pub base: u64,
@@ -80,6 +88,8 @@ pub struct Content {
     pub last_store_time: i64,
     /// Rows in order, their positions not yet set.
     pub rows: Vec<DirectoryRow>,
+    /// Deleted topics that may have records in the segment.
+    pub left_out: Vec<String>,
     /// Keys, sorted.
     pub keys: Vec<KeyEntry>,
 }
@@ -112,7 +122,8 @@ fn write_all(
     content: &mut Content,
     mut entries: impl FnMut(usize, u64, usize, &mut Vec<Entry>) -> io::Result<()>,
 ) -> io::Result<Arc<IndexFile>> {
-    let directory_len: usize = content.rows.iter().map(|r| 2 + r.topic.len() + 4 + 8 + 4 + 8 + 8 + 8).sum();
+    let topics = content.rows.iter().map(|r| &r.topic).chain(&content.left_out);
+    let directory_len: usize = topics.map(|topic| 2 + topic.len() + 4 + 8 + 4 + 8 + 8 + 8).sum();
     let entries_at = (HEADER + directory_len) as u64;
     let mut at = entries_at;
     for r in &mut content.rows {
@@ -122,6 +133,12 @@ fn write_all(
     let keys_at = at;
     let mut directory = Vec::with_capacity(directory_len);
     content.rows.iter().for_each(|r| encode_row(r, &mut directory));
+    for topic in content.left_out.iter().cloned() {
+        encode_row(
+            &DirectoryRow { topic, queue: LEFT_OUT, row: Row { at, ..Row::default() } },
+            &mut directory,
+        );
+    }
     let mut sink = Sink { file: &*file, at: 0, buffer: Vec::with_capacity(SINK) };
     sink.put(&header(content, directory_len as u64, entries_at, &directory))?;
     sink.put(&directory)?;
@@ -158,6 +175,7 @@ fn write_all(
         base: content.base,
         covers: content.covers,
         last_store_time: content.last_store_time,
+        left_out: content.left_out.clone(),
         keys_at,
         keys: content.keys.len() as u32,
     }))
@@ -170,7 +188,7 @@ fn header(c: &Content, directory_len: u64, entries_at: u64, directory: &[u8]) ->
     h.extend_from_slice(&c.base.to_be_bytes());
     h.extend_from_slice(&c.covers.to_be_bytes());
     h.extend_from_slice(&c.last_store_time.to_be_bytes());
-    h.extend_from_slice(&(c.rows.len() as u32).to_be_bytes());
+    h.extend_from_slice(&((c.rows.len() + c.left_out.len()) as u32).to_be_bytes());
     h.extend_from_slice(&(c.keys.len() as u32).to_be_bytes());
     h.extend_from_slice(&directory_len.to_be_bytes());
     h.extend_from_slice(&entries_at.to_be_bytes());
@@ -253,13 +271,14 @@ impl IndexFile {
         if crc32fast::hash(&directory) != directory_crc {
             return Err(IndexError::Damaged("directory checksum"));
         }
-        let rows = decode_rows(&directory, rows, entries_at).ok_or(IndexError::Damaged("directory"))?;
+        let mut rows = decode_rows(&directory, rows, entries_at).ok_or(IndexError::Damaged("directory"))?;
         let entries: u64 = rows.iter().map(|r| r.row.count as u64 * ENTRY as u64).sum();
         let keys_at = entries_at + entries;
         if keys_at + keys as u64 * KEY as u64 != len {
             return Err(IndexError::Damaged("length"));
         }
-        Ok(Some((Arc::new(IndexFile { file, base, covers, last_store_time, keys_at, keys }), rows)))
+        let left_out = rows.extract_if(.., |r| r.queue == LEFT_OUT).map(|r| r.topic).collect();
+        Ok(Some((Arc::new(IndexFile { file, base, covers, last_store_time, left_out, keys_at, keys }), rows)))
     }
 
     /// Appends `n` entries that stand at a position; `first` is the queue offset of the first.
@@ -374,6 +393,7 @@ mod tests {
                 DirectoryRow { topic: "A".into(), queue: 1, row: row(7, 0) },
                 DirectoryRow { topic: "B".into(), queue: 0, row: row(0, 1) },
             ],
+            left_out: vec!["deleted".into()],
             keys: (0..200).map(|i| KeyEntry { hash: i / 100, relative: i }).collect(),
         };
         write(disk, Path::new("/i"), &mut content, |i, from, n, out| {
@@ -395,7 +415,7 @@ mod tests {
         let disk = MemoryDisk::new(1 << 20);
         written(&disk);
         let (file, rows) = IndexFile::open(&disk, Path::new("/i"), 1 << 30).unwrap().unwrap();
-        assert_eq!(rows.len(), 3);
+        assert_eq!((rows.len(), &file.left_out[..]), (3, &["deleted".to_owned()][..]));
         assert_eq!((file.covers, file.last_store_time), ((1 << 30) + 500, 9));
         let mut out = Vec::new();
         file.entries(rows[0].row.at + ENTRY as u64, 11, 2, false, &mut out).unwrap();
