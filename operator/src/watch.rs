@@ -4,7 +4,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use daemon::signals::Shutdown;
 use futures::StreamExt;
@@ -30,6 +30,8 @@ const ABSENT: Duration = Duration::from_secs(60);
 const PAGE: u32 = 50;
 /// After a failed list or watch; short, since deleted children are to be back soon.
 const RETRY: Duration = Duration::from_secs(3);
+/// How long a watch is refused before that is an error. An API server that starts refuses all until it has read the roles.
+const REFUSED_FOR: Duration = Duration::from_secs(10);
 
 /// How many watches have not listed everything yet.
 #[derive(Debug, Default)]
@@ -203,13 +205,10 @@ impl<F: Facts> Watch<F> {
             config = config.labels(CLUSTER);
         }
         let mut events = std::pin::pin!(watcher::watcher(api, config));
-        let mut was_forbidden = false;
+        let mut refusals = Refusals::default();
         while let Some(event) = events.next().await {
             match event {
-                Ok(event) => {
-                    was_forbidden = false;
-                    self.on_event(event);
-                }
+                Ok(event) => self.on_event(event),
                 Err(error) if self.of == Of::Reference && matches!(code(&error), Some(403 | 404)) => {
                     if let Some(synced) = self.synced.take() {
                         let kind = &self.resource.kind;
@@ -223,8 +222,7 @@ impl<F: Facts> Watch<F> {
                 Err(error) => {
                     // An API server that is down for a minute is nobody's mistake; that nothing is seen shows elsewhere.
                     tracing::debug!("watch {}: {error}", self.resource.plural);
-                    if matches!(code(&error), Some(401 | 403)) && !was_forbidden {
-                        was_forbidden = true;
+                    if matches!(code(&error), Some(401 | 403)) && refusals.on_refusal(Instant::now()) {
                         let what = &self.resource.plural;
                         tracing::error!(
                             "watch {what}: {error}; nothing is done without: compare the operator's role with the chart's"
@@ -306,6 +304,20 @@ impl<F: Facts> Watch<F> {
     }
 }
 
+/// The first and the last of a series of refusals. Only a pause ends it, because events say nothing about it: each list that is
+/// refused begins with one, and a watch that is permitted again may have none.
+#[derive(Default)]
+struct Refusals(Option<(Instant, Instant)>);
+
+impl Refusals {
+    /// Returns true once in a series, when it has lasted for [`REFUSED_FOR`].
+    fn on_refusal(&mut self, now: Instant) -> bool {
+        let (first, last) = self.0.filter(|(_, last)| now - *last < REFUSED_FOR).unwrap_or((now, now));
+        self.0 = Some((first, now));
+        (last - first..now - first).contains(&REFUSED_FOR)
+    }
+}
+
 /// Returns the HTTP status that the API server answered with.
 fn code(error: &watcher::Error) -> Option<u16> {
     use watcher::Error::{InitialListFailed, WatchFailed, WatchStartFailed};
@@ -325,6 +337,21 @@ mod tests {
 
     use super::*;
     use crate::queue::Ended;
+
+    #[test]
+    fn only_refusals_that_last_are_reported_and_each_series_once() {
+        let cases: [(&str, &[u64], &[u64]); 4] = [
+            ("the API server starts", &[0, 2], &[]),
+            ("it starts twice", &[0, 2, 3600, 3602], &[]),
+            ("a right is missing", &[0, 3, 6, 9, 12, 15, 18], &[12]),
+            ("and is withdrawn again", &[0, 6, 12, 100, 106, 112], &[12, 112]),
+        ];
+        for (name, seconds, expected) in cases {
+            let (start, mut refusals) = (Instant::now().into_std(), Refusals::default());
+            let is_reported = |at: &u64| refusals.on_refusal(start + Duration::from_secs(*at));
+            assert_eq!(seconds.iter().copied().filter(is_reported).collect::<Vec<_>>(), expected, "{name}");
+        }
+    }
 
     #[tokio::test(start_paused = true)]
     async fn what_fails_is_tried_at_once_when_its_user_asks_for_something_else_and_not_for_its_status() {

@@ -1,5 +1,5 @@
-//! The log's end in memory: what was appended last, for consumers and slaves that keep up. Whole runs
-//! stand in one piece, so a record is one slice.
+//! The log's end in memory: what was appended last, for consumers and slaves that keep up. Whole runs stand in one piece, so a
+//! record is one slice.
 
 use std::collections::VecDeque;
 
