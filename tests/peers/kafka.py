@@ -31,6 +31,8 @@ class Kafka(Side):
             "listeners": f"PLAINTEXT://{HOST}:{self.port(member)}" + ("" if member else f",CONTROLLER://{controller}"),
             "controller.listener.names": "CONTROLLER", "controller.quorum.voters": f"0@{controller}",
             "log.dirs": self.folder / f"store{member}", "min.insync.replicas": self.copies,
+            # With the default of 64 KiB, a full fetch over loopback waits for a delayed ACK.
+            "replica.socket.receive.buffer.bytes": -1,
         } | ({"log.flush.interval.messages": 1} if self.syncs else {})
 
     def partitions(self):
