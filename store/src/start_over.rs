@@ -1,11 +1,12 @@
 //! Giving up the whole log to begin an empty one elsewhere: a follower that fell behind what its master still holds.
 //!
 //! A crash leaves a beginning of the old log, or none of it. Segments go from the newest to the oldest, so that no hole
-//! comes to be; then their indexes and the notes on deleted topics, which say nothing of another log; then the new
-//! segment is made. An index file without any segment makes an empty log that begins behind it.
+//! comes to be. Index files go before the oldest segment: one without any segment would make an empty log with the next
+//! offsets of the old one. Then the notes on deleted topics go, which say nothing of another log, and the new segment is made.
 
 use std::collections::BTreeMap;
 use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -47,30 +48,36 @@ impl Store {
 
     /// Removes all files and makes the first segment.
     fn replace_files(&self, begin: u64, old_end: u64) -> io::Result<Arc<Segment>> {
-        let mut bases: Vec<u64> =
-            self.disk.list(&self.log_dir)?.iter().filter_map(|n| segment::base_of(n)).collect();
-        bases.sort_unstable();
-        if let Some(newest) = bases.pop() {
-            self.disk.remove(&segment::path(&self.log_dir, newest))?;
+        let files = self.files_in_order_of_removal()?;
+        if let Some(first) = files.first() {
+            self.disk.remove(first)?;
         }
         // From here on there is no way back.
-        self.replace_rest(&bases, begin, old_end)
+        self.replace_rest(&files, begin, old_end)
             .inspect_err(|e| self.stop_for_good(format!("start over at {begin}: {e}")))
     }
 
-    fn replace_rest(&self, bases: &[u64], begin: u64, old_end: u64) -> io::Result<Arc<Segment>> {
-        // Each by itself, or power loss might bring a newer one back without an older one.
-        self.sync_dir(&self.log_dir)?;
-        for base in bases.iter().rev() {
-            self.disk.remove(&segment::path(&self.log_dir, *base))?;
-            self.sync_dir(&self.log_dir)?;
-        }
-        let mut indexes: Vec<_> = self.disk.list(&self.index_dir)?;
+    fn files_in_order_of_removal(&self) -> io::Result<Vec<PathBuf>> {
+        let mut bases: Vec<u64> =
+            self.disk.list(&self.log_dir)?.iter().filter_map(|n| segment::base_of(n)).collect();
+        bases.sort_unstable();
+        let mut segments = bases.into_iter().map(|base| segment::path(&self.log_dir, base));
+        let oldest = segments.next();
+        let mut indexes = self.disk.list(&self.index_dir)?;
         indexes.sort_unstable();
-        for name in indexes {
-            self.disk.remove(&self.index_dir.join(name))?;
+        let indexes = indexes.into_iter().map(|name| self.index_dir.join(name));
+        Ok(segments.rev().chain(indexes).chain(oldest).collect())
+    }
+
+    /// Goes on when the first of `files` is removed.
+    fn replace_rest(&self, files: &[PathBuf], begin: u64, old_end: u64) -> io::Result<Arc<Segment>> {
+        for (i, file) in files.iter().enumerate() {
+            if i > 0 {
+                self.disk.remove(file)?;
+            }
+            // Each by itself, or power loss might change the order.
+            self.sync_dir(file.parent().unwrap_or(&self.log_dir))?;
         }
-        self.sync_dir(&self.index_dir)?;
         self.dropped.forget_up_to(&*self.disk, old_end)?;
         epochs::end_at(&self.epochs, &*self.disk, &self.config.dir, 0)?;
         let first = Segment::create(&*self.disk, &self.log_dir, begin, self.config.segment_bytes)?;

@@ -107,7 +107,8 @@ fn assert_beginning_or_nothing(disk: &MemoryDisk, messages: u64, master: (&Store
     };
     let there = numbers(&store, "T", 0);
     if store.is_empty_log() {
-        assert!(there.is_empty(), "{what}");
+        // A master's log may begin just here, and its records would be taken for repetitions.
+        assert_eq!(store.topics(), [], "{what}: next offsets of the old log are left");
     } else {
         assert_eq!(store.begin(), 0, "{what}");
         assert_eq!(there, (0..there.len() as u64).collect::<Vec<_>>(), "{what}");
