@@ -77,8 +77,8 @@ fn an_epoch_that_could_not_be_noted_is_not_known_and_one_whose_folder_is_not_syn
     assert!(store.note_use("a", false).is_err());
     disk.heal();
     assert_eq!((known(&store), store.stopped().borrow().clone()), ((0, vec![]), None));
-    // The new file, its content, its sync and its name.
-    disk.die_after(4);
+    // What the failed write left is removed; then the new file, its content, its sync and its name.
+    disk.die_after(5);
     assert!(store.promise_epoch(3).is_err());
     assert!(store.stopped().borrow().is_some());
 }

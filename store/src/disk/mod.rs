@@ -94,6 +94,10 @@ pub fn replace(disk: &dyn Disk, path: &Path, content: &[u8]) -> io::Result<()> {
 /// As [`replace`], but the new content is certain to be found only once the folder is synced.
 pub(crate) fn put_in_place(disk: &dyn Disk, path: &Path, content: &[u8]) -> io::Result<()> {
     let temp = path.with_extension("tmp");
+    // After a rename that power loss tore, as it can without a journal, this is a second name of the file itself.
+    if disk.open(&temp, Create::No).is_ok() {
+        disk.remove(&temp)?;
+    }
     let file = disk.open(&temp, Create::Fresh)?;
     file.write_at(content, 0)?;
     file.sync()?;
@@ -185,5 +189,28 @@ mod tests {
     #[test]
     fn the_faulty_disk_without_faults_keeps_the_contract() {
         contract(&faulty::FaultyDisk::new(Arc::new(memory::MemoryDisk::new(1 << 30))), PathBuf::from("/m"));
+    }
+
+    #[test]
+    fn a_replacement_that_fails_after_a_torn_rename_leaves_the_file_whole() {
+        let (dir, path, temp) = (Path::new("/d"), Path::new("/d/file"), Path::new("/d/file.tmp"));
+        let mut torn = 0;
+        for seed in 0..32 {
+            let memory = memory::MemoryDisk::new(1 << 20);
+            replace(&memory, path, b"first").unwrap();
+            memory.open(temp, Create::Fresh).unwrap();
+            memory.sync_dir(dir).unwrap();
+            memory.open(temp, Create::No).unwrap().write_at(b"second", 0).unwrap();
+            memory.open(temp, Create::No).unwrap().sync().unwrap();
+            memory.rename(temp, path).unwrap();
+            memory.lose_power(seed);
+            let before = read_all(&memory, path).unwrap();
+            torn += usize::from(read_all(&memory, temp).unwrap() == before);
+            let disk = faulty::FaultyDisk::new(Arc::new(memory.clone()));
+            disk.begin(faulty::Fault::ShortWrite);
+            assert!(replace(&disk, path, b"third").is_err());
+            assert_eq!(read_all(&memory, path).unwrap(), before, "seed {seed}");
+        }
+        assert!(torn > 0);
     }
 }
