@@ -11,7 +11,7 @@ use crate::catchup::CatchUpOptions;
 use crate::mock::Ack;
 use crate::servers::Protection;
 
-/// Measure a broker beside a mock that does only the unavoidable.
+/// Measure a running cluster, or a broker beside a mock that does only the unavoidable.
 ///
 /// Servers run on CPU 0, the load on the last CPU. Every scenario is measured in pairs, Gantry and mock
 /// in turn, each with new files. What counts are the ratios: absolute figures do not transfer between

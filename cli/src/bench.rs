@@ -1,6 +1,8 @@
 //! `gantry bench`: how fast a broker is on this machine, or a running cluster. The crate `bench` does the work.
 
-use std::path::PathBuf;
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
 
 use ::bench::cluster::{self, Ended, Load, Summary};
 use anyhow::{Context, anyhow};
@@ -46,10 +48,14 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let Some(Command::Cluster(arguments)) = &arguments.command else {
         return ::bench::run(&arguments.options);
     };
+    if let Some(path) = &arguments.html {
+        check_writable(path).with_context(|| format!("--html {} cannot be written", path.display()))?;
+    }
     let runtime = tokio::runtime::Runtime::new().context("start the runtime")?;
     let Ended { summary, cleanup } = runtime.block_on(async {
         let interrupt = interrupt().context("listen for signals")?;
-        cluster::run(arguments.load, async || arguments.whom.routes().await, interrupt, output::note).await
+        let Cluster { load, whom, .. } = &**arguments;
+        cluster::run(*load, async || whom.routes().await, &whom.flags(), interrupt, output::note).await
     })?;
     let reported = summary.and_then(|summary| report(arguments, &summary));
     if let (Err(error), Err(_)) = (&reported, &cleanup) {
@@ -58,12 +64,23 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     cleanup.and(reported)
 }
 
-/// From this call on, none of the three signals ends the process before it has cleaned up.
-fn interrupt() -> std::io::Result<impl Future<Output = ()>> {
+/// Leaves the file as it is, or absent: the run may yet be refused.
+fn check_writable(path: &Path) -> io::Result<()> {
+    match File::create_new(path) {
+        Ok(_) => fs::remove_file(path),
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+            File::options().append(true).create(true).open(path).map(drop)
+        }
+        Err(error) => Err(error),
+    }
+}
+
+/// From this call on, none of the three signals ends the process before it has tried to clean up.
+fn interrupt() -> io::Result<impl AsyncFnMut()> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
     let mut hangup = signal(SignalKind::hangup())?;
-    Ok(async move {
+    Ok(async move || {
         tokio::select! { _ = interrupt.recv() => {}, _ = terminate.recv() => {}, _ = hangup.recv() => {} }
     })
 }
@@ -74,7 +91,7 @@ fn report(arguments: &Cluster, summary: &Summary) -> anyhow::Result<()> {
         Format::Json => output::json(summary),
     };
     if let Some(path) = &arguments.html {
-        std::fs::write(path, summary.html()).with_context(|| format!("write {}", path.display()))?;
+        fs::write(path, summary.html()).with_context(|| format!("write {}", path.display()))?;
     }
     summary.problem().map_or(printed.map_err(Into::into), |problem| Err(anyhow!(problem)))
 }

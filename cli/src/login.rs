@@ -52,6 +52,20 @@ pub struct Login {
 }
 
 impl Arguments {
+    /// Returns every flag with the value it was given.
+    pub fn flags(&self) -> [(&'static str, Option<String>); 7] {
+        let text = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
+        [
+            ("--user", self.user.clone()),
+            ("--secret-file", text(&self.secret_file)),
+            ("--ca", text(&self.ca)),
+            ("--cert", text(&self.cert)),
+            ("--cert-key", text(&self.cert_key)),
+            ("--tls-server-name", self.tls_server_name.clone()),
+            ("--profile", text(&self.profile)),
+        ]
+    }
+
     /// Returns the options of connections, from all three sources.
     ///
     /// # Errors

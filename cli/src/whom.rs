@@ -85,6 +85,21 @@ impl Arguments {
         self.context.clone()
     }
 
+    /// Returns the flags that were given, quoted for a shell and each after a space, to aim another command at the same cluster.
+    pub fn flags(&self) -> String {
+        let own = [
+            ("-n", self.place.clone()),
+            ("--name-server", self.name_server.clone()),
+            ("--cluster", self.cluster.clone()),
+            ("--namespace", self.namespace.clone()),
+            ("--context", self.context.clone()),
+        ];
+        let given = own.into_iter().chain(self.login.flags());
+        given
+            .filter_map(|(flag, value)| Some(format!(" {flag} {}", shlex::try_quote(&value?).ok()?)))
+            .collect()
+    }
+
     /// Returns the routes to a cluster's topics.
     ///
     /// # Errors
@@ -240,6 +255,16 @@ mod tests {
         for (line, is_plugin, variable, expected) in cases {
             assert_eq!(decided(line, About::Topics, is_plugin, variable), Ok(expected), "{line}");
         }
+    }
+
+    #[test]
+    fn flags_are_repeated_as_a_shell_reads_them() {
+        let given = ["-n", "a:1;b:2", "--cluster", "mq", "--user", "ann", "--secret-file", "my password"];
+        let command = Command::parse_from(std::iter::once("gantry").chain(given));
+        assert_eq!(
+            command.arguments.flags(),
+            " -n 'a:1;b:2' --cluster mq --user ann --secret-file 'my password'"
+        );
     }
 
     #[test]

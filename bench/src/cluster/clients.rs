@@ -107,7 +107,10 @@ impl Run {
             body[..8].copy_from_slice(&((since - self.start).as_nanos() as u64).to_be_bytes());
             match self.send(&routes, number, &body).await {
                 Ok(()) => self.tally.lock().sent.record(since.elapsed()),
-                Err(error) => self.on_failure(&routes, error).await,
+                Err(error) => {
+                    self.tally.lock().failed_sends += 1;
+                    self.on_failure(&routes, error).await;
+                }
             }
         }
     }

@@ -60,22 +60,24 @@ pub struct Ended {
     pub cleanup: Result<()>,
 }
 
-/// Runs the load until its time is up or `interrupt` completes. `connect` returns routes with new connections each time;
-/// `progress` gets lines for people. Must not be cancelled, or nothing is cleaned up.
+/// Runs the load until its time is up or `interrupt` completes. `connect` returns routes with new connections each time,
+/// and `flags` aim a command at the same cluster. `progress` gets lines for people. Must not be cancelled, or nothing is cleaned up.
 ///
 /// # Errors
 /// The cluster cannot be used, and nothing was created in it.
 pub async fn run(
     load: Load,
     connect: impl AsyncFn() -> Result<Routes>,
-    interrupt: impl Future<Output = ()>,
+    flags: &str,
+    mut interrupt: impl AsyncFnMut(),
     progress: impl Fn(&str),
 ) -> Result<Ended> {
     let mut scratch = Scratch::choose(connect().await?, load).await?;
     progress(&format!("using {}, which is deleted at the end", scratch.name));
     let summary = async {
         scratch.create().await?;
-        clients::run(load, &scratch.name, connect, interrupt, progress).await
+        clients::run(load, &scratch.name, connect, interrupt(), &progress).await
     };
-    Ok(Ended { summary: summary.await, cleanup: scratch.delete().await })
+    let summary = summary.await;
+    Ok(Ended { summary, cleanup: scratch.delete(flags, interrupt, progress).await })
 }

@@ -42,11 +42,20 @@ impl Summary {
         for (name, row) in [("sent", self.sent), ("received", self.received)] {
             let Latencies { messages, p50_ms, p99_ms, p999_ms, max_ms } = row;
             let rate = messages as f64 / self.seconds;
+            let [p50, p99, p999, max] = [p50_ms, p99_ms, p999_ms, max_ms].map(|ms| row.shown(ms));
+            text += &format!("{name:<9}{messages:>11}{rate:>10.0}{p50:>10}{p99:>10}{p999:>10}{max:>10}\n");
+        }
+        text += &format!("failed{:>14}", self.failed);
+        if self.failed > 0 {
+            text += &format!("  {} sends, {} pulls", self.failed_sends, self.failed - self.failed_sends);
+        }
+        if self.unsent > 0 {
             text += &format!(
-                "{name:<9}{messages:>11}{rate:>10.0}{p50_ms:>10.2}{p99_ms:>10.2}{p999_ms:>10.2}{max_ms:>10.2}\n"
+                "\nunsent{:>14}  the rate was not reached; the latencies leave these out",
+                self.unsent
             );
         }
-        text + &format!("failed{:>14}", self.failed)
+        text
     }
 }
 

@@ -16,6 +16,12 @@ use super::Load;
 
 const ASK_AGAIN: Duration = Duration::from_millis(200);
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Topic,
+    Group,
+}
+
 pub struct Scratch {
     pub name: String,
     routes: Routes,
@@ -38,7 +44,10 @@ impl Scratch {
         );
         let brokers = broker_groups(&routes).await?;
         let away = without_master(&brokers).join(", ");
-        ensure!(away.is_empty(), "{away} has no master, so the run could not clean up; see gantry status");
+        ensure!(
+            away.is_empty(),
+            "not started: {away} has no master, and the run needs all of them; see gantry status"
+        );
         let queues = brokers.len() * usize::from(load.queues);
         ensure!(
             usize::from(consumers) <= queues,
@@ -72,51 +81,54 @@ impl Scratch {
         Ok(())
     }
 
-    /// Deletes whatever may have been created.
-    pub async fn delete(self) -> Result<()> {
+    /// Deletes whatever may have been created. Tries again until the timeout or `interrupt`, because people measure during
+    /// failovers and restarts.
+    pub async fn delete(
+        self,
+        flags: &str,
+        mut interrupt: impl AsyncFnMut(),
+        progress: impl Fn(&str),
+    ) -> Result<()> {
         let (name, deadline) = (&self.name, Instant::now() + self.load.timeout());
-        let (admin, groups) = (Admin::new(self.routes.clone()), Groups::new(self.routes.clone()));
-        let mut results = Vec::new();
-        if self.topic_may_exist {
-            let delete = async || admin.delete_topic(name, &self.scope()).await.map(drop);
-            results.push(("topic", self.everywhere(deadline, delete).await));
+        let kinds = [(Kind::Topic, self.topic_may_exist), (Kind::Group, self.group_may_exist)];
+        let mut left =
+            self.try_to_delete(kinds.into_iter().filter_map(|(kind, may)| may.then_some(kind))).await;
+        if let Some((_, why)) = left.first() {
+            progress(&format!("{why}; trying for up to {} s, Ctrl-C gives up", self.load.timeout_secs));
         }
-        if self.group_may_exist {
-            results.push(("group", self.everywhere(deadline, async || groups.delete(name).await).await));
+        while !left.is_empty() && Instant::now() < deadline {
+            tokio::select! { () = sleep(ASK_AGAIN) => {}, () = interrupt() => break }
+            left = self.try_to_delete(left.into_iter().map(|(kind, _)| kind)).await;
         }
-        let left = results.into_iter().filter_map(|(kind, result)| {
-            Some(format!(
-                "{}; the {kind} may be left, remove it with: gantry {kind} delete {name}",
-                result.err()?
-            ))
-        });
-        let left = Vec::from_iter(left);
+        let left = Vec::from_iter(left.into_iter().map(|(kind, why)| {
+            let kind = if kind == Kind::Topic { "topic" } else { "group" };
+            format!("{why}; the {kind} may be left, remove it with: gantry {kind} delete {name}{flags}")
+        }));
         ensure!(left.is_empty(), "{}", left.join("\n"));
         Ok(())
     }
 
-    /// Tries again until the deadline: people measure during failovers and restarts.
-    async fn everywhere(
-        &self,
-        deadline: Instant,
-        delete: impl AsyncFn() -> Result<(), AdminError>,
-    ) -> Result<(), AdminError> {
-        let attempt = async || {
-            // A group that is down altogether is not listed, and would come back with the topic.
-            let listed = broker_groups(&self.routes).await?;
-            delete().await?;
-            match self.brokers.iter().find(|name| listed.iter().all(|broker| broker.name != **name)) {
-                Some(away) => {
-                    Err(AdminError::MasterAway { doing: "clean up".to_owned(), groups: away.clone() })
-                }
-                None => Ok(()),
+    /// Returns what may be left, and why.
+    async fn try_to_delete(&self, kinds: impl Iterator<Item = Kind>) -> Vec<(Kind, AdminError)> {
+        let mut left = Vec::new();
+        for kind in kinds {
+            left.extend(self.delete_everywhere(kind).await.err().map(|why| (kind, why)));
+        }
+        left
+    }
+
+    async fn delete_everywhere(&self, kind: Kind) -> Result<(), AdminError> {
+        // A broker group that is down altogether is not listed, and would come back with the topic.
+        let listed = broker_groups(&self.routes).await?;
+        match kind {
+            Kind::Topic => {
+                _ = Admin::new(self.routes.clone()).delete_topic(&self.name, &self.scope()).await?
             }
-        };
-        loop {
-            match attempt().await {
-                Err(_) if Instant::now() < deadline => sleep(ASK_AGAIN).await,
-                result => return result,
-            }
+            Kind::Group => Groups::new(self.routes.clone()).delete(&self.name).await?,
+        }
+        match self.brokers.iter().find(|name| listed.iter().all(|broker| broker.name != **name)) {
+            Some(away) => Err(AdminError::MasterAway { doing: "clean up".to_owned(), groups: away.clone() }),
+            None => Ok(()),
         }
     }
 

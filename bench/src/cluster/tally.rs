@@ -9,6 +9,9 @@ use serde::Serialize;
 use super::Load;
 use crate::load::new_histogram;
 
+/// A message that was due this shortly before the end may be unsent because of our own timer.
+const LAST_MOMENT: Duration = Duration::from_millis(100);
+
 /// A whole run.
 #[derive(Debug, Serialize)]
 pub struct Summary {
@@ -19,7 +22,11 @@ pub struct Summary {
     pub(super) sent: Latencies,
     /// From the send until a consumer has the message.
     pub(super) received: Latencies,
+    /// Sends and pulls.
     pub(super) failed: u64,
+    pub(super) failed_sends: u64,
+    /// Due at the rate, but not started by the end. No latency includes them.
+    pub(super) unsent: u64,
     first_failure: Option<String>,
     pub(super) timeline: Vec<Second>,
 }
@@ -45,6 +52,7 @@ pub struct Latencies {
 pub struct Tally {
     pub sent: Series,
     pub received: Series,
+    pub failed_sends: u64,
     failed_this_second: u64,
     first_failure: Option<String>,
     timeline: Vec<Second>,
@@ -88,6 +96,8 @@ impl Tally {
     }
 
     pub fn finish(self, load: Load, elapsed: Duration, interrupted: bool) -> Summary {
+        let sending = elapsed.min(Duration::from_secs(load.secs)).saturating_sub(LAST_MOMENT);
+        let due = (sending.as_millis() * u128::from(load.rate)).div_ceil(1000) as u64;
         Summary {
             load,
             seconds: elapsed.as_secs_f64(),
@@ -95,6 +105,8 @@ impl Tally {
             sent: Latencies::of(&self.sent.all),
             received: Latencies::of(&self.received.all),
             failed: self.failed_this_second + self.timeline.iter().map(|second| second.failed).sum::<u64>(),
+            failed_sends: self.failed_sends,
+            unsent: due.saturating_sub(self.sent.all.len() + self.failed_sends),
             first_failure: self.first_failure,
             timeline: self.timeline,
         }
@@ -119,6 +131,11 @@ impl Default for Series {
 }
 
 impl Latencies {
+    /// Returns one of its figures for people; without a message there is none.
+    pub fn shown(&self, ms: f64) -> String {
+        if self.messages == 0 { "-".to_owned() } else { format!("{ms:.2}") }
+    }
+
     fn of(nanos: &Histogram<u64>) -> Self {
         let [p50_ms, p99_ms, p999_ms, max_ms] =
             [0.5, 0.99, 0.999, 1.0].map(|quantile| (nanos.value_at_quantile(quantile) / 1000) as f64 / 1e3);
@@ -128,8 +145,8 @@ impl Latencies {
 
 impl fmt::Display for Second {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (name, Latencies { messages, p99_ms, .. }) in [("sent", self.sent), ("received", self.received)] {
-            write!(out, "{name} {messages:>6}, p99 {p99_ms:>6.2} ms  ")?;
+        for (name, row) in [("sent", self.sent), ("received", self.received)] {
+            write!(out, "{name} {:>6}, p99 {:>6} ms  ", row.messages, row.shown(row.p99_ms))?;
         }
         write!(out, "failed {}", self.failed)
     }
@@ -168,6 +185,24 @@ mod tests {
             |load, interrupted| tally(&[Some(1)]).finish(load, Duration::ZERO, interrupted).problem();
         assert!(problem(LOAD, false).unwrap().starts_with("1 acknowledged messages were not received"));
         assert_eq!((problem(LOAD, true), problem(Load { consumers: 0, ..LOAD }, false)), (None, None));
+    }
+
+    #[test]
+    fn a_stall_that_lasts_to_the_end_shows_as_unsent_messages() {
+        let finish = |tally: Tally, secs| tally.finish(LOAD, Duration::from_secs(secs), false);
+        let stalled = finish(tally(&[Some(1), None, None]), 3);
+        assert!(stalled.unsent == 2 && stalled.text().contains("the rate was not reached"), "{stalled:?}");
+        let interrupted = finish(tally(&[Some(1)]), 1);
+        assert!(interrupted.unsent == 0 && !interrupted.text().contains("unsent"), "{interrupted:?}");
+        assert_eq!(finish(Tally { failed_sends: 2, ..tally(&[Some(1), None, None]) }, 4).unsent, 0);
+    }
+
+    #[test]
+    fn no_message_is_not_shown_as_no_latency() {
+        let mut tally = tally(&[Some(1)]);
+        assert!(tally.close_second().to_string().starts_with("sent      0, p99      - ms"));
+        let text = tally.finish(LOAD, Duration::from_secs(1), false).text();
+        assert!(text.lines().any(|line| line.starts_with("received") && line.ends_with(" -")), "{text}");
     }
 
     #[test]

@@ -55,6 +55,7 @@ fn a_run_on_a_secured_cluster_leaves_it_as_it_was_however_it_ends() {
         (bench("--secs 2 --rate 5 --body 100000"), "requests failed, the first with"),
         (bench("--consumers 17"), "17 consumers cannot share 16 queues"),
         (anonymous("bench cluster"), "give --user"),
+        (bench("--secs 1 --html no/plot.html"), "--html no/plot.html cannot be written"),
     ];
     for (mut command, words) in failures {
         let (status, said) = outcome(command.output().unwrap());
@@ -71,6 +72,26 @@ fn a_run_on_a_secured_cluster_leaves_it_as_it_was_however_it_ends() {
     let kept = printed(admin("consume gantry-bench-0"));
     assert!(kept.ends_with(" mine\n") && kept.lines().count() == 1, "{kept}");
     assert!(up.stop(Signal::TERM).0.success());
+}
+
+#[test]
+fn a_run_that_cannot_clean_up_says_so_gives_up_on_a_signal_and_prints_commands_for_the_same_cluster() {
+    let place = Place::new(&crate::manifest(1, 1, ""));
+    let mut up = Up::start(place.command());
+    up.event("cluster_ready");
+    let mut run = gantry();
+    run.args("bench cluster --secs 120 --rate 10 --timeout-secs 3600 -n".split(' ')).arg(place.name_server());
+    let mut run = run.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(run.stderr.take().unwrap()).lines().map(Result::unwrap);
+    assert!(lines.any(|line| line.contains("1/120 s")));
+    assert!(up.stop(Signal::TERM).0.success());
+    kill_process(pid(run.id().into()), Signal::INT).unwrap();
+    assert!(lines.any(|line| line.ends_with("trying for up to 3600 s, Ctrl-C gives up")));
+    kill_process(pid(run.id().into()), Signal::INT).unwrap();
+    let commands: Vec<_> = lines.filter(|line| line.contains("remove it with")).collect();
+    assert_eq!(run.wait().unwrap().code(), Some(1));
+    let is_aimed = |line: &String| line.ends_with(&format!(" -n {}", place.name_server()));
+    assert!(commands.len() == 2 && commands.iter().all(is_aimed), "{commands:?}");
 }
 
 fn names_a_run(list: &str) -> bool {
