@@ -48,8 +48,8 @@ chaos: ## the rings `wire`, `crash`, `replication`, `waiting`, `failover`, `migr
 	FEATURES_SEEDS=10000 LOST_MASTERS=20 cargo test --package broker --test features --test lost_master -- --nocapture
 	MIGRATE_FROM=5.3,4.9 MIGRATE_RATE=2000 MIGRATE_ROUTE_SECONDS=6 cargo test --workspace --test migrate -- --nocapture --include-ignored --test-threads 1
 	cargo test --workspace --no-run
-	tests/grpc/check gantry
-	tests/grpc/check failovers 50
+	tests/compat/grpc/check gantry
+	tests/compat/grpc/check failovers 50
 	SECURITY_GROUPS=all cargo test --workspace --test security -- --nocapture
 	MQTT_KILLS=50 MQTT_PACKETS=20000 cargo test --workspace --test mqtt -- --nocapture faults
 	JMS_KILLS=50 JMS_FRAMES=10000 cargo test --workspace --test jms -- --nocapture

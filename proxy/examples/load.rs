@@ -1,4 +1,4 @@
-//! Load for any RocketMQ gRPC endpoint; each scenario prints one line of JSON. `tests/grpc/bars` runs them.
+//! Load for any RocketMQ gRPC endpoint; each scenario prints one line of JSON. `tests/compat/grpc/bars` runs them.
 
 use std::collections::HashSet;
 use std::sync::Arc;

@@ -1,6 +1,8 @@
 //! A server whose process may open few files. Alone in its program, because the limit is the whole process's.
 #![allow(clippy::unwrap_used)]
 
+#[allow(dead_code)]
+#[path = "it/support.rs"]
 mod support;
 
 use std::fs::File;

@@ -14,7 +14,8 @@
 #[cfg(test)]
 extern crate self as replication;
 #[cfg(test)]
-#[path = "../tests/support/mod.rs"]
+#[allow(dead_code)]
+#[path = "../tests/it/support.rs"]
 mod support;
 
 mod assembly;

@@ -1,4 +1,4 @@
-//! The official Java client in a pod, sending and consuming all the time; its ledger (tests/clients, `Load.java`) says
+//! The official Java client in a pod, sending and consuming all the time; its ledger (tests/compat/clients, `Load.java`) says
 //! exactly what was acknowledged and what was consumed.
 
 use std::collections::BTreeMap;

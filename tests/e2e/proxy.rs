@@ -34,11 +34,11 @@ pub fn proxy(kube: &Kube, namespace: &str) -> String {
     format!("gRPC checks through two proxies: {passed}; console login, rollout, autoscaler")
 }
 
-/// Runs tests/grpc on this host, which reaches Services.
+/// Runs tests/compat/grpc on this host, which reaches Services.
 fn checks(cluster: &Cluster) -> String {
     let logs = tempfile::tempdir().expect("a temporary folder");
     let checks = || {
-        let mut command = Command::new(root().join("tests/grpc/run"));
+        let mut command = Command::new(root().join("tests/compat/grpc/run"));
         command.env("ACCEPTANCE_TMP", logs.path());
         command
     };
@@ -59,7 +59,7 @@ fn checks(cluster: &Cluster) -> String {
     command
         .arg("--restart")
         .arg(format!("{rollout} restart deployment/mq-proxy && {rollout} status deployment/mq-proxy"));
-    let output = command.output().expect("tests/grpc/run starts");
+    let output = command.output().expect("tests/compat/grpc/run starts");
     let printed = words(&output);
     let rest = printed.lines().filter(|line| !line.starts_with("ok ")).collect::<Vec<_>>().join("\n");
     assert!(output.status.success(), "gRPC checks failed: {rest}");

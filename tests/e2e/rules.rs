@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::kube::Kube;
 
-#[path = "../../manifest/tests/rules/cases.rs"]
+#[path = "../../manifest/tests/it/rules/cases.rs"]
 mod cases;
 
 use cases::{Change, cases, cluster};

@@ -41,21 +41,21 @@ pub fn broker(home: &Path, config: &Path, log: &Path) -> Child {
     spawn_with_log(&mut command, log)
 }
 
-/// Prepares a program of `tests/java` that needs no broker, from its source: compiled ones may be older.
+/// Prepares a program of `tests/compat/reference` that needs no broker, from its source: compiled ones may be older.
 pub fn program(name: &str) -> Command {
     program_with(name, "lib", &[])
 }
 
 /// The same with the jars of another folder, and with flags for the JVM.
 pub fn program_with(name: &str, lib: &str, flags: &[String]) -> Command {
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("java/src/main/java/{name}.java"));
+    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("compat/reference/src/main/java/{name}.java"));
     let mut command = Command::new("java");
     command.args(flags).args(["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp"]);
     command.arg(format!("{}/{lib}/*", jars().display())).arg(source);
     command
 }
 
-/// Returns the folder with the jars; `tests/java/fetch` gets them once.
+/// Returns the folder with the jars; `tests/compat/reference/fetch` gets them once.
 pub(crate) fn jars() -> &'static Path {
     static JARS: OnceLock<PathBuf> = OnceLock::new();
     JARS.get_or_init(|| {
@@ -67,7 +67,7 @@ pub(crate) fn jars() -> &'static Path {
         let lock = File::create(jars.join("fetch.lock")).expect("a file in the cache");
         lock.lock().expect("a lock in the cache");
         if !jars.join("lib").is_dir() {
-            let fetch = Path::new(env!("CARGO_MANIFEST_DIR")).join("java/fetch");
+            let fetch = Path::new(env!("CARGO_MANIFEST_DIR")).join("compat/reference/fetch");
             let fetched = Command::new(&fetch).status();
             assert!(fetched.is_ok_and(|status| status.success()), "{} failed", fetch.display());
         }

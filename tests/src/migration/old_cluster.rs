@@ -1,4 +1,4 @@
-//! The Java cluster that is replaced: a name server and two masters with a slave each, run by `tests/java/cluster`.
+//! The Java cluster that is replaced: a name server and two masters with a slave each, run by `tests/compat/reference/cluster`.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -143,7 +143,7 @@ impl OldCluster {
     }
 
     fn script(&self, words: &[&str]) -> Command {
-        let mut command = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("java/cluster"));
+        let mut command = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("compat/reference/cluster"));
         command.args(words).env("WORK", self.folder()).stdout(Stdio::null());
         command
     }

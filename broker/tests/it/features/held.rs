@@ -1,0 +1,52 @@
+//! What waits stays in the log also when the disk does not say what does.
+
+use std::sync::Arc;
+
+use broker::later::hold;
+use protocol::codes::RequestCode;
+use store::disk::faulty::{Fault, FaultyDisk};
+use store::disk::memory::MemoryDisk;
+
+use crate::features::member::{self, Client};
+
+fn send(client: &mut Client, properties: &str) {
+    let fields = [
+        ("a", "sender"),
+        ("b", "A"),
+        ("c", "none"),
+        ("d", "4"),
+        ("e", "0"),
+        ("f", "0"),
+        ("g", "1"),
+        ("h", "0"),
+        ("i", properties),
+        ("j", "0"),
+        ("k", "false"),
+        ("m", "false"),
+    ];
+    assert!(client.call(RequestCode::SEND_MESSAGE_V2, &fields, &[7; 1000]).is_ok());
+}
+
+#[test]
+fn no_segment_goes_after_a_start_while_it_is_not_known_what_waits() {
+    let dir = tempfile::tempdir().unwrap();
+    let memory = MemoryDisk::new(1 << 30);
+    let disk = FaultyDisk::new(Arc::new(memory.clone()));
+    let broker = member::open(dir.path(), Arc::new(disk.clone()));
+    broker.put_topic(member::topic("A")).unwrap();
+    let mut client = Client::connect(&broker, 1);
+    send(&mut client, "DELAY\u{1}4\u{2}");
+    (0..50).for_each(|_| send(&mut client, ""));
+    drop((client, broker));
+    let broker = member::open(dir.path(), Arc::new(disk.clone()));
+    disk.begin(Fault::FailedRead);
+    hold::look(&broker);
+    // So full that everything goes that may.
+    memory.set_capacity(1);
+    broker.store.look_after_space(i64::MAX / 2);
+    assert_eq!(broker.store.begin(), 0);
+    disk.end(Fault::FailedRead);
+    hold::look(&broker);
+    broker.store.look_after_space(i64::MAX / 2);
+    assert_eq!(broker.store.begin(), 0, "the delayed message is in the first segment");
+}

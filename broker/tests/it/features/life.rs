@@ -1,0 +1,557 @@
+//! One life: a user, producers that answer questions, a clock that jumps, a disk that fills, and brokers that end in every
+//! way and are followed by others.
+
+mod timers;
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::{Arc, Barrier};
+
+use broker::Broker;
+use broker::later::hold;
+use broker::later::maker::Maker;
+use broker::metadata::Change;
+use broker::transactions::checks::Round;
+use protocol::codes::RequestCode;
+use protocol::message::NewRecord;
+use store::Batch;
+use store::disk::memory::MemoryDisk;
+use store::disk::{Create, Disk};
+use tempfile::TempDir;
+
+use crate::features::chance::Chance;
+use crate::features::judge::{CLOCK, Decision, Judge, decision};
+use crate::features::member::{self, Client, field};
+
+/// Later than any real clock: what the broker appends by its own clock has the time of the record before it.
+pub const BEGIN: i64 = 4_000_000_000_000;
+const TOPICS: [&str; 2] = ["A", "B"];
+/// Those of the consumer group.
+const OF_GROUP: [&str; 2] = ["%RETRY%G", "%DLQ%G"];
+const GROUPS: [&str; 2] = ["P", "Q"];
+const DELAYS: [i64; 4] = [1_000, 10_000, 300_000, 7_200_000];
+/// `transactionCheckInterval`, ms.
+const INTERVAL: i64 = 30_000;
+/// `transactionTimeOut`, ms.
+const TIMEOUT: i64 = 6_000;
+const CHECKS: usize = 3;
+const ROOM: u64 = 1 << 30;
+
+/// A half message as its producer knows it.
+#[derive(Debug, Clone)]
+struct Sent {
+    id: u64,
+    group: usize,
+    offset: String,
+    physical: String,
+}
+
+pub struct Life {
+    pub trace: Vec<String>,
+    seed: u64,
+    chance: Chance,
+    now: i64,
+    /// What the log knows of it.
+    told: i64,
+    dir: TempDir,
+    disk: MemoryDisk,
+    broker: Arc<Broker>,
+    /// Both go on a while after the broker serves.
+    maker: Option<Maker>,
+    is_checking: bool,
+    user: Client,
+    producers: [Option<Client>; 2],
+    clients: u64,
+    ids: u64,
+    /// What the consumer has got, sometimes of a broker that is no more: where it was, and which.
+    got: Vec<(u64, u64)>,
+    /// Halves whose producers may still say something, sometimes long after they should have.
+    sent: Vec<Sent>,
+    /// Questions about a message that the log knows of.
+    counted: BTreeMap<u64, usize>,
+    /// Timers as their producer knows them: id, topic, handle.
+    handles: Vec<(u64, &'static str, String)>,
+    /// No slave's log ends before this: one that lacked the copies of timers would have kept their sources.
+    shortest: u64,
+    turn: usize,
+    judge: Judge,
+    /// Stands in for the broker while there is none.
+    nobody: Arc<Broker>,
+    _nowhere: TempDir,
+}
+
+impl Life {
+    pub fn begin(seed: u64) -> Life {
+        let (dir, nowhere, spare) = (folder(), folder(), disk());
+        let disk = disk();
+        let broker = member::open(dir.path(), Arc::new(disk.clone()));
+        let mut life = Life {
+            trace: Vec::new(),
+            seed,
+            chance: Chance::new(seed),
+            now: BEGIN,
+            told: 0,
+            dir,
+            disk,
+            user: Client::connect(&broker, 0),
+            broker,
+            maker: None,
+            is_checking: false,
+            producers: [None, None],
+            clients: 0,
+            ids: 0,
+            got: Vec::new(),
+            sent: Vec::new(),
+            counted: BTreeMap::new(),
+            handles: Vec::new(),
+            shortest: 0,
+            turn: 0,
+            judge: Judge { delays: DELAYS.to_vec(), checks: CHECKS, ..Judge::default() },
+            nobody: member::open(nowhere.path(), Arc::new(spare)),
+            _nowhere: nowhere,
+        };
+        life.advance(0);
+        TOPICS.into_iter().for_each(|name| life.make_topic(name));
+        life.connect();
+        life
+    }
+
+    fn did(&mut self, what: impl Into<String>) {
+        self.trace.push(format!("{} {}: {}", self.now - BEGIN, self.broker.store.written(), what.into()));
+    }
+
+    pub fn step(&mut self) {
+        self.tell_time();
+        match self.chance.below(100) {
+            0..12 => self.send(""),
+            12..27 => {
+                let level = 1 + self.chance.below(DELAYS.len());
+                self.send(&format!("DELAY\u{1}{level}\u{2}"));
+            }
+            27..33 => self.send_back(),
+            33..44 => self.send_half(),
+            44..55 => self.end_some(),
+            55..66 => {
+                let ms = [500, 1_000, 10_000, 90_000, 300_000, 7_200_000][self.chance.below(6)];
+                self.advance(ms);
+            }
+            66..78 => self.make(),
+            78..84 => self.check(),
+            84..86 => self.change_topic(),
+            86..88 => self.change_producers(),
+            88..90 => self.change_disk(),
+            90..92 => {
+                self.broker.store.flush_now();
+                self.did("flushed");
+            }
+            92..95 => self.look_after_space(),
+            95..97 => self.end_and_open(),
+            97..98 => self.lose_power(),
+            _ => self.promote(),
+        }
+        self.judge.read(&self.broker.store, self.now);
+    }
+
+    /// Nothing goes wrong any more, and all that is due has to come.
+    pub fn settle(&mut self) {
+        self.disk.set_capacity(ROOM);
+        self.look_after_space();
+        self.connect();
+        for _ in 0..2 * CHECKS + 2 {
+            self.check();
+            self.make();
+        }
+        self.advance(DELAYS[3]);
+        self.make();
+        self.judge.read(&self.broker.store, self.now);
+        self.judge.assert_all_has_come();
+    }
+
+    // ---- the user ----
+
+    fn send(&mut self, properties: &str) {
+        let topic = self.chance.pick(&TOPICS).unwrap();
+        let (id, answer) = self.put(topic, properties);
+        if answer.is_ok() {
+            self.judge.read(&self.broker.store, self.now);
+            let at = physical(&field(&answer.fields, "msgId"));
+            let stored = self.judge.plain.get(&at).or(self.judge.parked.get(&at).map(|parked| &parked.id));
+            assert_eq!(stored, Some(&id), "{id} was acknowledged at {at}");
+        }
+        self.did(format!("sent {id} to {topic} {properties:?}: {}", answer.remark));
+    }
+
+    fn put(&mut self, topic: &str, properties: &str) -> (u64, member::Answer) {
+        self.ids += 1;
+        let properties = format!("{properties}UNIQ_KEY\u{1}{}\u{2}", uniq_key(self.ids));
+        let fields = [
+            ("a", "sender"),
+            ("b", topic),
+            ("c", "none"),
+            ("d", "4"),
+            ("e", "0"),
+            ("f", "0"),
+            ("g", "1"),
+            ("h", "0"),
+            ("i", &properties),
+            ("j", "0"),
+            ("k", "false"),
+            ("m", "false"),
+        ];
+        (self.ids, self.user.call(RequestCode::SEND_MESSAGE_V2, &fields, body(self.ids).as_bytes()))
+    }
+
+    /// A consumer fails on a message that it got, now or before.
+    fn send_back(&mut self) {
+        let begin = self.broker.store.begin();
+        let delivered = self.judge.parked.values().filter_map(|parked| Some((parked.made?, parked.id)));
+        let plain = self.judge.plain.iter().map(|(at, id)| (*at, *id));
+        let all: Vec<_> = plain.chain(delivered).filter(|(at, _)| *at >= begin).collect();
+        self.got.extend(self.chance.pick(&all));
+        let Some((at, id)) = self.chance.pick(&self.got) else { return };
+        let (offset, key) = (at.to_string(), uniq_key(id));
+        let level = self.chance.pick(&["0", "1", "2", "-1"]).unwrap();
+        let fields = [("offset", &*offset), ("group", "G"), ("delayLevel", level), ("originMsgId", &key)];
+        let end = self.broker.store.written();
+        let answer = self.user.call(RequestCode::CONSUMER_SEND_MSG_BACK, &fields, b"");
+        self.did(format!("sent {id} back, which was at {at}, with level {level}: {}", answer.remark));
+        self.judge.read(&self.broker.store, self.now);
+        let parked = self.judge.parked.range(end..).map(|(_, parked)| parked.id);
+        let again: Vec<u64> = self.judge.plain.range(end..).map(|(_, id)| *id).chain(parked).collect();
+        assert_eq!(again, if answer.is_ok() { vec![id] } else { vec![] }, "{id} comes again");
+    }
+
+    fn change_topic(&mut self) {
+        let name = self.chance.pick(&TOPICS).unwrap();
+        if self.broker.topics.get(name).is_none() {
+            return self.make_topic(name);
+        }
+        if self.broker.store.is_full() {
+            return;
+        }
+        self.broker.delete_topic(name).unwrap();
+        self.did(format!("deleted {name}"));
+    }
+
+    fn make_topic(&mut self, name: &'static str) {
+        let made = self.broker.put_topic(member::topic(name)).is_ok();
+        self.did(format!("made {name}: {made}"));
+    }
+
+    // ---- transactions ----
+
+    fn send_half(&mut self) {
+        let (topic, group) = (self.chance.pick(&TOPICS).unwrap(), self.chance.below(GROUPS.len()));
+        let properties = format!("TRAN_MSG\u{1}true\u{2}PGROUP\u{1}{}\u{2}", GROUPS[group]);
+        let (id, answer) = self.put(topic, &properties);
+        self.did(format!("half {id} for {topic} of {}: {}", GROUPS[group], answer.remark));
+        if answer.is_ok() {
+            let physical = physical(&field(&answer.fields, "msgId")).to_string();
+            self.sent.push(Sent { id, group, offset: field(&answer.fields, "queueOffset"), physical });
+        }
+    }
+
+    /// A producer says what it has decided: for the first time, once more, or long after its message was lost.
+    fn end_some(&mut self) {
+        let Some(half) = self.chance.pick(&self.sent) else { return };
+        let verdict = verdict(half.id);
+        let physical: u64 = half.physical.parse().unwrap();
+        let is_lost = self.judge.parked.get(&physical).is_none_or(|other| other.id != half.id);
+        if self.chance.percent(30) {
+            self.end_twice_at_once(&half, verdict);
+        } else {
+            let answer = end(&mut self.user, &half, verdict);
+            assert!(!answer.is_ok() || !is_lost || verdict == "0", "taken for another transaction: {half:?}");
+            self.did(format!("{} is {:?}: {}", half.id, decision(half.id), answer.remark));
+        }
+        self.judge.read(&self.broker.store, self.now);
+        if !is_lost && self.judge.halves[&physical].is_settled() {
+            // Whatever is said now comes too late.
+            let other = if verdict == "8" { "12" } else { "8" };
+            let answer = end(&mut self.user, &half, other);
+            assert!(!answer.is_ok(), "a second verdict about {half:?} was taken");
+        }
+    }
+
+    fn end_twice_at_once(&mut self, half: &Sent, verdict: &str) {
+        let both = Barrier::new(2);
+        self.clients += 2;
+        std::thread::scope(|scope| {
+            for number in [self.clients - 1, self.clients] {
+                let (broker, both) = (&self.broker, &both);
+                scope.spawn(move || {
+                    let mut client = Client::connect(broker, number);
+                    both.wait();
+                    end(&mut client, half, verdict);
+                });
+            }
+        });
+        self.did(format!("{} is {:?}, twice at once", half.id, decision(half.id)));
+    }
+
+    /// Waits for the next round of questions, and answers most of them.
+    fn check(&mut self) {
+        self.advance(INTERVAL);
+        if !self.is_checking {
+            let term = self.broker.store.term();
+            self.is_checking = self.broker.transactions.begin_term(&self.broker, term).is_ok();
+        }
+        let looked = self.broker.transactions.look(&self.broker, self.now);
+        self.judge.read(&self.broker.store, self.now);
+        if !self.is_checking {
+            return self.did("transactions wait for the disk");
+        }
+        let mut round = Round::begin(&self.broker, self.now, self.turn);
+        while round.ask_some(&self.broker) {}
+        let mut asked = Vec::new();
+        for (group, producer) in self.producers.iter_mut().enumerate() {
+            let questions = producer.as_mut().map(Client::questions).unwrap_or_default();
+            asked.extend(questions.into_iter().map(|question| Sent {
+                id: u64::from_str_radix(&field(&question, "msgId"), 16).unwrap(),
+                group,
+                offset: field(&question, "tranStateTableOffset"),
+                physical: field(&question, "commitLogOffset"),
+            }));
+        }
+        self.turn += asked.len();
+        asked
+            .iter()
+            .for_each(|half| _ = self.judge.asked.entry(half.id).and_modify(|n| *n += 1).or_insert(1));
+        round.end(&self.broker);
+        self.did(format!("asked about {:?}", asked.iter().map(|half| half.id).collect::<Vec<_>>()));
+        self.judge_round(&asked, matches!(looked, Some(Ok(_))));
+        for half in asked {
+            if self.chance.percent(70) {
+                end(&mut self.user, &half, verdict(half.id));
+            }
+        }
+    }
+
+    fn judge_round(&mut self, asked: &[Sent], is_noted: bool) {
+        for half in asked {
+            let count = self.counted.entry(half.id).or_default();
+            *count += 1;
+            assert!(*count <= CHECKS, "asked about {half:?} {count} times");
+        }
+        if !is_noted {
+            // What is not written down is asked again after a crash, and more than one round may be lost.
+            self.counted.clear();
+        }
+        let open =
+            self.judge.waiting().filter_map(|(at, parked)| Some((parked, self.judge.halves.get(&at)?)));
+        for (parked, half) in open {
+            let is_there = GROUPS.iter().zip(&self.producers).any(|(g, p)| *g == half.group && p.is_some());
+            let is_due = parked.stored_at + TIMEOUT <= self.now;
+            let is_over = self.judge.asked.get(&parked.id).is_some_and(|count| *count >= CHECKS);
+            let is_asked = asked.iter().any(|other| other.id == parked.id);
+            assert!(is_asked || is_over || !is_there || !is_due, "nobody was asked about {parked:?}");
+        }
+    }
+
+    fn connect(&mut self) {
+        for (group, producer) in GROUPS.iter().zip(&mut self.producers) {
+            self.clients += 1;
+            *producer = Some(Client::producer(&self.broker, self.clients, group));
+        }
+    }
+
+    fn change_producers(&mut self) {
+        let at = self.chance.below(GROUPS.len());
+        self.clients += 1;
+        self.producers[at] = match self.producers[at].take() {
+            Some(_) => None,
+            None => Some(Client::producer(&self.broker, self.clients, GROUPS[at])),
+        };
+        let is_there = self.producers[at].is_some();
+        self.did(format!("{} has a producer: {is_there}", GROUPS[at]));
+    }
+
+    // ---- the clock, the maker and the disk ----
+
+    fn advance(&mut self, ms: i64) {
+        self.now += ms;
+        self.tell_time();
+        self.did(format!("{ms} ms later"));
+    }
+
+    /// Has a message tell the log what time it is, unless the disk is full.
+    fn tell_time(&mut self) {
+        let mut batch = Batch::default();
+        batch.prepare_in(self.broker.store.term());
+        let queue = self.broker.store.queue_or_create(CLOCK, 0).unwrap();
+        batch.push(queue, &NewRecord::of(CLOCK, 0, b""), 0, std::iter::empty());
+        if self.told < self.now && self.broker.store.append(&mut batch, self.now).is_ok() {
+            self.told = self.now;
+        }
+    }
+
+    /// Makes what is due.
+    fn make(&mut self) {
+        if self.maker.is_none() {
+            self.maker = Maker::go_on(&self.broker, self.broker.store.term()).ok();
+        }
+        let Some(maker) = &mut self.maker else { return };
+        let before = self.broker.store.written();
+        // A batch of each level at a time.
+        while maker.make(&self.broker, self.now).is_some_and(|next| next.at.is_some_and(|at| at <= self.now))
+        {
+        }
+        self.did(format!("made what is due, from {before} on"));
+    }
+
+    fn look_after_space(&mut self) {
+        hold::look(&self.broker);
+        self.broker.store.look_after_space(self.now);
+        let (begin, used) = (self.broker.store.begin(), self.broker.store.used_percent());
+        self.did(format!("the log begins at {begin}, {used} percent used"));
+    }
+
+    /// Fills the disk to a share, or makes room.
+    fn change_disk(&mut self) {
+        let space = self.disk.space(Path::new("/")).unwrap();
+        let used = space.total - space.free;
+        let percent = self.chance.pick(&[0, 80, 92, 97, 100]).unwrap();
+        self.disk.set_capacity((used * 100).checked_div(percent).unwrap_or(ROOM));
+        self.look_after_space();
+    }
+
+    // ---- the ends of brokers ----
+
+    /// Ends the broker as a stop or a kill does, and starts it again.
+    fn end_and_open(&mut self) {
+        let is_clean = self.chance.percent(30);
+        if is_clean {
+            self.maker.iter_mut().for_each(|maker| maker.end(&self.broker));
+            self.broker.timers.end_term(&self.broker);
+            self.broker.transactions.end_term(&self.broker);
+            self.broker.persist_offsets().unwrap();
+            self.broker.store.close();
+        }
+        self.did(if is_clean { "stopped" } else { "killed" });
+        self.judge.read(&self.broker.store, self.now);
+        // The last round may not be written down.
+        self.counted.values_mut().for_each(|count| *count = count.saturating_sub(1));
+        self.replace(|life| member::open(life.dir.path(), Arc::new(life.disk.clone())));
+    }
+
+    fn lose_power(&mut self) {
+        let seed = self.chance.bits();
+        self.did("power is lost");
+        self.counted.clear();
+        self.replace(|life| {
+            life.disk.lose_power(seed);
+            life.disk.set_capacity(ROOM);
+            member::open(life.dir.path(), Arc::new(life.disk.clone()))
+        });
+        let end = self.broker.store.written();
+        let mut forgotten = self.judge.cut(end);
+        for change in &mut forgotten {
+            if let Change::DeleteTopic { end: until, .. } = change {
+                *until = end.min(*until);
+            }
+        }
+        self.tell_time();
+        // Slaves that join ask for the tables, which are as they were.
+        let tell = |changes: &mut Vec<Change>| {
+            changes.extend(forgotten);
+            Ok(())
+        };
+        self.broker.metadata.change(&self.broker, tell).unwrap();
+        self.judge.read(&self.broker.store, self.now);
+        self.did("the log goes on");
+    }
+
+    /// Another broker goes on, with the log up to behind one of its records.
+    fn promote(&mut self) {
+        let (old, begin) = (self.broker.clone(), self.broker.store.begin());
+        let ends: Vec<u64> =
+            self.judge.ends.iter().copied().filter(|end| *end >= begin.max(self.shortest)).collect();
+        // Mostly it lacks the last few.
+        let last = if self.chance.percent(80) { ends.len().min(12) } else { ends.len() };
+        let Some(end) = self.chance.pick(&ends[ends.len() - last..]) else { return };
+        let known = TOPICS.into_iter().chain(OF_GROUP);
+        let topics: Vec<&str> = known.filter(|name| self.judge.had_topic(name, begin)).collect();
+        self.did(format!("another broker goes on at {end}"));
+        self.counted.clear();
+        self.replace(|life| {
+            (life.dir, life.disk) = (folder(), disk());
+            member::promote(life.dir.path(), Arc::new(life.disk.clone()), &old.store, end, &topics)
+        });
+        self.judge.cut(end);
+        if self.shortest > 0 {
+            self.broker.store.flush_now();
+        }
+        self.tell_time();
+        for name in TOPICS {
+            if self.broker.topics.get(name).is_none() && self.chance.percent(80) {
+                self.make_topic(name);
+            }
+        }
+    }
+
+    /// Has `open` make another broker when nobody uses this one any more.
+    fn replace(&mut self, open: impl FnOnce(&mut Life) -> Arc<Broker>) {
+        let had: Vec<bool> = self.producers.iter().map(Option::is_some).collect();
+        (self.maker, self.is_checking, self.producers) = (None, false, [None, None]);
+        (self.user, self.broker) = (Client::connect(&self.nobody, 0), self.nobody.clone());
+        (self.broker, self.told) = (open(self), 0);
+        self.user = Client::connect(&self.broker, 0);
+        for (at, _) in had.into_iter().enumerate().filter(|(_, had)| *had) {
+            self.clients += 1;
+            self.producers[at] = Some(Client::producer(&self.broker, self.clients, GROUPS[at]));
+        }
+    }
+}
+
+/// A folder for the tables of a broker, in memory where that is possible: power loss is not tried on them.
+fn folder() -> TempDir {
+    tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap()
+}
+
+/// A disk on which something else takes a part, so that there is room between nearly full and full.
+fn disk() -> MemoryDisk {
+    let disk = MemoryDisk::new(ROOM);
+    let other = disk.open(Path::new("/other"), Create::Fresh).unwrap();
+    other
+        .set_len(512 << 10)
+        .and_then(|()| other.sync())
+        .and_then(|()| disk.sync_dir(Path::new("/")))
+        .unwrap();
+    disk
+}
+
+/// What is said about a message: 8 commits, 12 rolls back, 0 does not know.
+fn verdict(id: u64) -> &'static str {
+    match decision(id) {
+        Decision::Commit => "8",
+        Decision::RollBack => "12",
+        Decision::None => "0",
+    }
+}
+
+fn end(client: &mut Client, half: &Sent, verdict: &str) -> member::Answer {
+    let id = uniq_key(half.id);
+    let fields = [
+        ("producerGroup", GROUPS[half.group]),
+        ("tranStateTableOffset", &half.offset),
+        ("commitLogOffset", &half.physical),
+        ("commitOrRollback", verdict),
+        ("msgId", &id),
+        ("transactionId", &id),
+    ];
+    client.call(RequestCode::END_TRANSACTION, &fields, b"")
+}
+
+/// All of one length, so that a message that was lost and another one can have the same place.
+fn body(id: u64) -> String {
+    format!("{id:08}")
+}
+
+fn uniq_key(id: u64) -> String {
+    format!("{id:032X}")
+}
+
+/// Where a message is, from the id in its sender's answer.
+fn physical(id: &str) -> u64 {
+    u64::from_str_radix(&id[id.len() - 16..], 16).unwrap()
+}

@@ -1,0 +1,124 @@
+//! A master that dies the moment it has answered: with synchronous double write its slave has what was answered, and goes
+//! on with it.
+
+use broker::role::Duty;
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::message::{self, Decoded};
+
+use crate::support::member::Member;
+use crate::support::{Answer, Wire, soon, until};
+
+const DOUBLE_WRITE: [(&str, &str); 3] =
+    [("brokerRole", "SYNC_MASTER"), ("inSyncReplicas", "2"), ("slaveTimeout", "60000")];
+/// Topics made by an administrator, groups, and topics made by a message: as many answers each.
+const ANSWERS: usize = 200;
+
+/// Returns how many masters die in a test.
+fn masters() -> usize {
+    std::env::var("LOST_MASTERS").map_or(8, |text| text.parse().expect("LOST_MASTERS is a number"))
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_slave_has_every_topic_and_group_that_was_answered() {
+    let (m, s) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let mut master = Member::start(m.path(), &DOUBLE_WRITE).await;
+    let slave = Member::follow(s.path(), &[], &master).await;
+    for life in 0..masters() {
+        slave.level_with(&master).await;
+        let mut wire = master.connect().await;
+        for n in life * ANSWERS / masters()..(life + 1) * ANSWERS / masters() {
+            let (made, group, sent) = (format!("Made{n}"), format!("G{n}"), format!("Sent{n}"));
+            let body = format!(r#"{{"groupName":"{group}"}}"#);
+            let code = RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP;
+            // What is on the slave when the answer is here is what would be left if the master died now.
+            assert_eq!(wire.make_topic(&made, "1", "6").await.code, ResponseCode::SUCCESS);
+            assert!(slave.broker.topics.get(&made).is_some(), "{made}");
+            assert_eq!(wire.call(code, &[], body.as_bytes()).await.code, ResponseCode::SUCCESS);
+            assert!(slave.broker.groups.get(&group).is_some(), "{group}");
+            assert_eq!(wire.put(&sent, "x", "").await.code, ResponseCode::SUCCESS);
+            let has = |topic| slave.broker.store.queue(topic, 0).is_some_and(|queue| queue.next() == 1);
+            assert!(slave.broker.topics.get(&sent).is_some() && has(&sent), "{sent}");
+        }
+        let last = format!("Last{life}");
+        assert_eq!(wire.make_topic(&last, "1", "6").await.code, ResponseCode::SUCCESS);
+        master.kill().await;
+        assert!(slave.broker.topics.get(&last).is_some(), "{last}");
+        master = Member::start(m.path(), &DOUBLE_WRITE).await;
+        slave.told(master.addr, master.ha);
+    }
+    slave.stop().await;
+    master.stop().await;
+}
+
+/// Messages of each kind that wait when a master dies.
+const WAITING: usize = 40;
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn whoever_leads_next_makes_what_waits_once_and_keeps_to_the_verdicts() {
+    // Every second delayed message is being made when the master dies.
+    let common = [&DOUBLE_WRITE[1..], &[("messageDelayLevel", "0s 1s")]].concat();
+    let mut dirs = vec![tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
+    let mut master = Member::start(dirs[0].path(), &[&DOUBLE_WRITE[..1], &common].concat()).await;
+    let mut slave = Member::follow(dirs[1].path(), &common, &master).await;
+    let mut expected = Vec::new();
+    for life in 0..masters() {
+        slave.level_with(&master).await;
+        let (mut wire, mut halves) = (master.connect().await, Vec::new());
+        for number in 0..WAITING {
+            let body = format!("{life} {number:02} delayed");
+            let delayed = wire.put("T", &body, &format!("DELAY\u{1}{}\u{2}", 1 + number % 2)).await;
+            assert_eq!(delayed.code, ResponseCode::SUCCESS, "{delayed:?}");
+            expected.push(body);
+            let half = format!("{life} {number:02} paid");
+            halves.push(wire.put("T", &half, "TRAN_MSG\u{1}true\u{2}PGROUP\u{1}P\u{2}").await);
+            expected.extend((number % 2 == 0).then_some(half));
+            if number % 4 < 2 {
+                assert_eq!(end(&mut wire, &halves[number], number).await, ResponseCode::SUCCESS);
+            }
+        }
+        master.kill().await;
+        soon("the slave leads", slave.broker.switch(Duty::Lead)).await;
+        master = slave;
+        dirs.push(tempfile::tempdir().unwrap());
+        slave = Member::follow(dirs[dirs.len() - 1].path(), &common, &master).await;
+        let mut wire = master.connect().await;
+        // Its producers say again what they said, and what they had no time to say.
+        for (number, half) in halves.iter().enumerate() {
+            let ended =
+                async { while end(&mut wire, half, number).await == ResponseCode::SERVICE_NOT_AVAILABLE {} };
+            soon("the new master knows which transactions are open", ended).await;
+        }
+        expected.sort();
+        until("all that waited has come", || bodies(&master).len() >= expected.len()).await;
+        assert_eq!(bodies(&master), expected, "after {life} others");
+    }
+    slave.stop().await;
+    master.stop().await;
+}
+
+/// Commits every second half and rolls the others back.
+async fn end(wire: &mut Wire, half: &Answer, number: usize) -> ResponseCode {
+    let physical = i64::from_str_radix(&half.field("msgId")[16..], 16).unwrap().to_string();
+    let fields = [
+        ("producerGroup", "P"),
+        ("tranStateTableOffset", half.field("queueOffset")),
+        ("commitLogOffset", &physical),
+        ("commitOrRollback", if number.is_multiple_of(2) { "8" } else { "12" }),
+        ("transactionId", half.field("transactionId")),
+    ];
+    wire.call(RequestCode::END_TRANSACTION, &fields, b"").await.code
+}
+
+/// What consumers of T get, sorted.
+fn bodies(member: &Member) -> Vec<String> {
+    let (store, mut entries) = (&member.broker.store, Vec::new());
+    store.queue("T", 0).unwrap().entries(0, usize::MAX, true, &mut entries).unwrap();
+    let body = |entry: &store::Entry| {
+        let bytes = store.read_record(entry.physical).unwrap();
+        let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { panic!() };
+        String::from_utf8(record.body.to_vec()).unwrap()
+    };
+    let mut bodies: Vec<String> = entries.iter().map(body).collect();
+    bodies.sort();
+    bodies
+}

@@ -1,0 +1,27 @@
+//! Integration tests of `broker`. They share one binary, because each binary costs a link.
+#![allow(clippy::unwrap_used)]
+
+mod admin;
+mod features;
+mod flush;
+mod golden;
+mod hostile;
+mod java_master;
+mod later;
+mod lite;
+mod live_file;
+mod lost_master;
+mod membership;
+mod pop;
+mod pulls;
+mod replicas;
+mod resets;
+mod sends;
+mod settings;
+mod slave_reads;
+mod slaves;
+mod support;
+mod switch;
+mod tables;
+mod tools;
+mod transactions;

@@ -1,0 +1,341 @@
+//! What name servers hear of a broker, and when: everything that changes, at once and without a restart.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use broker::Broker;
+use daemon::signals::Shutdown;
+use protocol::bodies::register_broker::RegisterBrokerBody;
+use protocol::bodies::topic_config::TopicConfig;
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::frame::{self, CommandHead, Decoded};
+use protocol::json::JsonBody;
+use protocol::requests::NoFields;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinHandle;
+
+use crate::support::{Unflushed, message_fields, soon, until};
+
+/// What a name server was told.
+#[derive(Debug, PartialEq)]
+enum Heard {
+    Registered { address: String, listeners: Option<String>, topics: BTreeMap<String, i32> },
+    Unregistered(String),
+}
+
+/// Answers everything with success and remembers it.
+struct NameServer {
+    addr: String,
+    heard: mpsc::UnboundedReceiver<Heard>,
+    kick: watch::Sender<()>,
+    /// Hears all and says nothing.
+    hangs: Arc<AtomicBool>,
+}
+
+impl NameServer {
+    async fn start() -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let addr = listener.local_addr().unwrap().to_string();
+        let (hear, heard) = mpsc::unbounded_channel();
+        let (kick, kicked) = watch::channel(());
+        let hangs = Arc::<AtomicBool>::default();
+        let silent = hangs.clone();
+        tokio::spawn(async move {
+            while let Ok((stream, _)) = listener.accept().await {
+                tokio::spawn(answer_all(stream, hear.clone(), kicked.clone(), silent.clone()));
+            }
+        });
+        Self { addr, heard, kick, hangs }
+    }
+
+    async fn next(&mut self) -> Heard {
+        soon("the name server hears of the broker", self.heard.recv()).await.unwrap()
+    }
+
+    /// Returns the next registration, whatever its topics.
+    async fn registered(&mut self) -> (String, Option<String>, BTreeMap<String, i32>) {
+        match self.next().await {
+            Heard::Registered { address, listeners, topics } => (address, listeners, topics),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    /// Returns who left, whatever was registered before.
+    async fn left(&mut self) -> String {
+        loop {
+            if let Heard::Unregistered(address) = self.next().await {
+                return address;
+            }
+        }
+    }
+}
+
+async fn answer_all(
+    mut stream: TcpStream,
+    hear: mpsc::UnboundedSender<Heard>,
+    mut kicked: watch::Receiver<()>,
+    hangs: Arc<AtomicBool>,
+) {
+    kicked.mark_unchanged();
+    let mut bytes = Vec::new();
+    loop {
+        let read = tokio::select! {
+            read = stream.read_buf(&mut bytes) => read,
+            _ = kicked.changed() => return,
+        };
+        if !matches!(read, Ok(1..)) {
+            return;
+        }
+        while let Decoded::Frame(request, used) = frame::decode(&bytes) {
+            let field = |name: &str| request.header.ext.get(name).map(|value| value.into_owned());
+            let address = field("brokerAddr").unwrap();
+            let heard = match RequestCode(request.header.code) {
+                RequestCode::REGISTER_BROKER => {
+                    assert_eq!(
+                        field("enableActingMaster").as_deref(),
+                        Some("false"),
+                        "else a slave's topics do not count"
+                    );
+                    let body = RegisterBrokerBody::decode(request.body).unwrap();
+                    let topics = body.topic_config_serialize_wrapper.topic_config_table;
+                    let perms = topics.into_iter().map(|(name, topic)| (name, topic.perm));
+                    Heard::Registered {
+                        address,
+                        listeners: field("gantryListeners"),
+                        topics: perms.collect(),
+                    }
+                }
+                RequestCode::UNREGISTER_BROKER => Heard::Unregistered(address),
+                other => panic!("{other:?}"),
+            };
+            let mut answer = Vec::new();
+            let head = CommandHead::answer(&request.header, ResponseCode::SUCCESS.0, None);
+            frame::encode(&mut answer, &head, &NoFields, b"");
+            bytes.drain(..used);
+            hear.send(heard).unwrap();
+            if hangs.load(Relaxed) {
+                continue;
+            }
+            if stream.write_all(&answer).await.is_err() {
+                return;
+            }
+        }
+    }
+}
+
+/// A broker of which only its membership lives.
+struct Member {
+    broker: Arc<Broker>,
+    address: String,
+    shutdown: Shutdown,
+    registered: watch::Receiver<bool>,
+    task: JoinHandle<()>,
+    rest: Unflushed,
+    _dir: tempfile::TempDir,
+}
+
+impl Member {
+    async fn start(settings: &[(&str, &str)]) -> Self {
+        Self::start_lingering(settings, Duration::ZERO).await
+    }
+
+    async fn start_lingering(settings: &[(&str, &str)], linger: Duration) -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        let rest = Unflushed::start(dir.path(), settings).await;
+        let (shutdown, (registered, is_registered)) = (Shutdown::new(), watch::channel(false));
+        let run = broker::name_servers::run_lingering;
+        let task = tokio::spawn(run(rest.broker.clone(), registered, shutdown.clone(), linger));
+        let (broker, address) = (rest.broker.clone(), rest.addr.to_string());
+        Self { broker, address, shutdown, registered: is_registered, task, rest, _dir: dir }
+    }
+
+    fn set(&self, key: &str, value: &str) {
+        self.broker.change_settings(&[(key.to_owned(), value.to_owned())]).unwrap();
+    }
+
+    async fn stop(self) {
+        self.shutdown.trigger();
+        soon("it leaves", self.task).await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn name_servers_come_and_go_without_a_restart() {
+    let (mut one, mut two) = (NameServer::start().await, NameServer::start().await);
+    let member = Member::start(&[("namesrvAddr", &one.addr)]).await;
+    let (address, listeners, topics) = one.registered().await;
+    assert_eq!((address, listeners), (member.address.clone(), None));
+    assert_eq!(topics["TBW102"], 7, "as it is");
+    until("it counts as registered", || *member.registered.borrow()).await;
+
+    member.set("namesrvAddr", &format!("{};{}", one.addr, two.addr));
+    assert_eq!(two.registered().await.0, member.address);
+    one.registered().await;
+    until("both know it", || member.broker.known.name_servers().len() == 2).await;
+
+    member.set("namesrvAddr", &two.addr);
+    assert_eq!(one.left().await, member.address);
+    two.registered().await;
+    assert_eq!(member.broker.known.name_servers(), [two.addr.clone()]);
+
+    member.set("namesrvAddr", &format!("{};{}", one.addr, two.addr));
+    one.registered().await;
+    let address = member.address.clone();
+    member.stop().await;
+    assert_eq!(one.left().await, address);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_name_server_that_clients_may_still_ask_is_informed_after_it_has_gone_from_the_list() {
+    let (mut old, mut new) = (NameServer::start().await, NameServer::start().await);
+    let hour = Duration::from_secs(3_600);
+    let member = Member::start_lingering(&[("namesrvAddr", &old.addr)], hour).await;
+    old.registered().await;
+    member.set("namesrvAddr", &new.addr);
+    old.registered().await;
+    new.registered().await;
+    until("it counts no more", || member.broker.known.name_servers() == [new.addr.clone()]).await;
+    member.set("brokerPermission", "4");
+    assert_eq!((old.registered().await.2["TBW102"], new.registered().await.2["TBW102"]), (4, 4));
+
+    // When it has gone itself, nobody looks for it; when it is a member again, it is.
+    old.kick.send_replace(());
+    member.set("brokerPermission", "6");
+    new.registered().await;
+    member.set("namesrvAddr", &format!("{};{}", new.addr, old.addr));
+    assert_eq!(old.registered().await.2["TBW102"], 7);
+    until("it counts again", || member.broker.known.name_servers().len() == 2).await;
+    let address = member.address.clone();
+    member.set("namesrvAddr", &new.addr);
+    member.stop().await;
+    assert_eq!(old.left().await, address, "at the latest when the broker stops");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn addresses_and_permission_are_told_at_once_and_the_routes_are_never_without_the_broker() {
+    let mut name_server = NameServer::start().await;
+    let member = Member::start(&[
+        ("namesrvAddr", &name_server.addr),
+        ("brokerPermission", "0"),
+        ("listeners", "internal=10.0.0.1:10911"),
+    ])
+    .await;
+    let inside = "10.0.0.1:10911".to_owned();
+    let (address, listeners, topics) = name_server.registered().await;
+    assert_eq!((&address, listeners, topics.len()), (&inside, None, 0), "in no route");
+
+    member.set("brokerPermission", "6");
+    assert_eq!(name_server.registered().await.2["TBW102"], 7);
+    member.set("brokerPermission", "4");
+    assert_eq!(name_server.registered().await.2["TBW102"], 4);
+    member.broker.put_topic(TopicConfig { topic_name: "T".to_owned(), ..TopicConfig::default() }).unwrap();
+    assert_eq!(name_server.registered().await.2["T"], 4, "new topics too");
+
+    member.set("listeners", "internal=10.0.0.1:10911,external=mq.example.com:20911");
+    let (address, listeners, _) = name_server.registered().await;
+    assert_eq!((address, listeners.as_deref()), (inside.clone(), Some("external=mq.example.com:20911")));
+    member.set("listeners", "internal=10.0.0.2:10911");
+    let (address, listeners, _) = name_server.registered().await;
+    assert_eq!((address.as_str(), listeners), ("10.0.0.2:10911", None));
+    assert_eq!(name_server.next().await, Heard::Unregistered(inside), "only when the new one is there");
+    member.stop().await;
+    assert_eq!(name_server.next().await, Heard::Unregistered("10.0.0.2:10911".to_owned()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_name_server_that_comes_late_or_again_is_told_soon_and_keeps_nothing_from_others() {
+    let mut name_server = NameServer::start().await;
+    let place = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let late = place.local_addr().unwrap().to_string();
+    drop(place);
+    let servers = format!("no-such-name.invalid:9876;{late};{}", name_server.addr);
+    let member = Member::start(&[("namesrvAddr", &servers)]).await;
+    name_server.registered().await;
+    name_server.kick.send_replace(());
+    name_server.registered().await;
+
+    let listener = TcpListener::bind(&late).await.unwrap();
+    let (stream, _) = soon("it comes, long before the next period", listener.accept()).await.unwrap();
+    let (hear, mut heard) = mpsc::unbounded_channel();
+    let (_kick, kicked) = watch::channel(());
+    tokio::spawn(answer_all(stream, hear, kicked, Arc::default()));
+    assert!(matches!(soon("it is told", heard.recv()).await, Some(Heard::Registered { .. })));
+    until("the two that are there know it", || member.broker.known.name_servers().len() == 2).await;
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn who_has_a_topic_made_or_changed_is_answered_when_the_name_servers_know_it() {
+    let mut name_server = NameServer::start().await;
+    let member = Member::start(&[("namesrvAddr", &name_server.addr)]).await;
+    until("it is known", || !member.broker.known.name_servers().is_empty()).await;
+    let mut wire = member.rest.connect().await;
+    let mut heard_of = |topic: &str| {
+        let mut last = None;
+        while let Ok(Heard::Registered { topics, .. }) = name_server.heard.try_recv() {
+            last = Some(topics);
+        }
+        last.unwrap_or_default().contains_key(topic)
+    };
+    for n in 0..5 {
+        let (made, sent) = (format!("Made{n}"), format!("Sent{n}"));
+        assert_eq!(wire.make_topic(&made, "1", "6").await.code, ResponseCode::SUCCESS);
+        assert!(heard_of(&made), "{made}");
+        let answer = wire.put(&sent, "x", "WAIT\u{1}false\u{2}").await;
+        assert_eq!((answer.code, answer.field("queueOffset")), (ResponseCode::SUCCESS, "0"));
+        assert!(heard_of(&sent), "{sent}");
+        wire.call(RequestCode::DELETE_TOPIC_IN_BROKER, &[("topic", &made)], b"").await;
+        assert!(!heard_of(&made), "{made}, deleted");
+    }
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_name_server_that_hangs_holds_up_a_new_topic_for_a_moment_and_nobody_else() {
+    let name_server = NameServer::start().await;
+    let member = Member::start(&[("namesrvAddr", &name_server.addr)]).await;
+    until("it is known", || !member.broker.known.name_servers().is_empty()).await;
+    let mut wire = member.rest.connect().await;
+    wire.make_topic("Old", "1", "6").await;
+    name_server.hangs.store(true, Relaxed);
+    let send = RequestCode::SEND_MESSAGE_V2;
+    let first = wire.send(send, &message_fields("New", "0", "WAIT\u{1}false\u{2}"), b"x").await;
+    let others = ["New", "Old"].map(|topic| message_fields(topic, "0", "WAIT\u{1}false\u{2}"));
+    for fields in others {
+        let answer = wire.call(send, &fields, b"x").await;
+        assert_eq!(answer.code, ResponseCode::SUCCESS, "it does not wait: {answer:?}");
+    }
+    let answer = wire.answer().await;
+    assert_eq!((answer.opaque, answer.code), (first, ResponseCode::SUCCESS));
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_external_name_server_gets_one_listeners_address_and_a_permission_of_its_own() {
+    let (mut own, mut external) = (NameServer::start().await, NameServer::start().await);
+    let settings = [("externalNamesrvAddr", external.addr.as_str()), ("externalListener", "out")];
+    let member = Member::start_lingering(&settings, Duration::from_secs(3_600)).await;
+    member.set("listeners", "out=mq:1");
+    let (address, listeners, topics) = external.registered().await;
+    assert_eq!((address.as_str(), listeners, topics["TBW102"]), ("mq:1", None, 4));
+    until("it knows the broker", || member.broker.known.name_servers().len() == 1).await;
+    assert!(!*member.registered.borrow(), "only the cluster's own name servers make it ready");
+    member.set("namesrvAddr", &own.addr);
+    assert_eq!(own.registered().await.2["TBW102"], 7);
+
+    for (key, value, wanted) in [("externalPermission", "6", 7), ("brokerPermission", "4", 4)] {
+        member.set(key, value);
+        soon("the route changes", async { while external.registered().await.2["TBW102"] != wanted {} }).await;
+    }
+    member.set("listeners", "out=mq:2");
+    assert_eq!(external.left().await, "mq:1");
+    assert_eq!(external.registered().await.0, "mq:2", "RocketMQ 4 has dropped both");
+    member.set("externalNamesrvAddr", "");
+    assert_eq!(external.left().await, "mq:2");
+    member.stop().await;
+}

@@ -1,0 +1,255 @@
+//! Random lives of a plain and an orderly group. The broker is killed, loses power, finds its disk full, or is replaced by one
+//! whose log ends behind any record; offsets are reset, the topic is deleted.
+//!
+//! - What was never acknowledged with its newest handle comes, in the end.
+//! - A message that is acknowledged or invisible does not come, and a handle whose time runs is accepted, unless a crash came
+//!   before the next checkpoint.
+//! - The orderly group has one batch per queue, and gets no message before those in front of it are acknowledged. When a
+//!   message comes again, so do those behind it.
+//!
+//! | Broken on purpose | Lives of 100 that notice |
+//! |---|---|
+//! | the consumer offset passes a gap | 63 |
+//! | the consumer offset moves before the log is flushed | 12 |
+//! | an old handle acknowledges | 27 |
+//! | an orderly pop does not wait for the batch before it | 96 |
+//! | a message is done though its copy was not stored | 24 |
+//! | a checkpoint leaves out changes of older leases | 39 |
+//! | no snapshot follows a checkpoint that failed | 11 |
+//! | checkpoints are not read | 84 |
+//! | shares outlive a reset | 26 |
+//!
+//! `POP_SEEDS=10000` runs more lives, `POP_SEED=7` just one.
+
+use std::collections::BTreeMap;
+use std::panic::catch_unwind;
+
+use protocol::bodies::subscription_group::SubscriptionGroupConfig;
+use protocol::requests::PopMessage;
+use store::disk::faulty::Fault;
+
+use crate::features::chance::Chance;
+use crate::pop::rig::{self, Got, INVISIBLE_MS, QUEUES, Rig, request};
+
+const GROUPS: [&str; 2] = ["Plain", "Orderly"];
+const STEPS: usize = 150;
+
+#[test]
+fn whatever_happens_unacknowledged_messages_come_again_and_acknowledged_ones_do_not() {
+    let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
+    let seeds = number("POP_SEED").map_or(0..number("POP_SEEDS").unwrap_or(100), |seed| seed..seed + 1);
+    let failed: Vec<u64> = seeds.filter(|seed| catch_unwind(|| live(*seed)).is_err()).collect();
+    assert!(failed.is_empty(), "{} lives failed, replay with POP_SEED=<seed>: {failed:?}", failed.len());
+}
+
+fn live(seed: u64) {
+    let mut rig = Rig::new(&[("popInflightMessageThreshold", "6")]);
+    for name in GROUPS {
+        let group = SubscriptionGroupConfig {
+            group_name: name.to_owned(),
+            retry_max_times: i32::MAX,
+            ..Default::default()
+        };
+        rig.broker.put_group(group).unwrap();
+    }
+    let mut life = Life { chance: Chance::new(seed), fates: BTreeMap::new(), handles: Vec::new(), floor: 0 };
+    life.confirm(&rig);
+    for id in 0..STEPS {
+        rig.now += 2;
+        rig = life.step(rig, id);
+    }
+    life.drain(rig);
+}
+
+/// What has become of a message in one group.
+#[derive(Debug, Default)]
+struct Fate {
+    queue: u32,
+    /// Where its record ends.
+    stored: u64,
+    newest: Option<Got>,
+    is_acked: bool,
+    /// Where the log must reach for all of that to survive; `u64::MAX` before the next checkpoint.
+    saved: u64,
+    /// A crash has undone something, or an orderly pop its early acknowledgement, so it may come at any time.
+    may_repeat: bool,
+}
+
+impl Fate {
+    fn is_invisible(&self, now: i64) -> bool {
+        !self.may_repeat
+            && !self.is_acked
+            && self.newest.as_ref().is_some_and(|got| !got.handle().is_expired(now))
+    }
+
+    fn is_held_by(&self, got: &Got) -> bool {
+        self.newest.as_ref().is_some_and(|newest| newest.handle().popped_ms == got.handle().popped_ms)
+    }
+}
+
+struct Life {
+    chance: Chance,
+    fates: BTreeMap<(String, usize), Fate>,
+    handles: Vec<Got>,
+    /// No log ends before this.
+    floor: u64,
+}
+
+impl Life {
+    fn step(&mut self, mut rig: Rig, id: usize) -> Rig {
+        match self.chance.below(100) {
+            0..18 => self.send(&rig, id),
+            18..40 => {
+                let group = GROUPS[self.chance.below(2)];
+                self.pop(&rig, group);
+            }
+            40..64 => self.use_handle(&rig),
+            64..74 => self.advance(&mut rig),
+            74..86 => self.save(&rig),
+            86..90 => rig.broker.store.flush_now(),
+            90..92 => {
+                rig.disk.begin(Fault::NoSpace);
+                self.advance(&mut rig);
+                self.save(&rig);
+                rig.disk.heal();
+            }
+            92..94 => self.start_over(&rig),
+            _ => return self.crash(rig),
+        }
+        rig
+    }
+
+    fn send(&mut self, rig: &Rig, id: usize) {
+        let queue = self.chance.below(QUEUES as usize) as u32;
+        rig.send(queue, id, "");
+        let fate = || Fate { queue, stored: rig.broker.store.written(), ..Fate::default() };
+        self.fates.extend(GROUPS.map(|group| ((group.to_owned(), id), fate())));
+    }
+
+    fn pop(&mut self, rig: &Rig, group: &'static str) -> Vec<Got> {
+        let (order, max_msg_nums) = (group == "Orderly", 1 + self.chance.below(4) as i32);
+        let batch = rig.pop(&PopMessage { order, max_msg_nums, ..request(group) });
+        assert!(batch.len() <= max_msg_nums as usize);
+        for (place, got) in batch.iter().enumerate() {
+            let fate = &self.fates[&(group.to_owned(), got.id)];
+            assert!(
+                fate.may_repeat || !(fate.is_acked || fate.is_invisible(rig.now)),
+                "{got:?} came again: {fate:?}"
+            );
+            for ((_, id), other) in
+                self.fates.iter().filter(|((g, _), f)| order && g == group && f.queue == fate.queue)
+            {
+                assert!(!other.is_invisible(rig.now), "{got:?} came while {other:?} is in flight");
+                let is_ahead = other.is_acked || batch[..place].iter().any(|earlier| earlier.id == *id);
+                assert!(*id >= got.id || is_ahead, "{got:?} has overtaken {id}");
+            }
+            let queue = fate.queue;
+            for ((g, id), behind) in &mut self.fates {
+                behind.may_repeat |=
+                    order && g == group && behind.queue == queue && *id > got.id && behind.is_acked;
+            }
+        }
+        batch.iter().for_each(|got| self.hold(got.clone()));
+        batch
+    }
+
+    fn hold(&mut self, got: Got) {
+        let fate = self.fates.get_mut(&(got.group.clone(), got.id)).unwrap();
+        (fate.newest, fate.saved) = (Some(got.clone()), u64::MAX);
+        self.handles.push(got);
+    }
+
+    fn use_handle(&mut self, rig: &Rig) {
+        let Some(got) = self.chance.pick(&self.handles[self.handles.len().saturating_sub(8)..]) else {
+            return;
+        };
+        if self.chance.percent(70) {
+            return self.ack(rig, &got);
+        }
+        let changed = rig.change(&got, self.chance.below(2 * INVISIBLE_MS as usize) as i64, false);
+        let fate = self.fates.get(&(got.group.clone(), got.id));
+        match changed {
+            None => assert!(
+                !fate.is_some_and(|f| f.is_held_by(&got) && f.is_invisible(rig.now)),
+                "{got:?} is refused"
+            ),
+            Some(new) => {
+                assert!(fate.is_some_and(|f| f.may_repeat || f.is_held_by(&got)), "{got:?} is not void");
+                self.hold(new);
+            }
+        }
+    }
+
+    fn ack(&mut self, rig: &Rig, got: &Got) {
+        let is_accepted = rig.ack(got).is_ok();
+        let Some(fate) = self.fates.get_mut(&(got.group.clone(), got.id)) else { return };
+        assert!(is_accepted || !(fate.is_held_by(got) && fate.is_invisible(rig.now)), "{got:?} is refused");
+        if is_accepted && !fate.is_acked && (fate.may_repeat || fate.is_held_by(got)) {
+            (fate.is_acked, fate.saved) = (true, u64::MAX);
+        }
+    }
+
+    fn advance(&mut self, rig: &mut Rig) {
+        rig.advance(self.chance.below(INVISIBLE_MS as usize) as i64);
+        let expired =
+            self.fates.values_mut().filter(|f| f.newest.is_some() && !f.is_acked && !f.is_invisible(rig.now));
+        expired.for_each(|fate| fate.saved = u64::MAX);
+    }
+
+    fn save(&mut self, rig: &Rig) {
+        if rig.save() {
+            self.fates.values_mut().for_each(|fate| fate.saved = fate.saved.min(rig.broker.store.written()));
+        }
+        if self.chance.percent(70) {
+            rig.broker.tell_offsets();
+            rig.broker.persist_offsets().unwrap();
+        }
+    }
+
+    /// Deletes the topic, or resets the orderly group, which has no retry topic.
+    fn start_over(&mut self, rig: &Rig) {
+        if self.chance.percent(30) {
+            rig.broker.delete_topic("T").unwrap();
+            rig.broker.put_topic(rig::topic()).unwrap();
+            self.fates.clear();
+        } else {
+            rig.broker.reset_offsets("Orderly", "T", &[(0, 0)].into()).unwrap();
+            self.handles.retain(|got| got.group != "Orderly");
+            for (_, fate) in
+                self.fates.iter_mut().filter(|((group, _), f)| group == "Orderly" && f.queue == 0)
+            {
+                *fate = Fate { stored: fate.stored, ..Fate::default() };
+            }
+        }
+        self.confirm(rig);
+    }
+
+    /// What an administrator was answered has reached the slaves.
+    fn confirm(&mut self, rig: &Rig) {
+        rig.broker.store.flush_now();
+        self.floor = rig.broker.store.written();
+    }
+
+    fn crash(&mut self, rig: Rig) -> Rig {
+        let new = match self.chance.below(3) {
+            0 => rig.restart(None),
+            1 => rig.restart(Some(self.chance.bits())),
+            _ => rig.promote(self.chance.pick(&rig.cuts(self.floor)).unwrap()),
+        };
+        let end = new.broker.store.written();
+        self.fates.retain(|_, fate| fate.stored <= end);
+        self.fates.values_mut().for_each(|fate| fate.may_repeat |= fate.saved > end);
+        new
+    }
+
+    fn drain(&mut self, mut rig: Rig) {
+        rig.advance(3 * INVISIBLE_MS);
+        for group in GROUPS {
+            while let batch @ [_, ..] = &self.pop(&rig, group)[..] {
+                batch.iter().for_each(|got| self.ack(&rig, got));
+            }
+        }
+        let lost: Vec<_> = self.fates.iter().filter(|(_, fate)| !fate.is_acked).collect();
+        assert!(lost.is_empty(), "lost: {lost:?}");
+    }
+}

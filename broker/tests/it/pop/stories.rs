@@ -1,0 +1,228 @@
+//! Retries, bounds, filters, checkpoints, and what tools see.
+
+use broker::broker::OffsetsToo;
+use broker::handlers::admin::offsets::consume_stats;
+use broker::pop::take::Ask;
+use broker::pop::{ack, modes};
+use protocol::bodies::assignment::{MessageRequestMode, SetMessageRequestMode};
+use protocol::bodies::batch_ack::{BatchAck, BatchAcks};
+use protocol::bodies::subscription_group::SubscriptionGroupConfig;
+use protocol::codes::ResponseCode;
+use protocol::requests::{GetConsumeStats, PopMessage};
+use store::disk::faulty::Fault;
+
+use crate::pop::rig::{INVISIBLE_MS, Rig, request};
+
+#[test]
+fn a_message_that_nobody_acknowledges_ends_as_a_dead_letter_and_a_suspended_delivery_does_not_count() {
+    let mut rig = Rig::new(&[("enableRetryTopicV2", "true")]);
+    let group =
+        SubscriptionGroupConfig { group_name: "G".to_owned(), retry_max_times: 1, ..Default::default() };
+    rig.broker.put_group(group).unwrap();
+    rig.fill(0..1);
+    rig.change(&rig.pop(&request("G"))[0], 5, true).unwrap();
+    for want in [&[(0, 0)][..], &[(0, 1)], &[(0, 2)], &[(0, 3)], &[]] {
+        rig.advance(INVISIBLE_MS);
+        assert_eq!(rig.seen(&request("G")), want);
+    }
+    assert_eq!(rig.broker.store.queue("%RETRY%G+T", 0).unwrap().next(), 4);
+    assert_eq!(rig.seen(&PopMessage { topic: "%DLQ%G".into(), ..request("Reader") }), [(0, 4)]);
+}
+
+#[test]
+fn an_acknowledgement_may_be_repeated_while_its_time_runs_but_a_replaced_handle_is_void() {
+    let mut rig = Rig::new(&[]);
+    rig.fill(0..1);
+    let old = rig.pop(&request("G")).remove(0);
+    let new = rig.change(&old, 100, false).unwrap();
+    assert_eq!([&old, &new, &new].map(|got| rig.ack(got)), [Err(ResponseCode::NO_MESSAGE), Ok(()), Ok(())]);
+    rig.advance(101);
+    assert_eq!(rig.ack(&new), Err(ResponseCode::NO_MESSAGE));
+}
+
+#[test]
+fn an_orderly_pop_that_is_repeated_gets_its_batch_again_and_attempts_are_counted() {
+    let mut rig = Rig::new(&[]);
+    let attempt = |id: &'static str| PopMessage {
+        order: true,
+        max_msg_nums: 2,
+        attempt_id: Some(id.into()),
+        ..request("G")
+    };
+    rig.fill(0..3);
+    rig.send(1, 9, "");
+    let first = rig.pop(&attempt("a"));
+    assert_eq!(rig.seen(&attempt("a")), [(0, 0), (1, 0)]);
+    assert_eq!(rig.seen(&attempt("b")), [(9, 0)]);
+    rig.ack(&first[0]).unwrap();
+    rig.advance(INVISIBLE_MS);
+    let ask = Ask::to_take(&rig.broker, &PopMessage { queue_id: 0, ..attempt("c") }).unwrap();
+    let f = ask.pass(&rig.broker, rig.now).unwrap().haul.fields;
+    let texts = [f.start_offset_info, f.msg_offset_info, f.order_count_info].map(Option::unwrap);
+    assert_eq!((f.revive_qid, &*texts.join("|")), (999, "0 0 1|0 0 1,2|0 qo0%1 1;0 0 0"));
+}
+
+#[test]
+fn an_orderly_message_that_comes_again_is_followed_by_those_acknowledged_ahead_of_it() {
+    let mut rig = Rig::new(&[]);
+    let pop = |rig: &Rig, max_msg_nums, expected: &[usize]| {
+        let batch = rig.pop(&PopMessage { order: true, max_msg_nums, ..request("G") });
+        assert_eq!(Vec::from_iter(batch.iter().map(|got| got.id)), expected);
+        batch
+    };
+    rig.fill(0..5);
+    let first = pop(&rig, 4, &[0, 1, 2, 3]);
+    for place in [0, 2, 3] {
+        rig.ack(&first[place]).unwrap();
+    }
+    rig.change(&first[1], INVISIBLE_MS / 2, false).unwrap();
+    rig.advance(INVISIBLE_MS / 2);
+    // Within a batch, the order of acknowledgements does not matter.
+    pop(&rig, 2, &[1, 2]).iter().rev().for_each(|got| rig.ack(got).unwrap());
+    pop(&rig, 4, &[3, 4]);
+}
+
+#[test]
+fn tools_see_the_backlog_while_the_consumer_offset_stays_at_the_first_gap() {
+    let mut rig = Rig::new(&[]);
+    rig.fill(0..5);
+    rig.pop(&PopMessage { max_msg_nums: 4, ..request("G") });
+    // Bits 0, 2 and 3.
+    let [bits, consumer_group, source, topic] = ["DQ==", "G", "0", "T"].map(str::to_owned);
+    let acks =
+        vec![BatchAck { bits, consumer_group, source, topic, pop_time: rig.now, ..BatchAck::default() }];
+    ack::ack_batch(&rig.broker, &BatchAcks { acks, ..BatchAcks::default() }).unwrap();
+    rig.broker.store.flush_now();
+    assert!(rig.save());
+    let asked = GetConsumeStats { consumer_group: "G".into(), topic: None, topic_list: None };
+    let (_, shown) = consume_stats(&rig.broker, &asked).unwrap().offset_table.pop_first().unwrap();
+    assert_eq!(
+        (shown.consumer_offset, shown.pull_offset, rig.broker.offsets.get("G", "T", 0)),
+        (3, 4, Some(1))
+    );
+    rig.advance(INVISIBLE_MS);
+    assert_eq!(rig.seen(&request("G")), [(4, 0), (1, 1)]);
+    rig.broker.commit_offset("G", "T", 0, 3).unwrap();
+    assert_eq!(rig.seen(&request("G")), [(3, 0), (4, 0)], "whoever commits an offset wins");
+}
+
+#[test]
+fn filters_and_the_size_of_an_answer_skip_nothing_that_is_wanted() {
+    let rig = Rig::new(&[("maxTransferBytesOnMessageInMemory", "4KiB")]);
+    (0..6).for_each(|id| {
+        rig.send(0, id, &format!("TAGS\u{1}t{}\u{2}n\u{1}{id}\u{2}pad\u{1}{:1500}", id % 2, ""))
+    });
+    for (group, kind, expression) in [("G", "TAG", "t1"), ("H", "SQL92", "n IN ('1', '3', '5')")] {
+        let r = PopMessage { exp_type: Some(kind.into()), exp: Some(expression.into()), ..request(group) };
+        assert_eq!([(); 3].map(|()| rig.seen(&r)), [vec![(1, 0), (3, 0)], vec![(5, 0)], vec![]]);
+    }
+}
+
+#[test]
+fn messages_in_flight_are_bounded_per_queue_and_per_broker() {
+    let mut rig = Rig::new(&[("popInflightMessageThreshold", "3"), ("maxPopInflightMessages", "5")]);
+    rig.fill(0..9);
+    let got = ["G", "G", "H", "I"].map(|group| rig.pop(&request(group)));
+    assert_eq!(got.each_ref().map(Vec::len), [3, 0, 2, 0]);
+    rig.ack(&got[0][1]).unwrap();
+    rig.advance(1);
+    assert_eq!(rig.seen(&request("G")), [(3, 0)]);
+}
+
+#[test]
+fn messages_that_are_put_off_for_long_wait_as_timers_and_do_not_block_their_queue() {
+    let mut rig = Rig::new(&[("popInflightMessageThreshold", "2")]);
+    let patient = PopMessage { invisible_time: 3_600_000, ..request("G") };
+    rig.fill(0..3);
+    let due = rig.now + 600_001;
+    rig.change(&rig.pop(&patient)[0], 600_000, false).unwrap();
+    rig.advance(1);
+    rig.ack(&rig.pop(&patient)[0]).unwrap();
+    for (now, want) in [(due - 1, &[][..]), (due + 1, &[(0, 1)])] {
+        (0..3).for_each(|_| _ = rig.broker.timers.work(&rig.broker, rig.broker.store.term(), now));
+        assert_eq!(rig.seen(&patient), want);
+    }
+}
+
+#[test]
+fn the_consumer_offset_passes_a_message_only_when_its_retry_copy_is_flushed() {
+    let mut rig = Rig::new(&[]);
+    rig.fill(0..1);
+    rig.pop(&request("G"));
+    let offset = |rig: &Rig| rig.save().then(|| rig.broker.offsets.get("G", "T", 0).unwrap_or(0));
+    rig.broker.store.flush_now();
+    rig.advance(INVISIBLE_MS);
+    assert_eq!([offset(&rig), offset(&rig)], [Some(0); 2]);
+    rig.broker.store.flush_now();
+    rig.fill(1..2);
+    assert_eq!(offset(&rig), Some(1), "later sends do not hold it back");
+}
+
+#[test]
+fn after_a_switchover_nothing_repeats_and_handles_are_valid() {
+    let old = Rig::new(&[]);
+    old.fill(0..2);
+    let got = old.pop(&request("G"));
+    old.ack(&got[1]).unwrap();
+    old.broker.pop.end_term(&old.broker);
+    let mut new = old.promote(old.broker.store.written());
+    new.ack(&got[0]).unwrap();
+    new.advance(INVISIBLE_MS);
+    assert_eq!(new.seen(&request("G")), []);
+}
+
+#[test]
+fn on_a_full_disk_an_expired_message_comes_again_from_its_own_queue() {
+    let mut rig = Rig::new(&[]);
+    rig.fill(0..1);
+    rig.pop(&request("G"));
+    rig.disk.begin(Fault::NoSpace);
+    rig.advance(INVISIBLE_MS);
+    assert_eq!(rig.seen(&request("G")), [(0, 1)]);
+}
+
+#[test]
+fn a_checkpoint_of_several_records_counts_whole_or_not_at_all() {
+    let rig = Rig::new(&[]);
+    rig.fill(0..1601);
+    rig.pop(&request("G"));
+    assert!(rig.save());
+    (1..50).for_each(|_| _ = rig.pop(&request("G")));
+    let before = rig.broker.store.written();
+    assert!(rig.save());
+    let next: Vec<usize> =
+        rig.cuts(before).iter().map(|end| rig.promote(*end).pop(&request("G"))[0].id).collect();
+    assert_eq!(next, [1600, 32, 32, 32]);
+}
+
+#[test]
+fn groups_whose_retry_topics_have_one_name_do_not_get_each_others_messages() {
+    let mut rig = Rig::new(&[]);
+    let other =
+        protocol::bodies::topic_config::TopicConfig { topic_name: "X_T".to_owned(), ..crate::pop::rig::topic() };
+    rig.broker.put_topic(other).unwrap();
+    rig.fill(0..1);
+    rig.pop(&request("G_X"));
+    rig.advance(INVISIBLE_MS);
+    assert_eq!(rig.seen(&PopMessage { topic: "X_T".into(), ..request("G") }), []);
+    rig.broker.delete_topic("X_T").unwrap();
+    assert_eq!(rig.seen(&request("G_X")), [(0, 1)]);
+    rig.broker.delete_group("G_X", OffsetsToo::Yes).unwrap();
+    assert_eq!(rig.seen(&request("G_X")), [(0, 0)], "a new group of the name gets no old retries");
+}
+
+#[test]
+fn a_request_mode_needs_no_topic_here_and_survives_a_restart_and_a_failover() {
+    let rig = Rig::new(&[]);
+    let (topic, consumer_group) = ("Elsewhere".to_owned(), "G".to_owned());
+    let mode = SetMessageRequestMode {
+        topic,
+        consumer_group,
+        mode: MessageRequestMode::Pop,
+        pop_share_queue_num: 2,
+    };
+    modes::set(&rig.broker, mode.clone()).unwrap();
+    for next in [rig.promote(rig.broker.store.written()), rig.restart(None)] {
+        assert_eq!(next.broker.request_modes.get("Elsewhere", "G").as_ref(), Some(&mode));
+    }
+}

@@ -1,0 +1,168 @@
+//! A member of a group made of its parts, so that a test can look inside: a master that serves slaves, or a slave that
+//! follows. It has no name server; the test tells the slave where its master is.
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use broker::member::identity::Identity;
+use broker::metadata::apply;
+use broker::role;
+use broker::role::slave::{Addresses, SlaveLink};
+use broker::session::BrokerService;
+use broker::{Broker, Config};
+use protocol::header::Serialization;
+use protocol::names::{METADATA_GROUP, METADATA_TOPIC};
+use remoting::{Limits, Stats};
+use store::Store;
+use store::disk::real::RealDisk;
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
+
+use super::support::{DEADLINE, Wire, soon, until, until_unlocked};
+
+/// A member that runs.
+pub struct Member {
+    pub broker: Arc<Broker>,
+    pub addr: SocketAddr,
+    /// Where slaves connect; a slave turns them away.
+    pub ha: SocketAddr,
+    pub dir: PathBuf,
+    /// How many connections clients have made.
+    pub stats: Arc<Stats>,
+    stop: watch::Sender<bool>,
+    clients: JoinHandle<()>,
+    role: (watch::Sender<bool>, JoinHandle<()>),
+}
+
+pub const SLAVE: [(&str, &str); 3] =
+    [("brokerRole", "SLAVE"), ("brokerId", "1"), ("slaveReadEnable", "true")];
+
+fn config(dir: &Path, settings: &[(&str, &str)]) -> Config {
+    let mut all = vec![
+        ("storePathRootDir".to_owned(), dir.display().to_string()),
+        ("brokerClusterName".to_owned(), "C".to_owned()),
+        ("brokerName".to_owned(), "b".to_owned()),
+        ("mappedFileSizeCommitLog".to_owned(), "16MiB".to_owned()),
+        // Disks of test machines are often nearly full.
+        ("diskMaxUsedSpaceRatio".to_owned(), "99".to_owned()),
+        ("diskSpaceCleanForciblyRatio".to_owned(), "99".to_owned()),
+        ("diskSpaceWarningLevelRatio".to_owned(), "100".to_owned()),
+    ];
+    all.extend(settings.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())));
+    Config::from_properties(&all).unwrap()
+}
+
+impl Member {
+    pub async fn start(dir: &Path, settings: &[(&str, &str)]) -> Member {
+        let mut config = config(dir, settings);
+        let bind = || TcpListener::bind("127.0.0.1:0");
+        let (clients, slaves) = (bind().await.unwrap(), bind().await.unwrap());
+        let (addr, ha) = (clients.local_addr().unwrap(), slaves.local_addr().unwrap());
+        config.ha.listen_port = ha.port();
+        Identity::open(&config).unwrap();
+        let store = Store::open(config.store(), Arc::new(RealDisk)).unwrap();
+        let broker = Arc::new(Broker::new(config, store.clone(), addr, broker::metrics::requests()).unwrap());
+        apply::recover(&broker).unwrap();
+        store.start().unwrap();
+        let (stop, stopped) = watch::channel(false);
+        let (service, stats) = (Arc::new(BrokerService(broker.clone())), Arc::<Stats>::default());
+        let clients = remoting::serve(clients, service, Limits::default(), stats.clone(), stopped);
+        let (stop_role, role_stopped) = watch::channel(false);
+        let role = tokio::spawn(role::run(broker.clone(), Some(slaves), role_stopped));
+        Member {
+            broker,
+            addr,
+            ha,
+            dir: dir.to_owned(),
+            stats,
+            stop,
+            clients: tokio::spawn(clients),
+            role: (stop_role, role),
+        }
+    }
+
+    /// Starts a slave and tells it where its master is.
+    pub async fn follow(dir: &Path, settings: &[(&str, &str)], master: &Member) -> Member {
+        let slave = Member::start(dir, &[&SLAVE, settings].concat()).await;
+        slave.told(master.addr, master.ha);
+        slave
+    }
+
+    /// The slave hears where its master is.
+    pub fn told(&self, addr: SocketAddr, ha: SocketAddr) {
+        let ha_address = Some(ha.to_string());
+        self.link().on_told(Addresses { address: addr.to_string(), ha_address });
+    }
+
+    pub fn link(&self) -> &SlaveLink {
+        self.broker.terms.link()
+    }
+
+    pub async fn connect(&self) -> Wire {
+        Wire::connect(self.addr, Serialization::Json).await
+    }
+
+    /// Waits until something about the slave's link holds.
+    pub async fn link_until(&self, what: &str, holds: impl Fn(&Member) -> bool) {
+        let mut changes = self.link().changes();
+        soon(what, async {
+            while !holds(self) {
+                changes.changed().await.unwrap();
+            }
+        })
+        .await
+    }
+
+    /// Waits until the slave has all that its master has, and has told so.
+    pub async fn level_with(&self, master: &Member) {
+        self.has_log_up_to(master.broker.store.written()).await;
+        self.link_until("the slave is ready", |m| m.link().readiness().is_ok()).await;
+        // The last record may be a change: it is in the log before it is taken over.
+        let changes = self.broker.store.queue(METADATA_TOPIC, 0).map_or(0, |q| q.bounds().1 as i64);
+        let taken_over = || self.broker.offsets.get(METADATA_GROUP, METADATA_TOPIC, 0);
+        until("the changes are taken over", || taken_over() >= Some(changes)).await;
+    }
+
+    /// Waits until the log reaches an offset.
+    pub async fn has_log_up_to(&self, end: u64) {
+        let reaches = async {
+            loop {
+                let appended = self.broker.store.appended().notified();
+                if self.broker.store.written() >= end {
+                    return;
+                }
+                appended.await;
+            }
+        };
+        let written = || self.broker.store.written();
+        tokio::time::timeout(DEADLINE, reaches).await.unwrap_or_else(|_| {
+            panic!("the log ends at {}, not at {end}: {:?}", written(), self.link().state())
+        })
+    }
+
+    /// Stops it as its program does.
+    pub async fn stop(self) {
+        self.broker.persist_offsets().unwrap();
+        self.end(|broker| broker.store.close()).await;
+    }
+
+    /// Ends it with nothing put in order.
+    pub async fn kill(self) {
+        self.role.1.abort();
+        self.end(|_| {}).await;
+    }
+
+    async fn end(self, last: impl FnOnce(&Broker)) {
+        self.stop.send_replace(true);
+        soon("clients are disconnected", self.clients).await.unwrap();
+        self.role.0.send_replace(true);
+        let _ = soon("the role ends", self.role.1).await;
+        last(&self.broker);
+        let store = Arc::downgrade(&self.broker.store);
+        drop(self.broker);
+        until("nobody uses the store", || store.strong_count() == 0).await;
+        until_unlocked(&self.dir).await;
+    }
+}

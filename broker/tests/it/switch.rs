@@ -1,0 +1,250 @@
+//! The role of a broker changes while it runs: clients stay connected, and what they were answered is where it must be.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+
+use broker::name_servers;
+use broker::role::Duty;
+use daemon::signals::Shutdown;
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::message;
+use protocol::requests::{DecodeExt, RegisterBroker, RegisterBrokerReply};
+use remoting::handler::{Handler, HandlerService, Reply, Request};
+use remoting::{Limits, Peer};
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+
+use crate::support::member::Member;
+use crate::support::follower::Follower;
+use crate::support::*;
+
+/// What both members are set to: nothing is acknowledged that only one of them has.
+const DOUBLE_WRITE: [(&str, &str); 3] =
+    [("inSyncReplicas", "2"), ("slaveTimeout", "60000"), ("offsetReplicationInterval", "10")];
+const PRODUCERS: usize = 4;
+/// Messages acknowledged between two changes.
+const BETWEEN: usize = 200;
+
+/// Two members; the first one leads.
+async fn pair(dirs: &[tempfile::TempDir; 2]) -> [Member; 2] {
+    let first =
+        Member::start(dirs[0].path(), &[&DOUBLE_WRITE[..], &[("brokerRole", "SYNC_MASTER")]].concat()).await;
+    let second = Member::follow(dirs[1].path(), &DOUBLE_WRITE, &first).await;
+    second.level_with(&first).await;
+    [first, second]
+}
+
+fn dirs() -> [tempfile::TempDir; 2] {
+    [(); 2].map(|()| tempfile::tempdir().unwrap())
+}
+
+/// The master becomes the slave of its slave, once it hears where that is.
+async fn change_places(from: &Member, to: &Member) {
+    soon("the master has handed over", from.broker.switch(Duty::Wait { id: 1 })).await;
+    soon("the slave leads", to.broker.switch(Duty::Lead)).await;
+    soon("the master follows", from.broker.switch(Duty::Follow { id: 1 })).await;
+}
+
+/// The same, and it hears so at once.
+async fn hand_over(from: &Member, to: &Member) {
+    change_places(from, to).await;
+    from.told(to.addr, to.ha);
+}
+
+/// A name server of one group: who has which id, with the address for clients and the one for slaves.
+#[derive(Default)]
+struct NameServer(Mutex<BTreeMap<i64, (String, String)>>);
+
+impl Handler for NameServer {
+    fn handle(&self, _: &Peer, request: &Request<'_>, reply: &mut Reply) {
+        let Ok(told) = RegisterBroker::decode(&request.header.ext) else { return };
+        let mut group = self.0.lock().unwrap();
+        group.retain(|_, (address, _)| *address != told.broker_addr);
+        group.insert(told.broker_id, (told.broker_addr.into_owned(), told.ha_server_addr.into_owned()));
+        if let Some((master, ha)) = group.get(&0).filter(|_| told.broker_id != 0) {
+            let (master_addr, ha_server_addr) = (Some(master.clone().into()), Some(ha.clone().into()));
+            reply.set_ext(RegisterBrokerReply { ha_server_addr, master_addr });
+        }
+    }
+}
+
+/// The bodies of all messages in queue 0 of a topic.
+fn bodies(member: &Member, topic: &str) -> Vec<String> {
+    let (store, mut entries) = (&member.broker.store, Vec::new());
+    let queue = store.queue(topic, 0).unwrap();
+    while (entries.len() as u64) < queue.next() {
+        queue.entries(entries.len() as u64, 1000, true, &mut entries).unwrap();
+    }
+    let body = |entry: &store::Entry| {
+        let bytes = store.read_record(entry.physical).unwrap();
+        let message::Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { panic!() };
+        String::from_utf8(record.body.to_vec()).unwrap()
+    };
+    entries.iter().map(body).collect()
+}
+
+/// Sends until it is told to stop, to whichever member takes messages, over the connections it has. Returns what was
+/// acknowledged.
+async fn produce(
+    number: usize,
+    mut wires: [Wire; 2],
+    stop: Arc<AtomicBool>,
+    acknowledged: Arc<AtomicUsize>,
+) -> Vec<String> {
+    let (mut sent, mut to) = (Vec::new(), 0);
+    while !stop.load(Ordering::Relaxed) {
+        let body = format!("{number}-{}", sent.len());
+        let answer = wires[to].put("T", &body, "").await;
+        match answer.code {
+            ResponseCode::SUCCESS => {
+                sent.push(body);
+                acknowledged.fetch_add(1, Ordering::Relaxed);
+            }
+            ResponseCode::SERVICE_NOT_AVAILABLE | ResponseCode::SYSTEM_BUSY => to = 1 - to,
+            code => panic!("{code:?}: {}", answer.remark),
+        }
+    }
+    sent
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_master_becomes_a_slave_and_back_under_load_and_no_client_notices_but_by_refusals() {
+    let dirs = dirs();
+    let members = pair(&dirs).await;
+    let [first, second] = &members;
+    let (stop, acknowledged) = (Arc::<AtomicBool>::default(), Arc::<AtomicUsize>::default());
+    let mut producers = Vec::new();
+    for number in 0..PRODUCERS {
+        let wires = [first.connect().await, second.connect().await];
+        producers.push(tokio::spawn(produce(number, wires, stop.clone(), acknowledged.clone())));
+    }
+    let mut reader = first.connect().await;
+    let go_on = async || {
+        let enough = acknowledged.load(Ordering::Relaxed) + BETWEEN;
+        soon("messages are acknowledged", async {
+            while acknowledged.load(Ordering::Relaxed) < enough {
+                tokio::task::yield_now().await;
+            }
+        })
+        .await;
+    };
+    go_on().await;
+    hand_over(first, second).await;
+    go_on().await;
+    first.level_with(second).await;
+    hand_over(second, first).await;
+    go_on().await;
+    second.level_with(first).await;
+    stop.store(true, Ordering::Relaxed);
+
+    let mut sent = BTreeSet::new();
+    for producer in producers {
+        sent.extend(soon("a producer ends", producer).await.unwrap());
+    }
+    second.level_with(first).await;
+    for member in &members {
+        let stored: BTreeSet<String> = bodies(member, "T").into_iter().collect();
+        let lost: Vec<_> = sent.difference(&stored).collect();
+        assert!(lost.is_empty(), "{} of {} are lost: {lost:?}", lost.len(), sent.len());
+    }
+    assert_eq!(reader.pull("T", "0", "*", "0").await.code, ResponseCode::SUCCESS);
+    // Besides clients, each slave has one connection to its master: the second member twice, the first one once.
+    let accepted = |member: &Member| member.stats.accepted.load(Ordering::Relaxed) as usize;
+    assert_eq!([accepted(first), accepted(second)], [PRODUCERS + 1 + 2, PRODUCERS + 1], "nobody came again");
+    let [first, second] = members;
+    second.stop().await;
+    first.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn topics_and_offsets_are_those_of_whoever_leads() {
+    let dirs = dirs();
+    let [first, second] = pair(&dirs).await;
+    let (mut to_first, mut to_second) = (first.connect().await, second.connect().await);
+    let commit =
+        |offset| [("consumerGroup", "G"), ("topic", "T"), ("queueId", "0"), ("commitOffset", offset)];
+    let code = RequestCode::UPDATE_CONSUMER_OFFSET;
+    assert_eq!(to_first.put("T", "one", "").await.code, ResponseCode::SUCCESS);
+    assert_eq!(to_first.call(code, &commit("1"), b"").await.code, ResponseCode::SUCCESS);
+    hand_over(&first, &second).await;
+    assert_eq!(second.broker.offsets.get("G", "T", 0), Some(1), "the last word of the old master");
+
+    assert_eq!(to_first.make_topic("New", "1", "6").await.code, ResponseCode::SYSTEM_ERROR, "a slave now");
+    assert_eq!(to_second.make_topic("New", "1", "6").await.code, ResponseCode::SUCCESS);
+    assert_eq!(to_second.call(code, &commit("2"), b"").await.code, ResponseCode::SUCCESS);
+    assert_eq!(to_second.put("New", "two", "").await.code, ResponseCode::SUCCESS);
+    first.level_with(&second).await;
+    assert!(first.broker.topics.get("New").is_some());
+    until("the offset came", || first.broker.offsets.get("G", "T", 0) == Some(2)).await;
+
+    hand_over(&second, &first).await;
+    assert_eq!(to_first.put("New", "three", "").await.code, ResponseCode::SUCCESS);
+    second.level_with(&first).await;
+    assert_eq!(bodies(&second, "New"), ["two", "three"]);
+    second.stop().await;
+    first.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn name_servers_hear_who_leads_and_the_old_master_hears_it_from_them() {
+    let (dirs, name_server) = (dirs(), Arc::<NameServer>::default());
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let (_stop, stopped) = watch::channel(false);
+    let service = Arc::new(HandlerService(name_server.clone()));
+    tokio::spawn(remoting::serve(listener, service, Limits::default(), Arc::default(), stopped));
+    let members = pair(&dirs).await;
+    let shutdown = Shutdown::new();
+    let registering = members.each_ref().map(|member| {
+        member.broker.change_settings(&[("namesrvAddr".to_owned(), address.clone())]).unwrap();
+        let registered = watch::Sender::new(false);
+        tokio::spawn(name_servers::run(member.broker.clone(), registered, shutdown.clone()))
+    });
+    let [first, second] = &members;
+    let known =
+        || name_server.0.lock().unwrap().iter().map(|(id, (at, _))| (*id, at.clone())).collect::<Vec<_>>();
+    let group =
+        |master: &Member, slave: &Member| vec![(0, master.addr.to_string()), (1, slave.addr.to_string())];
+    until("both are known", || known() == group(first, second)).await;
+    change_places(first, second).await;
+    until("the new master is known", || known() == group(second, first)).await;
+    assert_eq!(second.connect().await.put("T", "x", "").await.code, ResponseCode::SUCCESS, "with its copy");
+    first.level_with(second).await;
+    shutdown.trigger();
+    for ended in registering {
+        soon("it leaves the name server", ended).await.unwrap();
+    }
+    let [first, second] = members;
+    first.stop().await;
+    second.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_message_that_no_slave_has_when_its_master_goes_is_to_be_sent_again() {
+    let dir = tempfile::tempdir().unwrap();
+    let settings =
+        [&DOUBLE_WRITE[..], &[("brokerRole", "SYNC_MASTER"), ("drainTimeoutMillis", "20")]].concat();
+    let master = Member::start(dir.path(), &settings).await;
+    let mut slave = Follower::connect(master.ha, 0).await;
+    slave.acknowledge(&master.broker, 0).await;
+    let mut wire = master.connect().await;
+    let sent = wire.send(RequestCode::SEND_MESSAGE_V2, &message_fields("T", "0", ""), b"x").await;
+    until("it is stored", || master.broker.store.written() > 0).await;
+    soon("it waits", master.broker.switch(Duty::Wait { id: 0 })).await;
+    let answer = wire.answer().await;
+    assert_eq!((answer.opaque, answer.code), (sent, ResponseCode::SERVICE_NOT_AVAILABLE));
+    assert!(answer.remark.contains("master no more"), "{}", answer.remark);
+    // With that code official clients of all versions try another broker.
+    assert_eq!(wire.put("T", "y", "").await.code, ResponseCode::SERVICE_NOT_AVAILABLE);
+    // It may lead again, and what was refused counts for nothing then.
+    soon("it leads", master.broker.switch(Duty::Lead)).await;
+    let mut slave = Follower::connect(master.ha, 0).await;
+    let waiting = wire.send(RequestCode::SEND_MESSAGE_V2, &message_fields("T", "0", ""), b"z").await;
+    until("it waits for the slave", || master.broker.waiting_for_slaves.load(Ordering::Relaxed) == 1).await;
+    slave.receive(master.broker.store.written()).await;
+    slave.report(slave.received).await;
+    let answer = wire.answer().await;
+    assert_eq!((answer.opaque, answer.code), (waiting, ResponseCode::SUCCESS));
+    master.stop().await;
+}

@@ -1,0 +1,189 @@
+//! Transactions as a producer and a consumer see them.
+
+use daemon::metrics::Metrics;
+use protocol::bodies::open_transactions::OpenTransactions;
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::json::JsonBody;
+use protocol::message;
+use protocol::names::CHECK_MAX_TIME_TOPIC;
+
+use crate::support::member::Member;
+use crate::support::*;
+
+const HALF: &str = "TRAN_MSG\u{1}true\u{2}PGROUP\u{1}P\u{2}UNIQ_KEY\u{1}u\u{2}";
+
+/// The heartbeat of a producer.
+const PRODUCER: &[u8] = br#"{"clientID":"c","producerDataSet":[{"groupName":"P"}],"consumerDataSet":[]}"#;
+
+/// Says what becomes of a half message.
+async fn end(wire: &mut Wire, half: [&str; 2], verdict: &str) -> Answer {
+    let [offset, physical] = half;
+    let fields = [
+        ("producerGroup", "P"),
+        ("tranStateTableOffset", offset),
+        ("commitLogOffset", physical),
+        ("commitOrRollback", verdict),
+        ("msgId", "u"),
+    ];
+    wire.call(RequestCode::END_TRANSACTION, &fields, b"").await
+}
+
+/// Where a half message is, as its sender reads it from the answer.
+fn place(sent: &Answer) -> [String; 2] {
+    assert_eq!(sent.code, ResponseCode::SUCCESS, "{sent:?}");
+    let physical = i64::from_str_radix(&sent.field("msgId")[16..], 16).unwrap();
+    [sent.field("queueOffset").to_owned(), physical.to_string()]
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_message_is_there_when_its_transaction_is_committed_and_not_before() {
+    let dir = tempfile::tempdir().unwrap();
+    let broker = Running::start(dir.path(), &[]).await;
+    let mut wire = broker.connect().await;
+    let fields = with(message_fields("T", "0", HALF), "f", "4");
+    let first = place(&wire.call(RequestCode::SEND_MESSAGE_V2, &fields, b"paid").await);
+    let second = place(&wire.put("T", "not paid", HALF).await);
+    assert_eq!(wire.pull("T", "0", "*", "0").await.field("maxOffset"), "0");
+    end(&mut wire, second.each_ref().map(String::as_str), "12").await;
+    let ended = end(&mut wire, first.each_ref().map(String::as_str), "8").await;
+    assert_eq!(ended.code, ResponseCode::SUCCESS, "{ended:?}");
+    assert_eq!(wire.pull("T", "0", "*", "20000").await.messages(), [(0, "paid".to_owned())]);
+    let flipped = end(&mut wire, first.each_ref().map(String::as_str), "12").await;
+    assert_eq!(flipped.code, ResponseCode::SYSTEM_ERROR);
+    assert_eq!(wire.pull("T", "0", "*", "0").await.field("maxOffset"), "1");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_producer_that_says_nothing_is_asked() {
+    let dir = tempfile::tempdir().unwrap();
+    let soon =
+        [("transactionTimeOut", "1"), ("transactionCheckInterval", "50"), ("transactionCheckMax", "1000")];
+    let broker = Running::start(dir.path(), &soon).await;
+    let mut wire = broker.connect().await;
+    wire.call(RequestCode::HEART_BEAT, &[], PRODUCER).await;
+    place(&wire.put("T", "paid", HALF).await);
+    let asked = wire.request(RequestCode::CHECK_TRANSACTION_STATE).await;
+    let field =
+        |name: &str| asked.iter().find(|(key, _)| key == name).map_or("", |(_, value)| value.as_str());
+    assert_eq!((field("transactionId"), field("msgId"), field("bname")), ("u", "u", "b"));
+    end(&mut wire, [field("tranStateTableOffset"), field("commitLogOffset")], "8").await;
+    assert_eq!(wire.pull("T", "0", "*", "20000").await.messages(), [(0, "paid".to_owned())]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn metrics_tell_how_transactions_end() {
+    let dir = tempfile::tempdir().unwrap();
+    let member = Member::start(dir.path(), &[]).await;
+    let metrics = Metrics::new();
+    broker::metrics::register(&metrics, &member.broker, &Default::default());
+    let mut wire = member.connect().await;
+    let mut halves = Vec::new();
+    for body in ["paid", "not paid", "nobody knows"] {
+        halves.push(place(&wire.put("T", body, HALF).await));
+    }
+    until("the halves are known", || member.broker.transactions.open() == 3).await;
+    for (half, verdict) in halves.iter().zip(["8", "12"]) {
+        end(&mut wire, half.each_ref().map(String::as_str), verdict).await;
+    }
+    let text = metrics.encode();
+    for line in [
+        "open_transactions 1.0\n",
+        "transactions_committed_total 1.0\n",
+        "transactions_rolled_back_total 1.0\n",
+        "transactions_given_up_total 0.0\n",
+        "oldest_transaction_seconds ",
+    ] {
+        assert!(text.contains(&format!("\ngantry_broker_{line}")), "{line} in {text}");
+    }
+    drop(metrics);
+    member.stop().await;
+}
+
+async fn open(wire: &mut Wire, fields: &[(&str, &str)]) -> OpenTransactions {
+    let answer = wire.call(RequestCode::GET_OPEN_TRANSACTIONS, fields, b"").await;
+    assert_eq!(answer.code, ResponseCode::SUCCESS, "{answer:?}");
+    OpenTransactions::decode(&answer.body).unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn whoever_looks_after_a_cluster_sees_what_is_open_and_has_its_producer_asked_at_once() {
+    let dir = tempfile::tempdir().unwrap();
+    // So long that no round comes in between.
+    let broker = Running::start(dir.path(), &[("transactionCheckInterval", "3600000")]).await;
+    let (mut producer, mut wire) = (broker.connect().await, broker.connect().await);
+    producer.call(RequestCode::HEART_BEAT, &[], PRODUCER).await;
+    let sent = producer.put("T", "paid", HALF).await;
+    let other = producer.put("T", "other", &HALF.replace("PGROUP\u{1}P", "PGROUP\u{1}Q")).await;
+    let all = open(&mut wire, &[("maxNum", "10")]).await;
+    assert_eq!(all.halves.len(), 2);
+    let counted =
+        |group: &str| (all.groups[group].open, all.groups[group].producers, all.groups[group].asked);
+    assert_eq!((counted("P"), counted("Q"), all.check_max), ((1, 1, 0), (1, 0, 0), 15));
+    let of_q = open(&mut wire, &[("maxNum", "10"), ("producerGroup", "Q")]).await;
+    let half = &of_q.halves[0];
+    assert_eq!((of_q.halves.len(), &*half.offset_msg_id), (1, other.field("msgId")));
+    assert_eq!((&*half.topic, &*half.msg_id, half.asked), ("T", "u", 0));
+    assert!(half.next_check >= half.stored_at, "{half:?}");
+    assert_eq!(open(&mut wire, &[]).await.halves, [], "counted, not listed");
+
+    let resume = [("msgId", sent.field("msgId")), ("topic", "T")];
+    let resumed = wire.call(RequestCode::RESUME_CHECK_HALF_MESSAGE, &resume, b"").await;
+    assert_eq!(resumed.code, ResponseCode::SUCCESS, "{resumed:?}");
+    producer.request(RequestCode::CHECK_TRANSACTION_STATE).await;
+    end(&mut producer, place(&sent).each_ref().map(String::as_str), "8").await;
+    let over = wire.call(RequestCode::RESUME_CHECK_HALF_MESSAGE, &resume, b"").await;
+    assert!(over.remark.ends_with("it has a verdict"), "{over:?}");
+    let committed = wire.pull("T", "0", "*", "20000").await;
+    let message::Decoded::Record(record) = message::decode(&committed.body, committed.body.len()) else {
+        panic!()
+    };
+    for (id, why) in
+        [(record.offset_msg_id(), "of topic T is no half message"), ("u".to_owned(), "is no offset id")]
+    {
+        let refused = wire.call(RequestCode::RESUME_CHECK_HALF_MESSAGE, &[("msgId", &id)], b"").await;
+        assert!(refused.remark.contains(why), "{refused:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_transaction_that_was_given_up_can_be_brought_back() {
+    let dir = tempfile::tempdir().unwrap();
+    let hasty =
+        [("transactionTimeOut", "1"), ("transactionCheckInterval", "10"), ("transactionCheckMax", "1")];
+    let broker = Running::start(dir.path(), &hasty).await;
+    let mut wire = broker.connect().await;
+    wire.call(RequestCode::HEART_BEAT, &[], PRODUCER).await;
+    place(&wire.put("T", "paid", HALF).await);
+    let given_up = soon("it is given up", async {
+        loop {
+            let pulled = wire.pull(CHECK_MAX_TIME_TOPIC, "0", "*", "0").await;
+            if pulled.code == ResponseCode::SUCCESS {
+                return pulled;
+            }
+        }
+    });
+    let given_up = given_up.await;
+    let message::Decoded::Record(record) = message::decode(&given_up.body, given_up.body.len()) else {
+        panic!()
+    };
+    let id = record.offset_msg_id();
+    broker.stop().await;
+
+    let broker = Running::start(dir.path(), &[]).await;
+    let (mut wire, mut producer) = (broker.connect().await, broker.connect().await);
+    producer.call(RequestCode::HEART_BEAT, &[], PRODUCER).await;
+    let resumed = soon("the broker knows what is open", async {
+        loop {
+            let answer = wire.call(RequestCode::RESUME_CHECK_HALF_MESSAGE, &[("msgId", &id)], b"").await;
+            if answer.code != ResponseCode::SERVICE_NOT_AVAILABLE {
+                return answer;
+            }
+        }
+    });
+    assert_eq!(resumed.await.code, ResponseCode::SUCCESS);
+    let asked = producer.request(RequestCode::CHECK_TRANSACTION_STATE).await;
+    let field =
+        |name: &str| asked.iter().find(|(key, _)| key == name).map_or("", |(_, value)| value.as_str());
+    end(&mut producer, [field("tranStateTableOffset"), field("commitLogOffset")], "8").await;
+    assert_eq!(wire.pull("T", "0", "*", "20000").await.messages(), [(0, "paid".to_owned())]);
+}

@@ -1,0 +1,145 @@
+//! Topics and messages of a cluster in Kubernetes from outside: through an API server that leads to ports of its pods.
+
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpStream;
+use std::process::{Child, Stdio};
+
+use planner::facts::OperatorSettings;
+use planner::object::{Kind, ObjectRef};
+use planner::rehearse::settled;
+use rustix::process::Signal;
+use serde_json::{Value, json};
+
+use crate::kubernetes::api_server::{ApiServer, CLUSTERS};
+use crate::place::{Place, Up};
+
+/// A cluster on this machine, and a Kubernetes that takes it for its own.
+fn start(more: &str) -> (Up, ApiServer, Place) {
+    let text = format!(
+        "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: mq, namespace: messaging }}\n\
+         spec: {{ version: {}, {more} nameServers: {{ replicas: 1 }}, \
+         brokers: {{ groups: 2, replicasPerGroup: 1, storage: {{ size: 1Gi }} }} }}\n",
+        env!("CARGO_PKG_VERSION")
+    );
+    let place = Place::with_ports_of(&text, &text);
+    let mut up = Up::start(place.command());
+    let events = up.events_until("cluster_ready");
+    let manifest = manifest::load(&text).unwrap();
+    let mut facts = settled(&manifest, &OperatorSettings::default(), "2030-01-01T00:00:00Z".parse().unwrap());
+    if let Some(file) = events.last().unwrap()["ca"].as_str() {
+        let config = facts.objects.get_mut(&ObjectRef::new(Kind::ConfigMap, "mq-client")).unwrap();
+        config.json["data"]["ca.crt"] = json!(std::fs::read_to_string(file).unwrap());
+    }
+    let server = ApiServer::start(&json!(manifest.cluster()), &facts);
+    let mut objects = server.objects.lock().unwrap();
+    for event in events.iter().filter(|event| event["event"] == "ready") {
+        let (member, address) = (&event["member"], event["address"].as_str().unwrap());
+        let port: u16 = address.rsplit_once(':').unwrap().1.parse().unwrap();
+        if member == "mq-namesrv-0" {
+            for place in [CLUSTERS.to_owned(), format!("{CLUSTERS}/mq")] {
+                let cluster = objects.get_mut(&place).unwrap();
+                let cluster = if cluster["items"].is_array() { &mut cluster["items"][0] } else { cluster };
+                cluster["status"]["endpoints"]["nameServers"] =
+                    json!(format!("mq-namesrv-0.messaging.svc:{port}"));
+            }
+        }
+        let pods = objects.get_mut("/api/v1/namespaces/messaging/pods").unwrap();
+        let pod =
+            pods["items"].as_array_mut().unwrap().iter_mut().find(|pod| pod["metadata"]["name"] == *member);
+        pod.unwrap()["spec"]["containers"][0]["ports"] =
+            json!([{ "name": "remoting", "containerPort": port }]);
+    }
+    drop(objects);
+    (up, server, place)
+}
+
+#[test]
+fn topics_and_messages_of_a_cluster_in_kubernetes_are_reached_by_its_name() {
+    let (up, server, _place) = start("");
+    let gantry = |line: &str| {
+        let output = server.gantry(&line.split(' ').collect::<Vec<_>>());
+        let text = |bytes| String::from_utf8(bytes).unwrap();
+        (output.status.code(), text(output.stdout), text(output.stderr))
+    };
+    let created = "topic orders created with 8 queues on mq-broker-0, mq-broker-1\n".to_owned();
+    assert_eq!(gantry("topic create orders --cluster mq -n messaging"), (Some(0), created, String::new()));
+    let (status, _, notes) = gantry("produce orders --count 10 --size 100000 --context usual");
+    assert_eq!((status, notes.as_str()), (Some(0), ""), "the only cluster of the namespace needs no name");
+    let (_, messages, _) = gantry("consume orders -n messaging --output json");
+    let read = |line: &str| serde_json::from_str::<Value>(line).unwrap()["body"].as_str().unwrap().len();
+    assert_eq!(messages.lines().map(read).collect::<Vec<_>>(), [100_000; 10]);
+    let (status, _, notes) = gantry("topic list --cluster other -n messaging");
+    assert_eq!(status, Some(1));
+    assert!(notes.contains("there is no cluster other in namespace messaging; there: mq"), "{notes}");
+    assert_eq!(gantry("topic delete orders -n messaging").0, Some(0));
+    assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
+}
+
+#[test]
+fn a_cluster_that_requires_tls_is_reached_with_the_authority_that_it_publishes() {
+    let (up, server, _place) = start(
+        "tls: {}, listeners: [{ name: internal, type: PodService, port: 10911, tls: { mode: Required } }],",
+    );
+    let created = server.gantry(&["topic", "create", "orders", "-n", "messaging"]);
+    assert!(created.status.success(), "{created:?}");
+    assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
+}
+
+/// A `gantry console`; killed with the value.
+struct Console(Child);
+
+impl Console {
+    /// Returns it with the port and the path of its link.
+    fn start(server: &ApiServer, arguments: &[&str]) -> (Console, u16, String) {
+        let mut command =
+            server.prepared(env!("CARGO_BIN_EXE_gantry").into(), &["console", "--listen=127.0.0.1:0"]);
+        let mut console = Console(command.args(arguments).stdout(Stdio::piped()).spawn().unwrap());
+        let line = BufReader::new(console.0.stdout.as_mut().unwrap()).lines().next().unwrap().unwrap();
+        let (port, path) = line.strip_prefix("Console: http://127.0.0.1:").unwrap().split_once('/').unwrap();
+        (console, port.parse().unwrap(), path.to_owned())
+    }
+}
+
+impl Drop for Console {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+#[test]
+fn the_link_to_a_console_in_kubernetes_logs_in_whoever_may_read_its_password() {
+    let place = Place::new(&crate::place::manifest(1));
+    let mut up = Up::start(place.command());
+    up.event("cluster_ready");
+    let text = crate::place::manifest(1).replace("brokers:", "console: { enabled: true }, brokers:");
+    let manifest = manifest::load(&text).unwrap();
+    let facts = settled(&manifest, &OperatorSettings::default(), "2030-01-01T00:00:00Z".parse().unwrap());
+    let server = ApiServer::start(&json!(manifest.cluster()), &facts);
+    std::fs::write(server.folder().join("password"), "open sesame").unwrap();
+    let (_pod, port, _) = Console::start(&server, &["--password-file=password", "-n", &place.name_server()]);
+
+    let secret = "/api/v1/namespaces/messaging/secrets/dev-console";
+    let mut objects = server.objects.lock().unwrap();
+    objects.get_mut(secret).unwrap()["data"]["password"] = json!("b3BlbiBzZXNhbWU=");
+    let mut spec = objects["/apis/apps/v1/namespaces/messaging/deployments/dev-console"]["spec"]["template"]
+        ["spec"]
+        .clone();
+    spec["containers"][0]["ports"][0]["containerPort"] = json!(port);
+    objects.get_mut("/api/v1/namespaces/messaging/pods").unwrap()["items"][0]["spec"] = spec;
+    drop(objects);
+
+    let logs_in = || {
+        let (_forward, port, path) = Console::start(&server, &["dev"]);
+        let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
+        stream.set_read_timeout(Some(crate::place::DEADLINE)).unwrap();
+        write!(stream, "GET /{path} HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\n\r\n").unwrap();
+        let head: Vec<String> =
+            BufReader::new(stream).lines().map(Result::unwrap).take_while(|line| !line.is_empty()).collect();
+        assert!(head[0].starts_with("HTTP/1.1 "), "{head:?}");
+        head.iter().any(|line| line.starts_with("set-cookie:"))
+    };
+    assert!(logs_in());
+    server.objects.lock().unwrap().remove(secret);
+    assert!(!logs_in());
+}

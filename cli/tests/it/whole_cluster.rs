@@ -1,0 +1,230 @@
+//! Every command about topics, messages and members on a cluster with slaves: whole, and with each kind of member away.
+
+mod group_commands;
+mod with_controllers;
+
+use std::collections::BTreeMap;
+use std::time::Instant;
+
+use rustix::process::{Signal, kill_process};
+use serde_json::Value;
+
+use crate::place::{DEADLINE, Place, Up, gantry, pid, wait_until_gone};
+
+const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/2m-2s-sync.yaml");
+const A: &str = "two-slaves-sync-broker-0";
+const B: &str = "two-slaves-sync-broker-1";
+
+struct Cluster {
+    place: Place,
+    up: Up,
+    /// By name.
+    processes: BTreeMap<String, u64>,
+}
+
+/// What a command left.
+struct Left {
+    status: i32,
+    said: String,
+    notes: String,
+}
+
+impl Cluster {
+    fn start() -> Cluster {
+        let text = std::fs::read_to_string(FILE).unwrap();
+        let place = Place::with_ports_of(&text, &text);
+        let mut up = Up::start(place.command());
+        let mut cluster = {
+            let events = up.events_until("cluster_ready");
+            let ready = events.iter().filter(|event| event["event"] == "ready");
+            let processes = ready.map(|event| (name(event), event["pid"].as_u64().unwrap())).collect();
+            Cluster { place, up, processes }
+        };
+        assert_eq!(cluster.processes.len(), 6);
+        cluster.wait_until_well();
+        cluster
+    }
+
+    fn run(&self, line: &str) -> Left {
+        let first = 9876 + self.place.offset;
+        let address = format!("127.0.0.1:{first};127.0.0.1:{}", first + 1);
+        let output = gantry().args(line.split(' ')).env("NAMESRV_ADDR", address).output().unwrap();
+        let text = |bytes| String::from_utf8(bytes).unwrap();
+        Left { status: output.status.code().unwrap(), said: text(output.stdout), notes: text(output.stderr) }
+    }
+
+    /// Runs a command that succeeds.
+    fn good(&self, line: &str) -> Left {
+        let left = self.run(line);
+        assert_eq!(left.status, 0, "gantry {line}: {}{}", left.said, left.notes);
+        left
+    }
+
+    fn json(&self, line: &str) -> Vec<Value> {
+        let said = self.good(&format!("{line} --output json")).said;
+        said.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+    }
+
+    /// The messages that a topic holds, by what shows them and by what counts them.
+    fn held(&self, topic: &str) -> (usize, i64) {
+        let queues = self.json(&format!("topic describe {topic}"));
+        let counted = queues.iter().map(|queue| queue["messages"].as_i64().unwrap()).sum();
+        (self.json(&format!("consume {topic}")).len(), counted)
+    }
+
+    /// Kills a member, and keeps the runner from starting it again while `then` looks around.
+    fn without(&mut self, member: &str, then: impl FnOnce(&Cluster)) {
+        kill_process(self.up.pid(), Signal::STOP).unwrap();
+        kill_process(pid(self.processes[member]), Signal::KILL).unwrap();
+        self.wait_until("status shows it", |left| left.status == 6 || member.contains("namesrv"));
+        then(self);
+        kill_process(self.up.pid(), Signal::CONT).unwrap();
+        let back = self.up.event("restarted");
+        assert_eq!(name(&back), member);
+        self.processes.insert(name(&back), back["pid"].as_u64().unwrap());
+        self.wait_until_well();
+    }
+
+    fn wait_until_well(&mut self) {
+        self.wait_until("all is well", |left| left.status == 0);
+    }
+
+    fn wait_until(&self, what: &str, is_so: impl Fn(&Left) -> bool) {
+        let started = Instant::now();
+        loop {
+            let left = self.run("status");
+            if is_so(&left) {
+                return;
+            }
+            assert!(started.elapsed() < DEADLINE, "{what}: {}{}", left.said, left.notes);
+        }
+    }
+}
+
+fn name(event: &Value) -> String {
+    event["member"].as_str().unwrap().to_owned()
+}
+
+#[test]
+fn every_command_works_on_a_cluster_with_slaves_whoever_is_away() {
+    let mut cluster = Cluster::start();
+    whole(&cluster);
+    group_commands::whole(&cluster);
+    cluster.without(&format!("{A}-0"), |cluster| {
+        master_away(cluster);
+        group_commands::master_away(cluster);
+    });
+    assert_eq!(
+        cluster.good("topic create late").said,
+        format!(
+            "topic late created with 3 queues on {A}\ntopic late exists with 3 queues on {B}; nothing is changed\n"
+        )
+    );
+    cluster.without(&format!("{B}-1"), |cluster| {
+        slave_away(cluster);
+        group_commands::slave_away(cluster);
+    });
+    assert_eq!(
+        cluster.json("topic list").len(),
+        1,
+        "what is deleted without a slave does not come back with it"
+    );
+    cluster.without("two-slaves-sync-namesrv-0", |cluster| {
+        name_server_away(cluster);
+        group_commands::name_server_away(cluster);
+    });
+    let data = cluster.place.data();
+    let (status, _) = cluster.up.stop(Signal::TERM);
+    assert_eq!(status.code(), Some(0));
+    cluster.processes.values().for_each(|process| wait_until_gone(pid(*process)));
+    for member in [A, B].iter().flat_map(|group| [format!("{group}-0"), format!("{group}-1")]) {
+        for command in ["check", "dump"] {
+            let store = data.join(&member).join("store");
+            let output = gantry().args(["store", command]).arg(store).output().unwrap();
+            assert!(output.status.success(), "store {command} {member}: {output:?}");
+        }
+    }
+}
+
+fn whole(cluster: &Cluster) {
+    let created = cluster.good("topic create orders --queues 4").said;
+    assert_eq!(created, format!("topic orders created with 4 queues on {A}, {B}\n"));
+    cluster.good("produce orders --count 16");
+    assert_eq!(cluster.held("orders"), (16, 16));
+    // Typed a second time it changes nothing that was not asked for.
+    let exists = format!("topic orders exists with 4 queues on {A}, {B}; nothing is changed\n");
+    assert_eq!(cluster.good("topic create orders").said, exists);
+    let fewer = format!("topic orders changed from 4 queues to 1 queue to write and 4 to read on {A}, {B}\n");
+    assert_eq!(cluster.good("topic create orders --queues 1").said, fewer);
+    assert_eq!(cluster.held("orders"), (16, 16), "no message is hidden");
+    cluster.good("topic create orders --queues 4");
+    assert_eq!(cluster.json("consume orders --follow --from earliest --count 16").len(), 16);
+    // A topic that is made anew is empty everywhere.
+    let refused = cluster.run("produce gone");
+    assert_eq!(
+        (refused.status, refused.notes.lines().last()),
+        (1, Some("create it with: gantry topic create gone"))
+    );
+    cluster.good("topic create gone");
+    cluster.good("produce gone --count 8");
+    cluster.good("topic delete gone");
+    cluster.good("topic create gone");
+    assert_eq!(cluster.held("gone"), (0, 0));
+    cluster.good("topic delete gone");
+    let topics = cluster.json("topic list");
+    assert_eq!((topics.len(), &topics[0]["write_queues"]), (1, &8.into()));
+    let plan = cluster.good(&format!("plan {FILE} --from {FILE}"));
+    assert_eq!(plan.said, "two-slaves-sync: nothing to do\n");
+    cluster.good(&format!("explain -f {FILE}"));
+}
+
+fn master_away(cluster: &Cluster) {
+    let status = cluster.run("status");
+    assert!(
+        status.notes.contains(&format!("{A} has no master: only slaves are registered")),
+        "{}",
+        status.notes
+    );
+    let away = format!("gantry: no master is registered of {A}");
+    for command in ["consume orders", "topic describe orders", "topic list"] {
+        let left = cluster.good(command);
+        assert!(left.notes.starts_with(&away), "{command}: {}", left.notes);
+    }
+    assert_eq!(cluster.held("orders"), (16, 16), "slaves have what their master had");
+    let topics = cluster.json("topic list");
+    assert_eq!(topics[0]["brokers"], serde_json::json!([A, B]));
+    assert_eq!((&topics[0]["write_queues"], &topics[0]["read_queues"]), (&4.into(), &8.into()));
+    assert_eq!(cluster.json("consume orders --follow --from earliest --count 16").len(), 16);
+    cluster.good("produce orders --count 4");
+    let created = cluster.good("topic create late --queues 3");
+    assert_eq!(created.said, format!("topic late created with 3 queues on {B}\n"));
+    assert!(created.notes.starts_with(&away), "{}", created.notes);
+    let refused = cluster.run("topic delete orders");
+    let why = format!(
+        "gantry: delete topic orders: no master is registered of {A}; nothing is done before it is back\n"
+    );
+    assert_eq!((refused.status, refused.notes), (1, why));
+    assert_eq!(cluster.held("orders"), (20, 20));
+}
+
+fn slave_away(cluster: &Cluster) {
+    let status = cluster.run("status");
+    let missing = format!("{B} has 1 of the 2 members that other groups have");
+    assert!(status.notes.contains(&missing), "{}", status.notes);
+    assert_eq!(cluster.held("orders"), (20, 20));
+    cluster.good("topic delete late");
+}
+
+fn name_server_away(cluster: &Cluster) {
+    cluster.good("status");
+    cluster.good("produce orders --count 2");
+    assert_eq!(cluster.held("orders"), (22, 22));
+    cluster.good("topic create more");
+    let deleted = cluster.good("topic delete more");
+    assert!(deleted.notes.contains("does not answer: if it runs, it shows the topic"), "{}", deleted.notes);
+    let missing = cluster.run("consume more");
+    assert_eq!(
+        (missing.status, missing.notes.lines().next()),
+        (1, Some("gantry: topic more does not exist"))
+    );
+}

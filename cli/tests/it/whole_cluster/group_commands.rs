@@ -1,0 +1,268 @@
+//! `gantry group` and `gantry transaction` on the whole cluster, and with members of it away.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::thread::JoinHandle;
+
+use protocol::bodies::cluster_info::ClusterInfo;
+use protocol::codes::RequestCode;
+use protocol::frame::{self, CommandHead, Decoded};
+use protocol::header::{FLAG_RESPONSE, Serialization};
+use protocol::json::JsonBody;
+use protocol::requests::Fields;
+use serde_json::Value;
+
+use crate::place::DEADLINE;
+use crate::whole_cluster::{A, B, Cluster};
+
+const GROUP: &str = "app";
+
+/// A client's connection to a server.
+struct Talk {
+    stream: TcpStream,
+    buffer: Vec<u8>,
+}
+
+impl Talk {
+    fn connect(address: &str) -> Talk {
+        let stream = TcpStream::connect(address).unwrap();
+        stream.set_read_timeout(Some(DEADLINE)).unwrap();
+        Talk { stream, buffer: Vec::new() }
+    }
+
+    fn write(&mut self, head: &CommandHead<'_>, fields: &[(&str, &str)], body: &[u8]) {
+        let mut out = Vec::new();
+        frame::encode(&mut out, head, &Fields(fields), body);
+        self.stream.write_all(&out).unwrap();
+    }
+
+    /// Returns code, number and body of the next frame, and whether it is an answer; `None` at the end.
+    fn next(&mut self) -> Option<(i32, i32, Vec<u8>, bool)> {
+        loop {
+            if let Decoded::Frame(frame, used) = frame::decode(&self.buffer) {
+                let (head, body) = (&frame.header, frame.body.to_vec());
+                let next = (head.code, head.opaque, body, head.is_response());
+                self.buffer.drain(..used);
+                return Some(next);
+            }
+            let mut some = [0; 4096];
+            match self.stream.read(&mut some) {
+                Ok(read @ 1..) => self.buffer.extend_from_slice(&some[..read]),
+                _ => return None,
+            }
+        }
+    }
+
+    /// Asks something that succeeds.
+    fn call(&mut self, code: RequestCode, fields: &[(&str, &str)], body: &[u8]) -> Vec<u8> {
+        self.write(&CommandHead::request(Serialization::Json, code.0, 1), fields, body);
+        loop {
+            let (result, _, body, is_answer) = self.next().unwrap();
+            if is_answer {
+                assert_eq!(result, 0, "{code}");
+                return body;
+            }
+        }
+    }
+}
+
+/// Returns where the master of a broker group is.
+fn master(cluster: &Cluster, group: &str) -> String {
+    let name_server = format!("127.0.0.1:{}", 9876 + cluster.place.offset);
+    let info = Talk::connect(&name_server).call(RequestCode::GET_BROKER_CLUSTER_INFO, &[], b"");
+    ClusterInfo::decode(&info).unwrap().broker_addr_table[group].broker_addrs[&0].clone()
+}
+
+/// A consumer of the group that holds one queue, and a producer; it says what it does until its connection ends.
+fn member(address: &str, id: &str, wanted: &str, queue: i32) -> (TcpStream, JoinHandle<()>) {
+    let mut talk = Talk::connect(address);
+    let subscription = format!(r#"[{{"topic":"orders","subString":"{wanted}"}}]"#);
+    let beat = format!(
+        r#"{{"clientID":"{id}","producerDataSet":[{{"groupName":"payments"}}],
+            "consumerDataSet":[{{"groupName":"{GROUP}","subscriptionDataSet":{subscription}}}]}}"#
+    );
+    talk.call(RequestCode::HEART_BEAT, &[], beat.as_bytes());
+    let info = format!(
+        r#"{{"mqTable":{{{{"brokerName":"{A}","queueId":{queue},"topic":"orders"}}:{{}}}},"subscriptionSet":{subscription}}}"#
+    );
+    talk.stream.set_read_timeout(None).unwrap();
+    let stream = talk.stream.try_clone().unwrap();
+    let serve = move || {
+        while let Some((code, opaque, _, is_answer)) = talk.next() {
+            if !is_answer && code == RequestCode::GET_CONSUMER_RUNNING_INFO.0 {
+                let head = CommandHead {
+                    flag: FLAG_RESPONSE,
+                    ..CommandHead::request(Serialization::Json, 0, opaque)
+                };
+                talk.write(&head, &[], info.as_bytes());
+            }
+        }
+    };
+    (stream, std::thread::spawn(serve))
+}
+
+fn sum(rows: &[Value], of: &str) -> i64 {
+    rows.iter().map(|row| row[of].as_i64().unwrap()).sum()
+}
+
+fn unread(cluster: &Cluster, group: &str) -> i64 {
+    sum(&cluster.json(&format!("group describe {group}")), "unread")
+}
+
+/// Has the group read all 16 messages of topic `orders`, and does with it what can be done.
+pub fn whole(cluster: &Cluster) {
+    let empty = cluster.good("group list").said;
+    assert_eq!(empty, "GROUP  TOPICS  MEMBERS  UNREAD\n");
+    for queue in cluster.json("topic describe orders") {
+        let (number, end) = (queue["queue"].to_string(), queue["max_offset"].to_string());
+        let fields =
+            [("consumerGroup", GROUP), ("topic", "orders"), ("queueId", &number), ("commitOffset", &end)];
+        let broker = master(cluster, queue["broker"].as_str().unwrap());
+        Talk::connect(&broker).call(RequestCode::UPDATE_CONSUMER_OFFSET, &fields, b"");
+    }
+    let listed = cluster.json("group list");
+    assert_eq!((&listed[0]["group"], &listed[0]["unread"], listed.len()), (&GROUP.into(), &0.into(), 1));
+
+    let planned = cluster.json("group reset app --to earliest --dry-run");
+    assert_eq!((sum(&planned, "again"), unread(cluster, GROUP)), (16, 0), "only planned");
+    let reset = cluster.good("group reset app --to earliest").said;
+    assert!(reset.ends_with("group app goes on there: 16 messages come again, 0 are skipped\n"), "{reset}");
+    assert_eq!(unread(cluster, GROUP), 16);
+    assert_eq!(sum(&cluster.json("group reset app --to latest --topic orders"), "skipped"), 16);
+    let one = cluster.json(&format!("group reset app --to 0 --topic orders --queue 0 --broker {A}"));
+    assert_eq!((one.len(), unread(cluster, GROUP)), (1, sum(&one, "again")));
+    assert_eq!(sum(&cluster.json("group skip app"), "skipped"), sum(&one, "again"));
+    let outside = cluster.run("group reset app --to 1000 --topic orders");
+    assert!(
+        outside.notes.starts_with("gantry: offset 1000 is not in queue 0 of topic orders on"),
+        "{}",
+        outside.notes
+    );
+
+    let copied = cluster.good("group copy app other");
+    assert!(copied.notes.contains("group other did not exist, and was made"), "{}", copied.notes);
+    assert_eq!(unread(cluster, "other"), 0);
+    for command in
+        ["group describe gone", "group clients gone", "group reset gone --to earliest", "group copy gone app"]
+    {
+        let refused = cluster.run(command);
+        let why = "gantry: consumer group gone does not exist; gantry group list shows those that do\n";
+        assert_eq!((refused.status, refused.notes.as_str()), (1, why), "{command}");
+    }
+
+    let broker = master(cluster, A);
+    let members = [member(&broker, "one", "*", 0), member(&broker, "two", "paid", 1)];
+    let clients = cluster.good("group clients app");
+    assert!(
+        clients.notes.contains(r#"topic orders, and messages are lost to some: "*" by one, "paid" by two"#),
+        "{}",
+        clients.notes
+    );
+    let holders: Vec<_> =
+        cluster.json("group describe app").iter().map(|queue| queue["client"].clone()).collect();
+    assert_eq!(holders[..3], ["one".into(), "two".into(), Value::Null]);
+    transactions(cluster, &broker);
+    created_and_deleted(cluster);
+    for (connection, answers) in members {
+        connection.shutdown(std::net::Shutdown::Both).unwrap();
+        answers.join().unwrap();
+    }
+}
+
+/// A change keeps the settings that it does not name, and only a group without members can be deleted.
+fn created_and_deleted(cluster: &Cluster) {
+    let usual = cluster.json("group create brief");
+    let changed = cluster.json("group create brief --retries 3");
+    assert!(changed.len() == 2 && changed != usual, "{changed:?}");
+    assert_ne!(cluster.json("group create brief --consume false"), changed);
+    assert_eq!(cluster.json("group create brief --consume true"), changed);
+    cluster.good("group copy app brief");
+    cluster.good("group delete brief");
+    for (group, why) in
+        [("brief", "does not exist"), (GROUP, "has members"), ("TOOLS_CONSUMER", "belongs to the brokers")]
+    {
+        let refused = cluster.run(&format!("group delete {group}"));
+        assert!(refused.status == 1 && refused.notes.contains(why), "{}", refused.notes);
+    }
+}
+
+/// A producer sends a message and never says what becomes of it.
+fn transactions(cluster: &Cluster, broker: &str) {
+    let properties = "TRAN_MSG\u{1}true\u{2}PGROUP\u{1}payments\u{2}UNIQ_KEY\u{1}T1\u{2}KEYS\u{1}k\u{2}";
+    let fields = [
+        ("a", "payments"),
+        ("b", "orders"),
+        ("c", "TBW102"),
+        ("d", "4"),
+        ("e", "0"),
+        ("f", "4"),
+        ("g", "1700000000000"),
+        ("h", "0"),
+        ("i", properties),
+        ("j", "0"),
+    ];
+    Talk::connect(broker).call(RequestCode::SEND_MESSAGE_V2, &fields, b"paid");
+    let counted = cluster.json("transaction list");
+    assert_eq!(
+        (counted.len(), &counted[0]["producer_group"], &counted[0]["open"]),
+        (1, &"payments".into(), &1.into())
+    );
+    assert_eq!(counted[0]["producers"], 2);
+    let listed = cluster.json("transaction list payments");
+    assert_eq!(
+        (&listed[0]["id"], &listed[0]["state"], &listed[0]["topic"]),
+        (&"T1".into(), &"open".into(), &"orders".into())
+    );
+    let shown = cluster.good("transaction describe T1").said;
+    assert!(shown.contains("keys            k\n") && shown.contains("content         4 B\n"), "{shown}");
+    assert_eq!(cluster.good("transaction check T1").said, "the producer of transaction T1 is asked now\n");
+    let unknown = cluster.run("transaction check T2");
+    assert!(
+        unknown.notes.starts_with("gantry: no transaction T2 is open or was given up"),
+        "{}",
+        unknown.notes
+    );
+}
+
+/// With the first group's master away the rest goes on; slaves say what they know.
+pub fn master_away(cluster: &Cluster) {
+    for command in ["group list", "group describe app"] {
+        let left = cluster.good(command);
+        assert!(
+            left.notes.starts_with(&format!("gantry: no master is registered of {A}")),
+            "{command}: {}",
+            left.notes
+        );
+    }
+    assert_eq!(cluster.json("group list")[0]["group"], GROUP);
+    let reset = cluster.good("group reset app --to earliest --output json");
+    assert!(
+        reset.notes.contains(&format!("no master is registered of {A}: there the group stays")),
+        "{}",
+        reset.notes
+    );
+    assert!(reset.said.lines().all(|row| row.contains(B)), "{}", reset.said);
+    let refused = cluster.run(&format!("group reset app --to earliest --broker {A}"));
+    assert!(
+        refused.notes.contains(&format!("no master is registered of {A}; nothing is done")),
+        "{}",
+        refused.notes
+    );
+    let open = cluster.good("transaction list");
+    assert!(open.notes.contains(&format!("no master is registered of {A}: only it knows")), "{}", open.notes);
+}
+
+/// Without a slave everything goes on.
+pub fn slave_away(cluster: &Cluster) {
+    let before = unread(cluster, GROUP);
+    assert!(before > 0);
+    assert_eq!(sum(&cluster.json("group skip app"), "skipped"), before);
+    assert_eq!(unread(cluster, GROUP), 0);
+    cluster.good("group copy app third");
+}
+
+/// So it does with one of two name servers.
+pub fn name_server_away(cluster: &Cluster) {
+    assert_eq!(cluster.json("group list").len(), 3);
+    assert_eq!(cluster.json("transaction list payments").len(), 1, "its master was away, and knows it again");
+}

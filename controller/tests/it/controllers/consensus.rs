@@ -1,0 +1,135 @@
+//! Three controllers. On a busy machine their leader may change at any moment, so it is looked for anew each time.
+
+use std::collections::BTreeSet;
+use std::time::Instant;
+
+use protocol::bodies::controller_status::Order;
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::json::JsonBody;
+
+use crate::controllers::rig::{Broker, Seat, TOKEN, leader, until};
+
+fn list(seats: &[Seat], listed: &[usize]) {
+    let addresses: Vec<_> = listed.iter().map(|at| seats[*at].address()).collect();
+    seats.iter().for_each(|seat| seat.write_live(&format!("controllerPeers={}", addresses.join(";"))));
+}
+
+async fn until_voters_are(seats: &[Seat], listed: &[usize]) {
+    let mut wanted = BTreeSet::new();
+    for at in listed {
+        wanted.insert((seats[*at].status().await.node_id, seats[*at].address(), true));
+    }
+    until("the Raft group is as listed", async || {
+        let (at, status) = leader(seats).await;
+        let peers =
+            status.peers.into_iter().map(|peer| (peer.node_id, peer.address, peer.voter && peer.caught_up));
+        (listed.contains(&at) && peers.collect::<BTreeSet<_>>() == wanted).then_some(())
+    })
+    .await;
+}
+
+async fn three() -> [Seat; 3] {
+    let mut seats = [(); 3].map(|()| Seat::new());
+    list(&seats, &[0, 1, 2]);
+    seats.iter_mut().for_each(Seat::start);
+    assert_eq!(seats[0].http("GET /readyz", "").await.0, 503);
+    seats[0].initialize("first").await;
+    until_voters_are(&seats, &[0, 1, 2]).await;
+    seats
+}
+
+#[tokio::test]
+async fn leader_and_master_die_together_and_without_a_majority_nobody_gets_a_lease() {
+    let mut seats = three().await;
+    let [master, mut slave] = Broker::pair(&seats).await;
+    let first = leader(&seats).await.0;
+    seats[first].kill();
+    drop(master);
+    let killed = Instant::now();
+    slave.says.master_lost = Some(1);
+    let elected =
+        until("the slave leads", async || Some(slave.beat(&seats).await).filter(|it| it.lease)).await.group;
+    println!("elected {:?} after leader and master died", killed.elapsed());
+    assert_eq!((elected.epoch, &elected.set), (2, &[1].into()));
+
+    let last = leader(&seats).await.0;
+    seats[3 - first - last].kill();
+    until("the last one gives up", async || {
+        let answer =
+            seats[last].call(RequestCode::BROKER_HEARTBEAT, &[("token", TOKEN)], &slave.says.encode()).await;
+        (answer.code == ResponseCode::CONTROLLER_NOT_LEADER
+            && seats[last].http("GET /readyz", "").await.0 == 503)
+            .then_some(())
+    })
+    .await;
+
+    seats[last].kill();
+    seats.iter_mut().for_each(Seat::start);
+    assert_eq!(slave.beat(&seats).await.group, elected);
+    for seat in &seats {
+        until("it is ready", async || (seat.http("GET /readyz", "").await.0 == 200).then_some(())).await;
+    }
+}
+
+#[tokio::test]
+async fn a_lost_disk_is_filled_from_a_snapshot_and_can_carry_on_alone() {
+    let mut seats = three().await;
+    for _ in 0..70 {
+        Broker::register(&seats, 0).await;
+    }
+    let [mut master, _slave] = Broker::pair(&seats).await;
+    let before = master.beat(&seats).await.group;
+    for seat in &seats {
+        let has_snapshot = async || !seat.http("GET /metrics", "").await.1.contains("raft_snapshot_index 0");
+        until("it has a snapshot", async || has_snapshot().await.then_some(())).await;
+    }
+    seats[2].lose_disk();
+    seats[2].start();
+    until_voters_are(&seats, &[0, 1, 2]).await;
+
+    list(&seats, &[2]);
+    until_voters_are(&seats, &[2]).await;
+    seats.iter_mut().for_each(Seat::kill);
+    seats[2].start();
+    assert_eq!(master.beat(&seats).await.group, before);
+
+    // Those that were removed come back with the disks they had.
+    list(&seats, &[0, 1, 2]);
+    seats[..2].iter_mut().for_each(Seat::start);
+    until_voters_are(&seats, &[0, 1, 2]).await;
+}
+
+#[tokio::test]
+async fn controllers_find_each_other_when_all_addresses_have_changed() {
+    let (mut old, mut new) = (three().await, [(); 3].map(|()| Seat::new()));
+    for (old, new) in std::iter::zip(&mut old, &mut new) {
+        old.kill();
+        std::mem::swap(&mut old.folder, &mut new.folder);
+    }
+    list(&new, &[0, 1, 2]);
+    new.iter_mut().for_each(Seat::start);
+    until_voters_are(&new, &[0, 1, 2]).await;
+}
+
+#[tokio::test]
+async fn a_controller_of_another_identity_stays_out() {
+    let mut seats = [(); 3].map(|()| Seat::new());
+    list(&seats[..2], &[]);
+    seats.iter_mut().for_each(Seat::start);
+    seats[0].initialize("ours").await;
+    seats[2].initialize("theirs").await;
+    list(&seats, &[0, 1, 2]);
+    until_voters_are(&seats[..2], &[0, 1]).await;
+
+    let why = seats[2].order(Order::Initialize { identity: "ours".into() }).await.unwrap_err();
+    assert!(why.contains("in Raft group theirs"), "{why}");
+    let id = u64::from_str_radix(&seats[2].status().await.node_id, 16).unwrap();
+    let vote = serde_json::json!({
+        "cluster": "mq",
+        "to": [id, { "identity": "ours", "founder": 1 }],
+        "call": { "Vote": { "vote": { "leader_id": { "term": 9, "node_id": 1 }, "committed": false } } },
+    });
+    let answer =
+        seats[2].call(RequestCode::CONTROLLER_RAFT, &[("token", TOKEN)], vote.to_string().as_bytes()).await;
+    assert_eq!(answer.remark.unwrap(), "this controller is in another Raft group, theirs");
+}

@@ -1,0 +1,7 @@
+//! Integration tests of `manifest`. They share one binary, because each binary costs a link.
+#![allow(clippy::unwrap_used)]
+
+mod bad_manifests;
+mod good_manifests;
+mod refusals;
+mod rules;

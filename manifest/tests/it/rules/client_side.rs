@@ -1,0 +1,36 @@
+//! The rules as they can be evaluated without an API server: the evaluator at hand knows no types of values, so amounts are
+//! given to it as texts, and rules without the question for their type. A real API server is asked the rules themselves.
+
+use kube_cel::Validator;
+use serde_json::Value;
+
+/// What the rules of a schema say against a value: where, and the message.
+pub fn complaints(schema: &Value, new: &Value, old: Option<&Value>) -> Vec<(String, String)> {
+    let schema = serde_json::from_str(&without_types(schema.to_string())).unwrap();
+    let result = Validator::new().validate(&schema, &as_texts(new), old.map(as_texts).as_ref());
+    let errors = result.err().map(|errors| errors.into_vec()).unwrap_or_default();
+    errors.into_iter().map(|error| (error.field_path, error.message)).collect()
+}
+
+/// `type(x) == int ? A : B` becomes `B`.
+fn without_types(mut schema: String) -> String {
+    while let Some(begin) = schema.find("(type(") {
+        let end = begin + schema[begin..].find(" : ").unwrap() + 3;
+        schema.replace_range(begin + 1..end, "");
+    }
+    schema
+}
+
+fn as_texts(value: &Value) -> Value {
+    match value {
+        Value::Object(map) => {
+            let text = |key: &str, value: &Value| match value {
+                Value::Number(number) if key == "size" => Value::from(number.to_string()),
+                value => as_texts(value),
+            };
+            map.iter().map(|(key, value)| (key.clone(), text(key, value))).collect()
+        }
+        Value::Array(list) => list.iter().map(as_texts).collect(),
+        value => value.clone(),
+    }
+}

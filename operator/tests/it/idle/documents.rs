@@ -1,0 +1,49 @@
+//! An operator that finds only one of the three kinds of documents installed.
+
+use serde_json::{Value, json};
+use tokio::net::TcpListener;
+use tokio::time::{Duration, Instant, sleep};
+
+use crate::idle::api_server::{self, Key};
+use crate::idle::{MAKING, NAMESPACE, Operator, kubelet, unready};
+
+fn key(kind: &str, name: &str) -> Key {
+    (kind.to_owned(), NAMESPACE.to_owned(), name.to_owned())
+}
+
+fn object(kind: &str, name: &str, spec: Value) -> Value {
+    json!({ "apiVersion": manifest::API_VERSION, "kind": kind, "metadata": { "name": name, "namespace": NAMESPACE }, "spec": spec })
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn missing_kinds_stop_nothing_and_a_document_without_a_cluster_is_written_once_and_let_go() {
+    let members = TcpListener::bind("0.0.0.0:0").await.unwrap();
+    let (address, store) = api_server::start(members.local_addr().unwrap().port()).await;
+    tokio::spawn(kubelet::answer_for_members(members, store.clone()));
+    store.lock().refused = [("rocketmqusers", 404), ("rocketmqconsumergroups", 403)].into();
+    let cluster = json!({ "version": "0.1.0", "brokers": { "storage": { "size": "10Gi" } } });
+    store.lock().put(&key("rocketmqclusters", "c"), object(manifest::KIND, "c", cluster));
+    for name in ["stays", "goes"] {
+        let spec = json!({ "clusterRef": { "name": "absent" }, "reclaimPolicy": "Delete" });
+        store.lock().put(&key("rocketmqtopics", name), object("RocketMQTopic", name, spec));
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let operator = Operator::start(folder.path(), address).await;
+    let until = async |condition: &dyn Fn() -> bool| {
+        let deadline = Instant::now() + MAKING;
+        while !condition() {
+            assert!(Instant::now() < deadline, "{}", operator.log());
+            sleep(Duration::from_millis(50)).await;
+        }
+    };
+    let topic = || store.lock().objects[&key("rocketmqtopics", "goes")].as_ref().clone();
+    until(&|| unready(&store) == "0 not ready").await;
+    until(&|| topic()["status"]["conditions"][0]["reason"] == "ClusterNotReady").await;
+
+    let mut deleted = topic();
+    assert_eq!(deleted["metadata"]["finalizers"], json!(["gantry.rs/reclaim"]));
+    deleted["metadata"]["deletionTimestamp"] = json!("2030-01-01T00:00:00Z");
+    store.lock().put(&key("rocketmqtopics", "goes"), deleted);
+    until(&|| topic()["metadata"]["finalizers"] == json!([])).await;
+    assert_eq!(store.lock().requests[&("PUT".to_owned(), "rocketmqtopics".to_owned())], 2);
+}

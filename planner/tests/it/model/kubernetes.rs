@@ -1,0 +1,505 @@
+//! What stands around the planner's Kubernetes in memory: kubelets, daemons, storage and consumers, and old views of it all.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::{Deref, DerefMut};
+
+use k8s_openapi::jiff::Timestamp;
+use manifest::Validated;
+use manifest::cluster::{ClusterSpec, DeletionPolicy, StorageType};
+use planner::access::Record;
+use planner::facts::{
+    Answer, ClaimFacts, ClusterFacts, DrainFacts, Facts, MemberFacts, NodeFacts, OnlyHere, OperatorSettings,
+    SecretFacts, StorageClassFacts, StoreState,
+};
+use planner::labels::CLUSTER_UID;
+use planner::object::{Kind, ObjectRef};
+use planner::step::{Plan, Waiting};
+use planner::world::{Addresses, Kubernetes};
+use serde_json::{Value, json};
+
+use crate::model::Random;
+
+/// A version that no registry has.
+pub const BAD_VERSION: &str = "0.1.666";
+const NODES: u64 = 3;
+/// How many views ago the operator may look.
+const OLDEST_VIEW: usize = 12;
+
+/// What runs in a pod.
+#[derive(Clone)]
+pub struct Member {
+    /// Ticks until it is ready.
+    pub starts_in: u64,
+    /// What a broker has taken over, and its lag.
+    pub settings: BTreeMap<String, String>,
+    pub lag: u64,
+}
+
+/// Something that others put into a child, and where.
+#[derive(Debug, Clone)]
+pub struct Foreign {
+    pub of: ObjectRef,
+    pub uid: String,
+    pub place: String,
+}
+
+#[derive(Clone)]
+pub struct World {
+    pub verbose: bool,
+    pub now: Timestamp,
+    pub operator: OperatorSettings,
+    pub manifest: Validated,
+    pub kubernetes: Kubernetes,
+    /// By pod.
+    pub members: BTreeMap<String, Member>,
+    /// Whether the storage has a volume for such a claim.
+    pub provides: fn(&ClaimFacts) -> bool,
+    /// Stores on claims.
+    pub stores: BTreeMap<String, String>,
+    /// Messages not read, and topics, by group.
+    pub unread: BTreeMap<u32, u64>,
+    pub topics: BTreeMap<u32, u32>,
+    /// Groups whose own topic was made on others.
+    pub handed_over: BTreeSet<u32>,
+    /// Groups that were removed: their numbers must not come again.
+    pub removed: BTreeSet<u32>,
+    /// What others put into children.
+    pub foreign: Vec<Foreign>,
+    /// What the operator did, and what it waits for.
+    pub history: Vec<String>,
+    pub waiting: Vec<Waiting>,
+    /// Pods that do not have the newest revision of the members' Secret at once, with the one they have.
+    pub late: BTreeMap<String, i64>,
+    pub secrets: BTreeMap<String, Option<SecretFacts>>,
+    views: Vec<(Validated, Facts)>,
+}
+
+impl Deref for World {
+    type Target = Kubernetes;
+
+    fn deref(&self) -> &Kubernetes {
+        &self.kubernetes
+    }
+}
+
+impl DerefMut for World {
+    fn deref_mut(&mut self) -> &mut Kubernetes {
+        &mut self.kubernetes
+    }
+}
+
+impl World {
+    pub fn new(manifest: Validated, verbose: bool) -> World {
+        let cluster = ClusterFacts {
+            name: manifest.name().to_owned(),
+            namespace: "default".to_owned(),
+            uid: "cluster-uid".to_owned(),
+            generation: 1,
+            ..ClusterFacts::default()
+        };
+        World {
+            verbose,
+            operator: OperatorSettings::default(),
+            now: "2030-01-01T00:00:00Z".parse().unwrap(),
+            manifest,
+            kubernetes: Kubernetes::new(cluster, "usual", Addresses::New),
+            members: BTreeMap::new(),
+            provides: |_| true,
+            stores: BTreeMap::new(),
+            unread: BTreeMap::new(),
+            topics: BTreeMap::new(),
+            handed_over: BTreeSet::new(),
+            removed: BTreeSet::new(),
+            foreign: Vec::new(),
+            history: Vec::new(),
+            waiting: Vec::new(),
+            late: BTreeMap::new(),
+            secrets: BTreeMap::new(),
+            views: Vec::new(),
+        }
+    }
+
+    pub fn log(&self, text: impl FnOnce() -> String) {
+        if self.verbose {
+            println!("{} {}", self.now, text());
+        }
+    }
+
+    /// Time passes, and everyone but the operator does what it does.
+    pub fn tick(&mut self, random: &mut Random, faults: bool) {
+        let seconds = 1 + random.below(if faults { 12 } else { 20 });
+        self.now = Timestamp::from_second(self.now.as_second() + i64::try_from(seconds).unwrap()).unwrap();
+        self.run_deletions(random);
+        self.run_sets(random);
+        self.run_pods(random, faults);
+        self.run_consumers(random);
+        self.keep_view();
+    }
+
+    /// What was owned goes with its owner; what is being deleted goes when its finalizers are through.
+    fn run_deletions(&mut self, random: &mut Random) {
+        let gone = self.is_gone();
+        let going = self.objects.iter().filter(|(_, object)| gone || object.deleting);
+        let going: Vec<ObjectRef> = going.map(|(reference, _)| reference.clone()).collect();
+        for reference in going {
+            if gone || random.one_in(3) {
+                self.remove(&reference);
+            }
+        }
+    }
+
+    /// Somebody deletes a claim, and with it what is on its volume.
+    pub fn delete_volume(&mut self, claim: &str) {
+        if self.delete_claim(claim) {
+            self.stores.remove(claim);
+        }
+    }
+
+    /// Somebody deletes the cluster: it goes when nobody holds it.
+    pub fn delete_cluster(&mut self) {
+        self.log(|| "somebody deletes the cluster".to_owned());
+        self.cluster.deleting = true;
+        self.cluster.resource_version = self.fresh();
+    }
+
+    fn run_sets(&mut self, random: &mut Random) {
+        let ran = self.kubernetes.run_sets();
+        for claim in &ran.claims {
+            let claim = self.kubernetes.claims.get_mut(claim).unwrap();
+            claim.unbound = !(self.provides)(claim);
+        }
+        for pod in &ran.pods {
+            self.start_pod(pod, random);
+        }
+        let waiting = self.members.iter().filter(|(_, member)| member.starts_in == u64::MAX);
+        for pod in waiting.map(|(pod, _)| pod.clone()).collect::<Vec<_>>() {
+            let is_new = ran.claims.contains(&format!("data-{pod}"));
+            self.start_with_volume(&pod, is_new, random);
+        }
+    }
+
+    /// A pod that waited for a volume starts when there is one.
+    fn start_with_volume(&mut self, pod: &str, is_new: bool, random: &mut Random) {
+        let Some(claim) = self.kubernetes.claims.get_mut(&format!("data-{pod}")) else { return };
+        let waited = is_new || claim.unbound;
+        claim.unbound &= !(self.provides)(claim);
+        let has_volume = waited && !claim.unbound && !claim.lost && !claim.deleting;
+        if has_volume && self.pods[pod].trouble.is_none() {
+            self.members.get_mut(pod).unwrap().starts_in = 1 + random.below(3);
+        }
+    }
+
+    fn start_pod(&mut self, name: &str, random: &mut Random) {
+        let node = 1 + random.below(NODES);
+        let pod = self.kubernetes.pods.get_mut(name).unwrap();
+        let bad = pod.image.ends_with(BAD_VERSION);
+        pod.node = Some(format!("node-{node}"));
+        pod.host_ip = Some(format!("192.168.0.{node}"));
+        pod.trouble = bad.then(|| "ImagePullBackOff".to_owned());
+        let claim = self.claims.get(&format!("data-{name}"));
+        let waits = claim.is_some_and(|claim| claim.lost || claim.deleting || claim.unbound);
+        let starts_in = if bad || waits { u64::MAX } else { 1 + random.below(3) };
+        self.members.insert(name.to_owned(), Member { starts_in, settings: BTreeMap::new(), lag: 1_000 });
+    }
+
+    fn run_pods(&mut self, random: &mut Random, faults: bool) {
+        let gone = self.pods.values().filter(|pod| pod.terminating).map(|pod| pod.name.clone());
+        let gone: Vec<String> = gone.collect();
+        let is_kept = self.manifest.cluster().spec.brokers.storage.kind == StorageType::PersistentVolumeClaim;
+        for pod in gone {
+            self.members.remove(&pod);
+            if self.pod_has_gone(&pod).is_some() || !is_kept {
+                self.stores.remove(&format!("data-{pod}"));
+            }
+        }
+        let names: Vec<String> = self.pods.keys().cloned().collect();
+        for name in names {
+            if self.members[&name].starts_in == u64::MAX {
+                continue;
+            }
+            let starts_in = self.members[&name].starts_in.saturating_sub(1);
+            let broker = self.group_of(&name).is_some();
+            if broker && starts_in == 0 {
+                // The mounted file comes late; a new process has read it at its start.
+                let first = self.members[&name].settings.is_empty();
+                if let Some(mounted) = self.mounted(&name).filter(|_| first || random.one_in(5)) {
+                    self.hand_over(&name, mounted);
+                }
+                self.make_store(&name);
+            }
+            let healthy = !broker || self.store_state(&name) == StoreState::Ok;
+            let crash = faults && random.one_in(60);
+            let now = self.now;
+            let member = self.members.get_mut(&name).unwrap();
+            member.starts_in = if crash { 1 + random.below(4) } else { starts_in };
+            member.lag = if member.starts_in == 0 { member.lag / 40 } else { 1_000 };
+            let ready = member.starts_in == 0 && healthy && member.lag < 100;
+            let version = self.fresh();
+            let pod = self.pods.get_mut(&name).unwrap();
+            if ready != pod.ready {
+                (pod.ready, pod.ready_since, pod.resource_version) = (ready, Some(now), version);
+            }
+        }
+    }
+
+    /// What the kubelet mounts for a pod.
+    fn mounted(&self, pod: &str) -> Option<BTreeMap<String, String>> {
+        let group = self.group_of(pod)?;
+        let name = format!("{}-broker-{group}-live", self.cluster.name);
+        let config = self.objects.get(&ObjectRef::new(Kind::ConfigMap, name))?;
+        let text = config.json["data"][format!("{pod}.properties")].as_str()?;
+        Some(
+            text.lines()
+                .filter_map(|line| line.split_once('='))
+                .map(|(k, v)| (k.to_owned(), v.to_owned()))
+                .collect(),
+        )
+    }
+
+    /// A daemon ignores revisions that are not newer.
+    pub fn hand_over(&mut self, pod: &str, settings: BTreeMap<String, String>) {
+        let revision = |settings: &BTreeMap<String, String>| {
+            settings.get("configRevision").and_then(|text| text.parse::<u64>().ok()).unwrap_or(0)
+        };
+        if let Some(member) = self.members.get_mut(pod)
+            && revision(&settings) > revision(&member.settings)
+        {
+            member.settings = settings;
+        }
+    }
+
+    fn make_store(&mut self, pod: &str) {
+        let claim = format!("data-{pod}");
+        let expected = self.members[pod].settings.get("expectedStoreId");
+        if expected.is_none() && !self.members[pod].settings.is_empty() && !self.stores.contains_key(&claim) {
+            let store = format!("store-{}", self.fresh());
+            self.stores.insert(claim, store);
+        }
+    }
+
+    fn store_state(&self, pod: &str) -> StoreState {
+        let expected = self.members[pod].settings.get("expectedStoreId");
+        match (expected, self.stores.get(&format!("data-{pod}"))) {
+            (Some(_), None) => StoreState::VolumeLost,
+            (Some(expected), Some(store)) if expected != store => StoreState::StoreIdentityMismatch,
+            _ => StoreState::Ok,
+        }
+    }
+
+    fn run_consumers(&mut self, random: &mut Random) {
+        for group in self.groups() {
+            let master = format!("{}-broker-{group}-0", self.cluster.name);
+            if self.pods.get(&master).is_none_or(|pod| !pod.ready) {
+                continue;
+            }
+            let takes = self.members[&master]
+                .settings
+                .get("brokerPermission")
+                .is_some_and(|permission| permission == "6");
+            let unread = self.unread.entry(group).or_default();
+            *unread = if takes { *unread + random.below(50) } else { *unread / 2 };
+        }
+    }
+
+    pub fn group_of(&self, pod: &str) -> Option<u32> {
+        let start = format!("{}-broker-", self.cluster.name);
+        pod.strip_prefix(&start)?.split('-').next()?.parse().ok()
+    }
+
+    /// What the members' Secret holds.
+    pub fn access(&self) -> Option<Record> {
+        Record::read(
+            &self.objects.get(&ObjectRef::new(Kind::Secret, format!("{}-access", self.cluster.name)))?.json,
+        )
+    }
+
+    /// Groups that have a StatefulSet.
+    pub fn groups(&self) -> Vec<u32> {
+        let sets = self.objects.keys().filter(|reference| reference.kind == Kind::StatefulSet);
+        sets.filter_map(|set| self.group_of(&set.name)).collect()
+    }
+
+    /// Everything as it is now; members answer unless they do not.
+    pub fn facts(&self, random: &mut Random, faults: bool) -> Facts {
+        let mut facts = Facts { secrets: self.secrets.clone(), ..self.state() };
+        let newest = self.access().map(|record| record.revision);
+        for (pod, member) in &self.members {
+            let silent = member.starts_in > 0 || (faults && random.one_in(15));
+            let revision = self.late.get(pod).copied().or(newest).filter(|_| !silent);
+            facts.mounted.insert(pod.clone(), revision.map_or(Answer::Unknown, Answer::Known));
+            if self.group_of(pod).is_some() {
+                let answer = if silent { Answer::Unknown } else { Answer::Known(self.answer(pod, member)) };
+                facts.members.insert(pod.clone(), answer);
+            }
+        }
+        for group in &self.cluster.status.brokers.group_statuses {
+            let index = u32::try_from(group.index).unwrap();
+            let silent = faults && random.one_in(15);
+            // Each has a topic that no other has.
+            let topics = if self.handed_over.contains(&index) { vec![] } else { vec![format!("of-{index}")] };
+            let drain = DrainFacts {
+                routes_are_read_only: true,
+                only_here: OnlyHere { topics, ..OnlyHere::default() },
+                remaining: self.unread.get(&index).copied().unwrap_or(0),
+                ..DrainFacts::default()
+            };
+            facts.drains.insert(index, if silent { Answer::Unknown } else { Answer::Known(drain) });
+            let missing = 5 - self.topics.get(&index).copied().unwrap_or(0).min(5);
+            facts.copies.insert(index, if silent { Answer::Unknown } else { Answer::Known(missing) });
+        }
+        facts
+    }
+
+    fn answer(&self, name: &str, member: &Member) -> MemberFacts {
+        let ready = self.pods[name].ready;
+        let setting =
+            |key: &str| member.settings.get(key).and_then(|text| text.parse::<u64>().ok()).unwrap_or(0);
+        let master = name.ends_with("-0");
+        MemberFacts {
+            master,
+            store_id: self.stores.get(&format!("data-{name}")).cloned(),
+            store: self.store_state(name),
+            ready,
+            lag_bytes: Some(if master { 0 } else { member.lag }),
+            in_sync: ready,
+            config_revision: setting("configRevision"),
+            permission: u8::try_from(setting("brokerPermission")).unwrap(),
+            ..MemberFacts::default()
+        }
+    }
+
+    /// What the API server knows.
+    fn state(&self) -> Facts {
+        let mut facts = Facts { operator: self.operator.clone(), ..self.kubernetes.facts() };
+        let class = |is_default| StorageClassFacts { can_expand: true, is_default };
+        let node = |number| {
+            let external_ip = Some(format!("198.51.100.{number}"));
+            let internal_ip = Some(format!("192.168.0.{number}"));
+            (
+                format!("node-{number}"),
+                NodeFacts { external_ip, internal_ip, zone: Some("a".to_owned()), cordoned: false },
+            )
+        };
+        facts.nodes = Answer::Known((1..=NODES).map(node).collect());
+        facts.storage_classes = Answer::Known(BTreeMap::from([
+            ("usual".to_owned(), class(true)),
+            ("fast".to_owned(), class(false)),
+        ]));
+        facts
+    }
+
+    fn keep_view(&mut self) {
+        self.views.push((self.manifest.clone(), self.state()));
+        if self.views.len() > OLDEST_VIEW {
+            self.views.remove(0);
+        }
+    }
+
+    /// Whether the manifest says so, or said so a moment ago.
+    pub fn said(&self, what: impl Fn(&ClusterSpec) -> bool) -> bool {
+        let views = self.views.iter().map(|(manifest, _)| manifest);
+        views.chain([&self.manifest]).any(|manifest| what(&manifest.cluster().spec))
+    }
+
+    /// Returns what a child was a while ago, if anyone knows.
+    pub fn earlier(&self, reference: &ObjectRef, random: &mut Random) -> Option<Value> {
+        let (_, view) = random.one_of(&self.views)?;
+        Some(view.objects.get(reference)?.json.clone())
+    }
+
+    /// What the operator's caches say: each kind as old as it likes.
+    pub fn cached(&self, random: &mut Random) -> (Validated, Facts) {
+        let (mut manifest, mut facts) = (self.manifest.clone(), self.facts(random, true));
+        let mut old = || {
+            let place = random.below(2 * self.views.len() as u64) as usize;
+            self.views.get(place)
+        };
+        if let Some((old_manifest, view)) = old() {
+            manifest = old_manifest.clone();
+            facts.cluster = view.cluster.clone();
+        }
+        if let Some((_, view)) = old() {
+            facts.objects = view.objects.clone();
+        }
+        if let Some((_, view)) = old() {
+            facts.pods = view.pods.clone();
+        }
+        if let Some((_, view)) = old() {
+            facts.claims = view.claims.clone();
+        }
+        (manifest, facts)
+    }
+
+    pub fn live_plan(&self) -> Plan {
+        planner::plan(&self.manifest, &self.facts(&mut Random(1), false), self.now)
+    }
+
+    /// Whether every pod is there and runs.
+    pub fn is_quiet(&self) -> bool {
+        let protected = self.manifest.cluster().spec.deletion.protection;
+        if self.cluster.deleting && !protected {
+            return self.is_gone() && self.pods.is_empty() && self.objects.is_empty();
+        }
+        if self.objects.values().any(|object| object.deleting) {
+            return false;
+        }
+        let sets = self.objects.iter().filter(|(reference, _)| reference.kind == Kind::StatefulSet);
+        let mut pods = sets.flat_map(|(reference, set)| {
+            let replicas = set.json["spec"]["replicas"].as_u64().unwrap();
+            (0..replicas).map(|ordinal| format!("{}-{ordinal}", reference.name))
+        });
+        pods.all(|pod| self.pods.get(&pod).is_some_and(|pod| pod.ready && !pod.terminating))
+    }
+
+    /// Whether what runs is what the manifest says.
+    pub fn is_as_wanted(&self) -> Result<(), String> {
+        let spec = &self.manifest.cluster().spec;
+        if self.is_gone() {
+            let ours = |claim: &&ClaimFacts| claim.annotations.get(CLUSTER_UID) == Some(&self.cluster.uid);
+            let left: Vec<&ClaimFacts> = self.claims.values().filter(ours).collect();
+            return match spec.deletion.policy == DeletionPolicy::Retain || left.is_empty() {
+                true => Ok(()),
+                false => Err(format!("volumes outlive their cluster: {left:?}")),
+            };
+        }
+        let groups = self.groups();
+        let plan = self.live_plan();
+        let fail = |what: String| Err(format!("{what}; waiting: {:#?}", plan.waiting));
+        if groups.len() != usize::try_from(spec.brokers.groups).unwrap() {
+            return fail(format!("groups {groups:?}, wanted {}", spec.brokers.groups));
+        }
+        for foreign in &self.foreign {
+            let object = self.objects.get(&foreign.of).filter(|object| object.uid == foreign.uid);
+            if object.is_some_and(|object| object.json.pointer(&foreign.place) != Some(&json!("theirs"))) {
+                return fail(format!("{foreign:?} has gone"));
+            }
+        }
+        let brokers = spec.brokers.groups * spec.brokers.replicas_per_group;
+        if self.pods.len() != usize::try_from(brokers + spec.name_servers.replicas).unwrap() {
+            return fail(format!("pods {:?}", self.pods.keys().collect::<Vec<_>>()));
+        }
+        for pod in self.pods.values() {
+            if !pod.image.ends_with(&format!(":{}", spec.version)) {
+                return fail(format!("{} runs {}", pod.name, pod.image));
+            }
+            let broker = self.group_of(&pod.name).is_some();
+            if broker
+                && self.members[&pod.name].settings.get("brokerPermission").map(String::as_str) != Some("6")
+            {
+                return fail(format!("{} takes no messages", pod.name));
+            }
+            let size = spec.brokers.storage.size.as_ref();
+            if broker
+                && size.is_some()
+                && self.claims.get(&format!("data-{}", pod.name)).map(|claim| &claim.requested) != size
+            {
+                return fail(format!("the volume of {} has not grown", pod.name));
+            }
+        }
+        let ready = plan.status.conditions.iter().find(|condition| condition.kind == "Ready").unwrap();
+        if ready.status != "True" {
+            return fail(format!("not ready: {ready:?}"));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,441 @@
+//! The operator: observes, plans, carries out, as `step.rs` says, and may die after any write. Safety is checked at each.
+
+use k8s_openapi::jiff::Timestamp;
+use manifest::cluster::status::ClusterStatus;
+use manifest::cluster::status::GroupState::{self, Active, Draining, Removing};
+use manifest::cluster::{Approval, DeletionPolicy, LostVolume, ReplicationMode, ScaleInPolicy};
+use planner::conditions::REASONS;
+use planner::labels::{APPROVE, REPLACE, TEMPLATE_HASH};
+use planner::object::{Kind, ObjectRef};
+use planner::step::{Action, Class, Step};
+use planner::world::{Errand, Taken};
+use serde_json::Value;
+
+use crate::model::Random;
+use crate::model::kubernetes::World;
+
+/// When restarts may begin where a schedule has a window: the first four of ten minutes.
+pub const WINDOW: &str = "*/10 * * * *";
+pub const WINDOW_MINUTES: i64 = 4;
+
+/// Reconciles once. Returns whether there was nothing to do.
+pub fn reconcile(world: &mut World, random: &mut Random, faults: bool) -> Result<bool, String> {
+    if world.is_gone() && !faults {
+        return Ok(true);
+    }
+    let (manifest, facts) = match faults {
+        true => world.cached(random),
+        false => (world.manifest.clone(), world.facts(random, false)),
+    };
+    let plan = planner::plan(&manifest, &facts, world.now);
+    if manifest.cluster().spec.paused && !facts.cluster.deleting && !plan.steps.is_empty() {
+        return Err(format!("I8: steps while paused: {:?}", plan.steps));
+    }
+    for condition in &plan.status.conditions {
+        let known = REASONS.iter().find(|(kind, _)| *kind == condition.kind);
+        let reason = condition.reason.split(':').next().unwrap();
+        if known.is_none_or(|(_, reasons)| !reasons.contains(&reason)) {
+            return Err(format!("{}: {} is not in the manual", condition.kind, condition.reason));
+        }
+    }
+    let disruptions = plan.steps.iter().filter(|step| step.class != Class::None).count();
+    if disruptions > 1 && !facts.cluster.deleting {
+        return Err(format!("more than one disruption in a plan: {:?}", plan.steps));
+    }
+    world.waiting = plan.waiting.clone();
+    let nothing = plan.steps.is_empty() && plan.waiting.iter().all(|waiting| waiting.blocked);
+    for step in plan.steps {
+        if faults && random.one_in(12) {
+            // It dies before the write, and another one takes over.
+            return Ok(false);
+        }
+        if step.looks_again() && !still_planned(world, random, faults, &step) {
+            return Ok(false);
+        }
+        if faults && random.one_in(15) {
+            return Ok(false);
+        }
+        let done = take(world, &step, &facts.cluster.resource_version)?;
+        world.log(|| {
+            format!("{} {:?} {}", if done { "did" } else { "failed" }, short(&step.action), step.reason)
+        });
+        if !done {
+            return Ok(false);
+        }
+        world.history.push(short(&step.action));
+    }
+    if nothing && !faults {
+        world.cluster.status = plan.status;
+    } else if random.one_in(3) && facts.cluster.resource_version == world.cluster.resource_version {
+        world.cluster.status = plan.status;
+        world.cluster.resource_version = world.fresh();
+    }
+    Ok(nothing)
+}
+
+/// Reconciles until nothing is left to do and every pod runs.
+pub fn settle(world: &mut World) {
+    let mut random = Random(11);
+    for _ in 0..300 {
+        world.tick(&mut random, false);
+        if reconcile(world, &mut random, false).unwrap() && world.is_quiet() {
+            return;
+        }
+    }
+    let plan = world.live_plan();
+    panic!("not settled: {:#?} {:#?}", plan.steps, plan.waiting);
+}
+
+/// Past the caches, just before.
+fn still_planned(world: &World, random: &mut Random, faults: bool, step: &Step) -> bool {
+    let plan = planner::plan(&world.manifest, &world.facts(random, faults), world.now);
+    !world.is_gone() && plan.steps.iter().any(|planned| planned.action == step.action)
+}
+
+/// Carries a step out, if its preconditions hold and it is safe. `read_at` is the version of the cluster that was planned
+/// from.
+fn take(world: &mut World, step: &Step, read_at: &str) -> Result<bool, String> {
+    if world.is_gone() || !world.holds(&step.action) {
+        return Ok(false);
+    }
+    match &step.action {
+        Action::RecordStatus(_) if read_at != world.cluster.resource_version => return Ok(false),
+        Action::PushConfig { pod, .. } if world.members[pod].starts_in > 0 => return Ok(false),
+        _ => check(world, step)?,
+    }
+    let now = world.now;
+    match world.take(&step.action, now) {
+        Taken::Done => {}
+        Taken::TooLate => return Ok(false),
+        Taken::Freed(claim) => drop(world.stores.remove(&claim)),
+        Taken::Asks(Errand::Push { pod, properties }) => world.hand_over(&pod, properties),
+        Taken::Asks(Errand::Order { order, .. }) => panic!("{order:?} in a fixed mode"),
+        Taken::Asks(Errand::HandOver { from, .. }) => drop(world.handed_over.insert(from)),
+        Taken::Asks(Errand::CopyMetadata { to, .. }) => *world.topics.entry(to).or_default() += 3,
+    }
+    Ok(true)
+}
+
+/// What no step may do, whatever the planner was shown.
+fn check(world: &mut World, step: &Step) -> Result<(), String> {
+    match &step.action {
+        Action::RemoveFinalizer => {
+            let left = world.objects.keys().any(|reference| reference.kind == Kind::StatefulSet);
+            match left || !world.pods.is_empty() {
+                true => Err(format!("the cluster goes before {:?}", world.pods.keys().collect::<Vec<_>>())),
+                false => Ok(()),
+            }
+        }
+        Action::RecordStatus(status) => check_record(world, status),
+        Action::Create(object) if object.reference.kind == Kind::StatefulSet => {
+            let group = world.group_of(&object.reference.name);
+            match group.filter(|group| world.removed.contains(group)) {
+                Some(group) => Err(format!("I9: group {group} comes again")),
+                None => check_made(world, &object.reference, &object.json),
+            }
+        }
+        Action::Apply { object, .. } if object.reference.kind == Kind::StatefulSet => {
+            check_set(world, &object.reference, &world.objects[&object.reference].json, &object.json, step)
+        }
+        Action::Apply { object, .. } if object.reference.name.ends_with("-live") => {
+            check_stores(world, &world.objects[&object.reference].json, &object.json)
+        }
+        Action::Delete { object, .. } if object.kind == Kind::StatefulSet => {
+            let start = format!("{}-", object.name);
+            let ends = world.cluster.deleting && !world.manifest.cluster().spec.deletion.protection;
+            match !ends && world.pods.keys().any(|pod| pod.starts_with(&start)) {
+                true => Err(format!("{object} is deleted with its pods")),
+                false => Ok(()),
+            }
+        }
+        Action::Evict { pod, .. } | Action::DeletePod { pod, .. } => check_restart(world, pod, step),
+        Action::PatchClaim { claim, patch, .. }
+            if world.claims[claim].unbound && !patch["spec"].is_null() =>
+        {
+            Err(format!("{claim} has no volume yet: nothing of it can change"))
+        }
+        Action::DeleteClaim { claim, .. } if !world.claims[claim].unbound => check_removal(world, claim),
+        _ => Ok(()),
+    }
+}
+
+fn check_record(world: &mut World, status: &ClusterStatus) -> Result<(), String> {
+    let state = |status: &ClusterStatus, index: i32| {
+        let group = status.brokers.group_statuses.iter().find(|group| group.index == index);
+        group.map(|group| group.state)
+    };
+    let old = world.cluster.status.clone();
+    for group in &status.brokers.group_statuses {
+        let index = u32::try_from(group.index).unwrap();
+        if world.removed.contains(&index) {
+            return Err(format!("I9: group {index} comes again"));
+        }
+        let force = world.manifest.cluster().spec.brokers.scale_in.policy == ScaleInPolicy::Force;
+        let unread = world.unread.get(&index).copied().unwrap_or(0);
+        if group.state == Removing && state(&old, group.index) == Some(Draining) && unread > 0 && !force {
+            return Err(format!("I3: group {index} goes with {unread} messages to read"));
+        }
+        let alone = state(&old, group.index) == Some(Draining) && !world.handed_over.contains(&index);
+        if group.state == Removing && alone && !force {
+            return Err(format!("I3: group {index} goes with a topic that no other one has"));
+        }
+        if group.state == Removing && state(&old, group.index) == Some(Active) {
+            return Err(format!("I3: group {index} goes without a drain"));
+        }
+    }
+    for group in &old.brokers.group_statuses {
+        if state(status, group.index).is_none() {
+            world.removed.insert(u32::try_from(group.index).unwrap());
+        }
+    }
+    Ok(())
+}
+
+fn check_set(
+    world: &World,
+    set: &ObjectRef,
+    before: &Value,
+    after: &Value,
+    step: &Step,
+) -> Result<(), String> {
+    let (from, to) = (before["spec"]["replicas"].as_u64(), after["spec"]["replicas"].as_u64());
+    if before["spec"]["volumeClaimTemplates"] != after["spec"]["volumeClaimTemplates"] {
+        return Err(format!("{set}: claim templates cannot change"));
+    }
+    if to >= from {
+        return Ok(());
+    }
+    if step.class == Class::None {
+        return Err(format!("{set} loses pods without saying so"));
+    }
+    let Some(group) = world.group_of(&set.name) else { return Ok(()) };
+    let state = world.cluster.status.brokers.group_statuses.iter().find(|known| known.index == group as i32);
+    let removing = state.is_some_and(|known| known.state == Removing);
+    match to {
+        Some(0) if removing || world.manifest.cluster().spec.stopped => Ok(()),
+        Some(0) => Err(format!("I3: {set} loses all pods")),
+        _ => others_are_ready(world, group, &format!("{}-{}", set.name, to.unwrap_or(0))),
+    }
+}
+
+/// A StatefulSet that is made for fewer pods than there are takes some away.
+fn check_made(world: &World, set: &ObjectRef, json: &Value) -> Result<(), String> {
+    let replicas = json["spec"]["replicas"].as_u64().unwrap();
+    let start = format!("{}-", set.name);
+    let ordinals = world
+        .pods
+        .values()
+        .filter(|pod| !pod.terminating)
+        .filter_map(|pod| pod.name.strip_prefix(&start)?.parse::<u64>().ok());
+    let more = ordinals.filter(|ordinal| *ordinal >= replicas).count();
+    let group = world.group_of(&set.name);
+    let known = world.cluster.status.brokers.group_statuses.iter();
+    let state =
+        known.filter(|known| u32::try_from(known.index).ok() == group).map(|known| known.state).next();
+    match more == 0 || state == Some(Removing) {
+        true => Ok(()),
+        false => Err(format!("{set} is made for {replicas} pods and takes {more} away")),
+    }
+}
+
+fn check_restart(world: &World, pod: &str, step: &Step) -> Result<(), String> {
+    let known = &world.pods[pod];
+    if matches!(step.action, Action::DeletePod { .. }) {
+        let ends = world.cluster.deleting && !world.manifest.cluster().spec.deletion.protection;
+        return match known.ready && !ends {
+            true => Err(format!("{pod} is deleted although it runs")),
+            false => Ok(()),
+        };
+    }
+    if known.ready {
+        check_rollout(world, pod)?;
+    }
+    let Some(group) = world.group_of(pod) else {
+        // A moment after a pod is ready, nodes know of it.
+        let served = |since: Timestamp| world.now.as_second() - since.as_second() >= 5;
+        let ready = |other: &&String| {
+            let facts = &world.pods[*other];
+            *other != pod && facts.ready && facts.ready_since.is_some_and(served)
+        };
+        let names: Vec<&String> = world.pods.keys().filter(|name| name.contains("-namesrv-")).collect();
+        let alone = names.len() == 1 || !known.ready;
+        return match alone || names.iter().any(ready) {
+            true => Ok(()),
+            false => Err("the last name server that clients can reach restarts".to_owned()),
+        };
+    };
+    others_are_ready(world, group, pod)?;
+    // A master that others stand in for goes only when one of them can.
+    let writable = |other: u32| {
+        let master = format!("{}-broker-{other}-0", world.cluster.name);
+        world.pods.get(&master).is_some_and(|pod| pod.ready) && is_told(world, &master, "6")
+    };
+    let others = world.groups().into_iter().filter(|other| *other != group);
+    let quiet = is_told(world, pod, "4") || is_told(world, pod, "0");
+    // So does a slave that every message waits for.
+    let brokers = &world.manifest.cluster().spec.brokers;
+    let awaited = brokers.replication.mode == ReplicationMode::Sync
+        && brokers.replicas_per_group <= brokers.replication.required_acks.unwrap_or(2);
+    if (awaited || pod.ends_with("-0")) && known.ready && step.class == Class::MemberLoss {
+        if !quiet {
+            return Err(format!("{pod} restarts while producers send to it"));
+        }
+        let groups = &world.cluster.status.brokers.group_statuses;
+        let active = groups.iter().any(|known| known.index == group as i32 && known.state == Active);
+        if active && !others.into_iter().any(writable) {
+            return Err(format!("{pod} restarts and no other group takes messages"));
+        }
+    }
+    Ok(())
+}
+
+/// Whether a broker runs with this permission.
+fn is_told(world: &World, pod: &str, permission: &str) -> bool {
+    let settings = world.members.get(pod).map(|member| &member.settings);
+    settings.and_then(|settings| settings.get("brokerPermission")).is_some_and(|told| told == permission)
+}
+
+fn others_are_ready(world: &World, group: u32, pod: &str) -> Result<(), String> {
+    let start = format!("{}-broker-{group}-", world.cluster.name);
+    let down = world.pods.values().find(|other| {
+        other.name.starts_with(&start) && other.name != pod && (!other.ready || other.terminating)
+    });
+    match down {
+        Some(down) => Err(format!("I1: {pod} goes while {} is down", down.name)),
+        None => Ok(()),
+    }
+}
+
+fn check_removal(world: &World, claim: &str) -> Result<(), String> {
+    let pod = claim.strip_prefix("data-").unwrap_or_default();
+    if world.claims[claim].lost {
+        return Ok(());
+    }
+    if world.pods.contains_key(pod) {
+        return Err(format!("I3: {claim} goes while {pod} runs"));
+    }
+    let deletion = &world.manifest.cluster().spec.deletion;
+    if world.cluster.deleting && !deletion.protection {
+        return match deletion.policy {
+            DeletionPolicy::Delete => Ok(()),
+            DeletionPolicy::Retain => Err(format!("I3: {claim} is to outlive the cluster")),
+        };
+    }
+    let group = world.group_of(pod).unwrap();
+    let removing = state_of(world, group) == Some(Removing);
+    let master = world.pods.get(&format!("{}-broker-{group}-0", world.cluster.name));
+    let copies = master.is_some_and(|master| master.ready) && !pod.ends_with("-0");
+    match removing || copies {
+        true => Ok(()),
+        false => Err(format!("I2: {claim} is the last of its messages")),
+    }
+}
+
+/// A member may begin anew only when a person gave its store up, or where the manifest lets slaves do so whose store is
+/// gone.
+fn check_stores(world: &World, before: &Value, after: &Value) -> Result<(), String> {
+    let expected = |json: &Value, file: &str| {
+        let text = json["data"][file].as_str()?;
+        text.lines().find_map(|line| line.strip_prefix("expectedStoreId=")).map(str::to_owned)
+    };
+    let replaces = world.said(|spec| spec.brokers.storage.on_lost_volume == LostVolume::Replace);
+    let given_up = world.cluster.annotations.get(REPLACE).map(String::as_str).unwrap_or_default();
+    for file in before["data"].as_object().into_iter().flatten().map(|(file, _)| file) {
+        let Some(pod) = file.strip_suffix(".properties").filter(|_| after["data"].get(file).is_some()) else {
+            continue;
+        };
+        let (old, new) = (expected(before, file), expected(after, file));
+        let Some(old) = old.filter(|old| new.as_ref() != Some(old)) else { continue };
+        let by_name = given_up.split(',').any(|entry| entry == format!("{pod}={old}"));
+        let is_gone = world.stores.get(&format!("data-{pod}")) != Some(&old);
+        let by_manifest = replaces && is_gone && !pod.ends_with("-0");
+        if !by_name && !by_manifest {
+            return Err(format!("I2: {pod} is not held to store {old} any more, but to {new:?}"));
+        }
+    }
+    Ok(())
+}
+
+fn state_of(world: &World, group: u32) -> Option<GroupState> {
+    let groups = &world.cluster.status.brokers.group_statuses;
+    let known = groups.iter().find(|known| u32::try_from(known.index) == Ok(group));
+    known.map(|known| known.state)
+}
+
+/// How a person wants restarts: masters with an approval, the first one within a window, not in too many groups at once.
+fn check_rollout(world: &World, pod: &str) -> Result<(), String> {
+    let rollout = &world.manifest.cluster().spec.brokers.rollout;
+    let members_of = |set: &str| {
+        let start = format!("{set}-");
+        world.pods.values().filter(move |pod| pod.name.starts_with(&start))
+    };
+    let set = pod.rsplit_once('-').unwrap().0;
+    let is_master = world.group_of(pod).is_some() && pod.ends_with("-0");
+    if rollout.approval == Approval::Supervised && is_master {
+        let wanted = world.live_plan().status.rollout.map(|rollout| rollout.id);
+        if world.cluster.annotations.get(APPROVE) != wanted.as_ref() {
+            return Err(format!("{pod} restarts without approval"));
+        }
+    }
+    let is_closed = rollout
+        .window
+        .first()
+        .is_some_and(|window| window.schedule == WINDOW && world.now.as_second() / 60 % 10 >= WINDOW_MINUTES);
+    let template = &world.objects[&ObjectRef::new(Kind::StatefulSet, set)].json["spec"]["template"];
+    let hash = template["metadata"]["annotations"][TEMPLATE_HASH].as_str();
+    let begun = members_of(set).any(|pod| {
+        let is_new = pod.annotations.get(TEMPLATE_HASH).map(String::as_str) == hash;
+        is_new || !pod.ready || is_told(world, &pod.name, "4") || is_told(world, &pod.name, "0")
+    });
+    if is_closed && !begun {
+        return Err(format!("{set} begins to restart outside of its window"));
+    }
+    let Some(group) = world.group_of(pod) else { return Ok(()) };
+    let is_disturbed = |other: &u32| {
+        let set = format!("{}-broker-{other}", world.cluster.name);
+        let json = &world.objects[&ObjectRef::new(Kind::StatefulSet, &set)].json;
+        let ready = members_of(&set).filter(|pod| pod.ready && !pod.terminating).count() as u64;
+        *other != group
+            && matches!(state_of(world, *other), Some(Active | Draining))
+            && Some(ready) < json["spec"]["replicas"].as_u64()
+    };
+    let others = world.groups().iter().filter(|other| is_disturbed(other)).count();
+    match others < rollout.max_groups_in_parallel as usize {
+        true => Ok(()),
+        false => Err(format!("{pod} restarts while members of {others} other groups are away")),
+    }
+}
+
+fn short(action: &Action) -> String {
+    match action {
+        Action::Create(object) | Action::CreateSecret { object, .. } => {
+            format!("Create {}", object.reference)
+        }
+        Action::Apply { object, .. } => {
+            format!("Apply {} {}", object.reference, object.json["spec"]["replicas"])
+        }
+        Action::RecordStatus(status) => {
+            let groups = status.brokers.group_statuses.iter();
+            format!(
+                "Record {:?}",
+                groups.map(|group| format!("{}:{}", group.index, group.state)).collect::<Vec<_>>()
+            )
+        }
+        Action::PushConfig { pod, revision, properties } => {
+            format!("Push {pod} {revision} permission {:?}", properties.get("brokerPermission"))
+        }
+        Action::Delete { object, .. } => format!("Delete {object}"),
+        Action::OrphanStatefulSet { name, .. } => format!("Orphan {name}"),
+        Action::Evict { pod, .. } => format!("Evict {pod}"),
+        Action::DeletePod { pod, .. } => format!("DeletePod {pod}"),
+        Action::PatchPod { pod, .. } => format!("PatchPod {pod}"),
+        Action::PatchClaim { claim, patch, .. } => format!("PatchClaim {claim} {patch}"),
+        Action::DeleteClaim { claim, .. } => format!("DeleteClaim {claim}"),
+        Action::CopyMetadata { from, to } => format!("CopyMetadata {from:?} {to}"),
+        Action::Order { order, .. } => format!("{order:?}"),
+        Action::HandOver { from, .. } => format!("HandOver {from}"),
+        Action::Issue(issue) => format!("Issue {}", issue.object.reference),
+        Action::AddFinalizer => "AddFinalizer".to_owned(),
+        Action::RemoveFinalizer => "RemoveFinalizer".to_owned(),
+    }
+}

@@ -1,0 +1,152 @@
+//! Users and rights, as brokers report them.
+
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::signature::{Key, Secret};
+use proxy::v2::*;
+use serde_json::json;
+
+use crate::grpc::world::*;
+
+const INNER: (&str, &str) =
+    ("innerClientAuthenticationCredentials", r#"{"accessKey":"inner","secretKey":"the-secret-of-a-test"}"#);
+
+async fn start(mode: &str, rights: &[(&str, &str)]) -> World {
+    let mut w = World::start(&[("aclMode", mode), INNER, ("metadataRefreshMillis", "50")]).await;
+    w.state(RequestCode::GET_USER, json!({"username": "app", "password": "right"}));
+    grant(&w, rights);
+    sign(&mut w, "app", "right");
+    w
+}
+
+fn grant(w: &World, rights: &[(&str, &str)]) {
+    let entries: Vec<_> = rights
+        .iter()
+        .map(|(resource, action)| json!({"resource": resource, "actions": [action], "decision": "Allow"}))
+        .collect();
+    w.state(RequestCode::GET_ACL, json!({"subject": "User:app", "policies": [{"entries": entries}]}));
+}
+
+fn sign(w: &mut World, user: &str, password: &str) {
+    let date = "20260101T000000Z";
+    let mac =
+        Key::new(&Secret::new(password)).mac(date.as_bytes()).map(|byte| format!("{byte:02X}")).concat();
+    let authorization =
+        format!("MQv2-HMAC-SHA1 Credential={user}, SignedHeaders=x-mq-date-time, Signature={mac}");
+    w.channel.metadata.insert("authorization", authorization.parse().unwrap());
+    w.channel.metadata.insert("x-mq-date-time", date.parse().unwrap());
+}
+
+async fn route(w: &World) -> Code {
+    w.code("QueryRoute", QueryRouteRequest { topic: name("T"), endpoints: None }).await.unwrap()
+}
+
+#[tokio::test]
+async fn only_the_right_password_gets_in_and_brokers_see_the_inner_user() {
+    let mut w = start("enforce", &[("Topic:T", "Pub")]).await;
+    let (sent, asked) = (w.send(|_| ()), w.one.expect(SEND).await);
+    assert_eq!(asked.fields(["AccessKey"]), ["inner"]);
+    asked.succeed(STORED, b"");
+    assert_eq!(sent.await.unwrap(), Code::Ok);
+    sign(&mut w, "app", "wrong");
+    assert_eq!(route(&w).await, Code::Unauthorized);
+    w.channel.metadata.remove("authorization");
+    assert_eq!(route(&w).await, Code::Unauthorized);
+}
+
+#[tokio::test]
+async fn every_rpc_needs_its_rights() {
+    for only in [("Topic:T", "Sub"), ("Group:G", "Sub")] {
+        let mut w = start("enforce", &[only]).await;
+        let (topic, group) = (|| name("T"), || name("G"));
+        let calls = [
+            w.send(|_| ()),
+            w.ack("handle"),
+            w.code("QueryRoute", QueryRouteRequest { topic: name("Other"), endpoints: None }),
+            w.code(
+                "QueryAssignment",
+                QueryAssignmentRequest { topic: topic(), group: group(), endpoints: None },
+            ),
+            w.code("EndTransaction", EndTransactionRequest { topic: topic(), ..Default::default() }),
+            w.code("RecallMessage", RecallMessageRequest { topic: topic(), ..Default::default() }),
+            w.code(
+                "ChangeInvisibleDuration",
+                ChangeInvisibleDurationRequest { topic: topic(), group: group(), ..Default::default() },
+            ),
+            w.code(
+                "ForwardMessageToDeadLetterQueue",
+                ForwardMessageToDeadLetterQueueRequest {
+                    topic: topic(),
+                    group: group(),
+                    ..Default::default()
+                },
+            ),
+            w.code(
+                "SyncLiteSubscription",
+                SyncLiteSubscriptionRequest { topic: topic(), group: group(), ..Default::default() },
+            ),
+        ];
+        assert_eq!(futures::future::try_join_all(calls).await.unwrap(), [Code::Unauthorized; 9]);
+        assert_eq!(w.receive(simple()).await.unwrap().0, Code::Unauthorized);
+        for settings in [producer(), consumer()] {
+            assert!(w.introduce(settings).await.err().unwrap().to_string().contains("no permission"));
+        }
+        w.one.assert_quiet();
+    }
+}
+
+#[tokio::test]
+async fn a_revoked_right_ends_the_telemetry_stream_and_a_deleted_user_all_calls() {
+    let w = start("enforce", &[("Topic:T", "Pub")]).await;
+    let (_open, mut commands) = w.introduce(producer()).await.unwrap();
+    grant(&w, &[("Topic:T", "Sub")]);
+    assert!(
+        soon(commands.next::<TelemetryCommand>()).await.unwrap_err().to_string().contains("no permission")
+    );
+    assert_eq!(route(&w).await, Code::Ok);
+    w.facts.lock().insert(RequestCode::GET_USER, (ResponseCode::SUCCESS, String::new()));
+    until(async || route(&w).await == Code::Unauthorized).await;
+}
+
+#[tokio::test]
+async fn a_client_id_belongs_to_its_user() {
+    let mut w = start("enforce", &[("Topic:T", "Pub")]).await;
+    let _stream = w.introduce(producer()).await.unwrap();
+    w.state(RequestCode::GET_USER, json!({"username": "other", "password": "right"}));
+    sign(&mut w, "other", "right");
+    assert!(w.introduce(producer()).await.err().unwrap().to_string().contains("belongs to another user"));
+    assert_eq!(w.code("NotifyClientTermination", ()).await.unwrap(), Code::UnrecognizedClientType);
+}
+
+#[tokio::test]
+async fn report_mode_counts_and_serves() {
+    let w = start("report", &[("Topic:Other", "Pub")]).await;
+    assert_eq!(route(&w).await, Code::Ok);
+    w.until_shown("/metrics", "gantry_refused_requests_total{reason=\"no_right\"} 1").await;
+}
+
+#[tokio::test]
+async fn brokers_judge_the_end_of_a_transaction_by_the_clients_rights() {
+    let mut w = start("enforce", &[("Topic:T", "Pub")]).await;
+    let mut end =
+        EndTransactionRequest { topic: name("T"), transaction_id: "a 5 900 ID".into(), ..Default::default() };
+    end.set_resolution(TransactionResolution::Rollback);
+    let (ended, asked) = (w.code("EndTransaction", end), w.one.expect(RequestCode::END_TRANSACTION).await);
+    assert_eq!(asked.fields(["onBehalfOf"]), ["app@127.0.0.1"]);
+    asked.refuse(ResponseCode::NO_PERMISSION);
+    assert_eq!(ended.await.unwrap(), Code::Forbidden);
+}
+
+#[tokio::test]
+async fn new_settings_on_an_old_stream_are_judged_by_the_current_rights() {
+    let w = start("enforce", &[("Topic:T", "Pub")]).await;
+    let (requests, mut commands) =
+        w.introduce(settings::PubSub::Publishing(Publishing::default())).await.unwrap();
+    grant(&w, &[("Topic:Other", "Pub")]);
+    until(async || route(&w).await == Code::Unauthorized).await;
+    let settings = Settings { pub_sub: Some(producer()), ..Default::default() };
+    let command = Some(telemetry_command::Command::Settings(settings));
+    requests.send(TelemetryCommand { status: None, command }).await.unwrap();
+    assert!(
+        soon(commands.next::<TelemetryCommand>()).await.unwrap_err().to_string().contains("no permission")
+    );
+}

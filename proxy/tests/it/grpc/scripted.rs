@@ -1,0 +1,121 @@
+//! A server that answers questions about the cluster by itself, and hands all other requests to the test.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::frame::{self, CommandHead, Decoded, OwnedFrame};
+use protocol::header::Serialization;
+use protocol::requests::Fields;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+
+use crate::grpc::world::soon;
+
+/// The standing answer to each kind of request.
+pub type Facts = Arc<Mutex<BTreeMap<RequestCode, (ResponseCode, String)>>>;
+
+pub struct Scripted {
+    pub addr: String,
+    requests: UnboundedReceiver<Asked>,
+}
+
+pub struct Asked {
+    frame: OwnedFrame,
+    /// `None` closes the connection.
+    out: UnboundedSender<Option<Vec<u8>>>,
+}
+
+impl Scripted {
+    pub async fn start(facts: Facts) -> Scripted {
+        let (listener, (asked, requests)) =
+            (TcpListener::bind("127.0.0.1:0").await.unwrap(), unbounded_channel());
+        let addr = listener.local_addr().unwrap().to_string();
+        tokio::spawn(async move {
+            while let Ok((socket, _)) = listener.accept().await {
+                tokio::spawn(serve(socket, facts.clone(), asked.clone()));
+            }
+        });
+        Scripted { addr, requests }
+    }
+
+    pub async fn next(&mut self) -> Asked {
+        soon(self.requests.recv()).await.unwrap()
+    }
+
+    /// Returns the next request, which must be of this kind.
+    pub async fn expect(&mut self, code: RequestCode) -> Asked {
+        let asked = self.next().await;
+        assert_eq!(asked.code(), code);
+        asked
+    }
+
+    pub fn assert_quiet(&mut self) {
+        assert_eq!(self.requests.try_recv().ok().map(|asked| asked.code()), None);
+    }
+}
+
+async fn serve(mut socket: TcpStream, facts: Facts, test: UnboundedSender<Asked>) -> Option<()> {
+    let (mut input, (out, mut written)) = (Vec::new(), unbounded_channel::<Option<Vec<u8>>>());
+    loop {
+        tokio::select! {
+            read = socket.read_buf(&mut input) => (read.ok()? > 0).then_some(())?,
+            bytes = written.recv() => socket.write_all(&bytes??).await.ok()?,
+        }
+        while let Decoded::Frame(view, used) = frame::decode(&input) {
+            assert!(
+                view.header.code <= 32_767 || view.header.serialization == Serialization::Json,
+                "Java cannot read it"
+            );
+            let asked = Asked { frame: OwnedFrame::of(&view), out: out.clone() };
+            match facts.lock().get(&asked.code()) {
+                Some((code, body)) => asked.answer(*code, &[], body.as_bytes()),
+                None => test.send(asked).ok()?,
+            }
+            input.drain(..used);
+        }
+    }
+}
+
+impl Asked {
+    pub fn code(&self) -> RequestCode {
+        RequestCode(self.frame.view().header.code)
+    }
+
+    pub fn fields<const N: usize>(&self, names: [&str; N]) -> [String; N] {
+        names.map(|name| self.frame.view().header.ext.get(name).unwrap_or_default().into_owned())
+    }
+
+    pub fn body(&self) -> String {
+        String::from_utf8_lossy(self.frame.view().body).into_owned()
+    }
+
+    pub fn succeed(&self, fields: &[(&str, &str)], body: &[u8]) {
+        self.answer(ResponseCode::SUCCESS, fields, body);
+    }
+
+    pub fn refuse(&self, code: ResponseCode) {
+        self.answer(code, &[], &[]);
+    }
+
+    pub fn hang_up(&self) {
+        self.out.send(None).unwrap();
+    }
+
+    /// Sends a one-way request on the same connection.
+    pub fn tell(&self, code: RequestCode, fields: &[(&str, &str)], body: &[u8]) {
+        self.write(&CommandHead::request(Serialization::Json, code.0, 0).oneway(), fields, body);
+    }
+
+    fn answer(&self, code: ResponseCode, fields: &[(&str, &str)], body: &[u8]) {
+        self.write(&CommandHead::answer(&self.frame.view().header, code.0, None), fields, body);
+    }
+
+    fn write(&self, head: &CommandHead<'_>, fields: &[(&str, &str)], body: &[u8]) {
+        let mut bytes = Vec::new();
+        frame::encode(&mut bytes, head, &Fields(fields), body);
+        let _ = self.out.send(Some(bytes));
+    }
+}

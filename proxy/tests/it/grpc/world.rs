@@ -1,0 +1,248 @@
+//! A proxy, a name server and two brokers, with topic T and group G. Calls run in tasks while the test plays the brokers.
+
+use std::time::Duration;
+
+use daemon::signals::Shutdown;
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::message::{self, NewRecord};
+use proxy::grpc::client::{Channel, Requests, Responses};
+use proxy::time::{duration, now_ms};
+use proxy::v2::receive_message_response::Content;
+use proxy::v2::telemetry_command::Command;
+use proxy::v2::*;
+use proxy::{Config, Listeners, RunError};
+use serde_json::{Map, Value, json};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinHandle;
+
+use crate::grpc::scripted::{Asked, Facts, Scripted};
+
+pub const SEND: RequestCode = RequestCode::SEND_MESSAGE_V2;
+pub const POP: RequestCode = RequestCode::POP_MESSAGE;
+pub const ACK: RequestCode = RequestCode::ACK_MESSAGE;
+pub const CHANGE: RequestCode = RequestCode::CHANGE_MESSAGE_INVISIBLETIME;
+pub const STORED: &[(&str, &str)] =
+    &[("msgId", "7F00000100002A9F0000000000000384"), ("queueId", "0"), ("queueOffset", "5")];
+
+pub struct World {
+    /// The master of group a at first.
+    pub one: Scripted,
+    pub two: Scripted,
+    pub facts: Facts,
+    pub addr: String,
+    pub channel: Channel,
+    pub shutdown: Shutdown,
+    pub running: JoinHandle<Result<(), RunError>>,
+    http: String,
+}
+
+/// What all unary responses have in common.
+#[derive(prost::Message)]
+struct AnyResponse {
+    #[prost(message, tag = "1")]
+    status: Option<Status>,
+}
+
+impl World {
+    pub async fn start(settings: &[(&str, &str)]) -> World {
+        let facts = Facts::default();
+        let server = || Scripted::start(facts.clone());
+        let (names, one, two) = tokio::join!(server(), server(), server());
+        let always =
+            [("namesrvAddr", &*names.addr), ("grpcClientConsumerMaxLongPollingTimeoutMillis", "60000")];
+        let pairs: Vec<_> =
+            always.iter().chain(settings).map(|(key, value)| (key.to_string(), value.to_string())).collect();
+        let config = Config::from_properties(&pairs).unwrap();
+        assert_eq!(config.unknown, []);
+        let (grpc, health) =
+            tokio::try_join!(TcpListener::bind("127.0.0.1:0"), TcpListener::bind("127.0.0.1:0")).unwrap();
+        let [addr, http] = [&grpc, &health].map(|socket| socket.local_addr().unwrap().to_string());
+        let (channel, shutdown) = (connect(&addr).await, Shutdown::new());
+        let running =
+            tokio::spawn(proxy::run(config, Listeners { grpc, http: Some(health) }, shutdown.clone()));
+        let world = World { one, two, facts, addr, channel, shutdown, running, http };
+        world.list(&[("a", &world.one)]);
+        world.state(RequestCode::GET_TOPIC_CONFIG, json!({"attributes": {"message.type": "MIXED"}}));
+        world.state(RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, json!({"retryMaxTimes": 2}));
+        world.state(RequestCode::PROXIED_CLIENTS, json!({}));
+        world.until_shown("/readyz", " 200 ").await;
+        world
+    }
+
+    pub fn state(&self, code: RequestCode, body: Value) {
+        self.facts.lock().insert(code, (ResponseCode::SUCCESS, body.to_string()));
+    }
+
+    pub fn always_refuse(&self, code: RequestCode, with: ResponseCode) {
+        self.facts.lock().insert(code, (with, String::new()));
+    }
+
+    /// Has the name server list these masters, each with one queue.
+    pub fn list(&self, masters: &[(&str, &Scripted)]) {
+        let group = |(name, master): &(&str, &Scripted)| {
+            (name.to_string(), json!({"brokerName": name, "brokerAddrs": {"0": master.addr}}))
+        };
+        let groups: Map<_, _> = masters.iter().map(group).collect();
+        let queues: Vec<_> = groups
+            .keys()
+            .map(|name| json!({"brokerName": name, "perm": 6, "readQueueNums": 1, "writeQueueNums": 1}))
+            .collect();
+        self.state(RequestCode::GET_BROKER_CLUSTER_INFO, json!({"brokerAddrTable": groups}));
+        self.state(
+            RequestCode::GET_ROUTEINFO_BY_TOPIC,
+            json!({"brokerDatas": Vec::from_iter(groups.values()), "queueDatas": queues}),
+        );
+    }
+
+    pub fn call<R: prost::Message + Default + 'static>(
+        &self,
+        rpc: &'static str,
+        request: impl prost::Message + 'static,
+    ) -> JoinHandle<R> {
+        let channel = self.channel.clone();
+        tokio::spawn(async move { soon(channel.call(rpc, request)).await.unwrap() })
+    }
+
+    pub fn code(&self, rpc: &'static str, request: impl prost::Message + 'static) -> JoinHandle<Code> {
+        let response = self.call::<AnyResponse>(rpc, request);
+        tokio::spawn(async move { response.await.unwrap().status.unwrap().code() })
+    }
+
+    pub fn send(&self, change: fn(&mut SystemProperties)) -> JoinHandle<Code> {
+        self.code("SendMessage", SendMessageRequest { messages: vec![message(change)] })
+    }
+
+    pub fn ack(&self, handle: &str) -> JoinHandle<Code> {
+        let entries = vec![AckMessageEntry { receipt_handle: handle.into(), ..Default::default() }];
+        self.code("AckMessage", AckMessageRequest { topic: name("T"), group: name("G"), entries })
+    }
+
+    /// Returns the status and the receipt handles.
+    pub fn receive(&self, request: ReceiveMessageRequest) -> JoinHandle<(Code, Vec<String>)> {
+        let channel = self.channel.clone();
+        tokio::spawn(async move {
+            let mut seen = (Code::Unspecified, Vec::new());
+            for part in soon(channel.start("ReceiveMessage", request))
+                .await
+                .unwrap()
+                .all::<ReceiveMessageResponse>()
+                .await
+                .unwrap()
+            {
+                match part.content.unwrap() {
+                    Content::Status(status) => seen.0 = status.code(),
+                    Content::Message(message) => {
+                        seen.1.extend(message.system_properties.unwrap().receipt_handle)
+                    }
+                    Content::DeliveryTimestamp(_) => {}
+                }
+            }
+            seen
+        })
+    }
+
+    /// Opens a telemetry stream and waits for the answer to the settings.
+    pub async fn introduce(&self, pub_sub: settings::PubSub) -> std::io::Result<(Requests, Responses)> {
+        let command = Some(Command::Settings(Settings { pub_sub: Some(pub_sub), ..Default::default() }));
+        let (requests, mut responses) =
+            self.channel.open("Telemetry", TelemetryCommand { status: None, command }).await?;
+        soon(responses.next::<TelemetryCommand>()).await?.unwrap();
+        Ok((requests, responses))
+    }
+
+    /// Returns once the proxy has read all that was sent before.
+    pub async fn sync(&self) {
+        for _ in 0..2 {
+            self.code("Heartbeat", HeartbeatRequest::default()).await.unwrap();
+        }
+    }
+
+    pub async fn until_metric(&self, name: &str, value: usize) {
+        self.until_shown("/metrics", &format!("\ngantry_proxy_{name} {value}.0\n")).await;
+    }
+
+    pub async fn until_shown(&self, path: &str, text: &str) {
+        until(async || {
+            let (mut socket, mut page) = (TcpStream::connect(&self.http).await.unwrap(), String::new());
+            socket.write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes()).await.unwrap();
+            socket.read_to_string(&mut page).await.is_ok() && page.contains(text)
+        })
+        .await;
+    }
+}
+
+pub async fn connect(addr: &str) -> Channel {
+    let mut channel = Channel::connect(addr, "client").await.unwrap();
+    channel.timeout = Duration::from_secs(70);
+    channel
+}
+
+/// Shorter than any call's deadline, so that nothing passes by waiting for that.
+pub async fn soon<T>(work: impl Future<Output = T>) -> T {
+    tokio::time::timeout(Duration::from_secs(45), work).await.expect("it happens in time")
+}
+
+pub async fn until(mut holds: impl AsyncFnMut() -> bool) {
+    soon(async {
+        while !holds().await {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    })
+    .await;
+}
+
+pub fn name(name: &str) -> Option<Resource> {
+    Some(Resource { name: name.into(), ..Default::default() })
+}
+
+pub fn producer() -> settings::PubSub {
+    settings::PubSub::Publishing(Publishing { topics: Vec::from_iter(name("T")), ..Default::default() })
+}
+
+pub fn consumer() -> settings::PubSub {
+    let subscriptions = vec![SubscriptionEntry { topic: name("T"), expression: None }];
+    settings::PubSub::Subscription(Subscription { group: name("G"), subscriptions, ..Default::default() })
+}
+
+pub fn message(change: fn(&mut SystemProperties)) -> Message {
+    let mut system = SystemProperties { message_id: "ID".into(), ..Default::default() };
+    change(&mut system);
+    Message { topic: name("T"), system_properties: Some(system), body: "body".into(), ..Default::default() }
+}
+
+pub fn simple() -> ReceiveMessageRequest {
+    let message_queue = Some(MessageQueue { topic: name("T"), ..Default::default() });
+    ReceiveMessageRequest {
+        group: name("G"),
+        message_queue,
+        invisible_duration: Some(duration(600_000)),
+        ..Default::default()
+    }
+}
+
+pub fn push() -> ReceiveMessageRequest {
+    ReceiveMessageRequest { auto_renew: true, ..simple() }
+}
+
+pub fn record() -> NewRecord<'static> {
+    NewRecord { properties: "UNIQ_KEY\u{1}ID\u{2}PGROUP\u{1}T", ..NewRecord::of("T", 0, b"body") }
+}
+
+/// Returns a record at offset 5 of its queue and 900 of the log.
+pub fn stored(record: NewRecord<'_>) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    record.encode(&mut bytes);
+    message::assign(&mut bytes, 5, 900, 0);
+    bytes
+}
+
+/// Answers a pop or a change, and returns the broker's handle.
+pub fn hand_out(asked: &Asked, body: &[u8]) -> String {
+    let now = now_ms().to_string();
+    asked.succeed(
+        &[("popTime", &now), ("invisibleTime", "600000"), ("reviveQid", "1"), ("restNum", "0")],
+        body,
+    );
+    format!("5 {now} 600000 1 0 a 0 5")
+}

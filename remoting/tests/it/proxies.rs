@@ -1,0 +1,53 @@
+//! Clients that come by way of a load balancer which says who they are.
+
+use remoting::Limits;
+
+use crate::support::*;
+
+const LINE: &[u8] = b"PROXY TCP4 203.0.113.7 10.0.0.2 4711 10911\r\n";
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_client_behind_a_load_balancer_is_served_under_its_own_address() {
+    let server = Server::start(Limits::default()).await;
+    let binary = [
+        b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0c".as_slice(),
+        &[203, 0, 113, 7, 10, 0, 0, 2, 0x12, 0x67, 0x2a, 0x9f],
+    ]
+    .concat();
+    for header in [LINE, &binary] {
+        // In one piece with the first frame, and byte by byte.
+        let mut wire = server.connect().await;
+        wire.write(&[header, &request(ECHO, 1, b"hello")].concat()).await;
+        assert_eq!(wire.answer().await, Some((1, b"hello".to_vec())));
+        assert_eq!(*server.seen.peers.lock().last().unwrap(), "203.0.113.7:4711".parse().unwrap());
+        let mut wire = server.connect().await;
+        for byte in header {
+            wire.write(&[*byte]).await;
+        }
+        wire.echo(2).await;
+        assert_eq!(*server.seen.peers.lock().last().unwrap(), "203.0.113.7:4711".parse().unwrap());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nobody_else_speaks_for_others() {
+    let limits = Limits { proxy_protocol_from: "192.0.2.0/24".parse().unwrap(), ..Limits::default() };
+    let server = Server::start(limits).await;
+    let mut wire = server.connect().await;
+    wire.write(&[LINE, &request(ECHO, 1, b"hello")].concat()).await;
+    assert_eq!(wire.answer().await, None);
+    assert_eq!(server.seen.frames.load(std::sync::atomic::Ordering::SeqCst), 0);
+    server.connect().await.echo(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_header_counts_only_as_the_first_thing_of_a_connection() {
+    let server = Server::start(Limits::default()).await;
+    for begin in [LINE, &oneway(ECHO, 1)] {
+        let mut wire = server.connect().await;
+        wire.write(begin).await;
+        wire.echo(2).await;
+        wire.write(LINE).await;
+        assert_eq!(wire.answer().await, None);
+    }
+}

@@ -1,0 +1,62 @@
+//! Reading a backlog whose queues lie between each other in the log: one read serves all, and is never out of date.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use store::disk::faulty::{Fault, FaultyDisk};
+use store::disk::memory::MemoryDisk;
+use store::{Store, StoreConfig};
+
+use crate::harness::{append, numbered, numbers};
+
+const QUEUES: u64 = 4;
+
+/// Segments are no multiple of a block, and records cross the ends of blocks.
+fn open(disk: &FaultyDisk) -> Arc<Store> {
+    let config = StoreConfig { segment_bytes: 100_000, cache_bytes: 1 << 20, ..StoreConfig::new("/s") };
+    Store::open(config, Arc::new(disk.clone())).unwrap()
+}
+
+fn fill(store: &Store, numbers: Range<u64>) {
+    numbers.for_each(|n| _ = append(store, "T", (n % QUEUES) as u32, &numbered(n, 300), 1).unwrap());
+}
+
+fn push_out_of_the_tail_cache(store: &Store) {
+    (0..50).for_each(|_| _ = append(store, "Other", 0, &[b'x'; 50_000], 1).unwrap());
+}
+
+fn of_queue(queue: u64, numbers: Range<u64>) -> Vec<u64> {
+    numbers.filter(|n| n % QUEUES == queue).collect()
+}
+
+fn backlog() -> (FaultyDisk, Arc<Store>) {
+    let disk = FaultyDisk::new(Arc::new(MemoryDisk::new(1 << 30)));
+    let store = open(&disk);
+    fill(&store, 0..200);
+    push_out_of_the_tail_cache(&store);
+    assert_eq!(numbers(&store, "T", 0), of_queue(0, 0..200));
+    (disk, store)
+}
+
+#[test]
+fn what_was_read_for_one_queue_serves_its_neighbour_without_the_disk() {
+    let (disk, store) = backlog();
+    let (mut entries, mut records) = (Vec::new(), Vec::new());
+    store.queue("T", 1).unwrap().entries(0, 40, true, &mut entries).unwrap();
+    disk.begin(Fault::FailedRead);
+    store.read_entries(&entries, false, &mut records).unwrap();
+    assert_eq!(records.len(), entries.iter().map(|entry| entry.size as usize).sum::<usize>());
+}
+
+#[test]
+fn records_that_took_the_place_of_others_are_read_anew() {
+    let give_up: [fn(&Store); 2] = [|store| _ = store.cut(0).unwrap(), |store| store.start_over(0).unwrap()];
+    for give_up in give_up {
+        let (_, store) = backlog();
+        give_up(&store);
+        fill(&store, 1000..1600);
+        push_out_of_the_tail_cache(&store);
+        (0..QUEUES)
+            .for_each(|queue| assert_eq!(numbers(&store, "T", queue as u32), of_queue(queue, 1000..1600)));
+    }
+}

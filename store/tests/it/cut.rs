@@ -1,0 +1,481 @@
+//! A log that is cut back: it is the one that never had the rest, also after a crash on the way.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+
+use store::disk::faulty::{Fault, FaultyDisk};
+use store::disk::memory::MemoryDisk;
+use store::disk::real::RealDisk;
+use store::disk::{Create, Disk, read_all};
+use store::retention::RetentionPolicy;
+use store::{Batch, CutError, ReadError, Store, StoreConfig};
+
+use crate::harness::{Chance, append, assert_same, copy_of, fill, numbered, numbers, push};
+use crate::harness;
+
+const SEGMENT: u64 = 8192;
+/// Messages of [`full`].
+const ALL: u64 = 120;
+
+fn config() -> StoreConfig {
+    StoreConfig { segment_bytes: SEGMENT, max_record_bytes: 4096, ..StoreConfig::new("/s") }
+}
+
+fn open(disk: &(impl Disk + Clone + 'static)) -> Arc<Store> {
+    Store::open(config(), Arc::new(disk.clone())).unwrap()
+}
+
+fn disks() -> (MemoryDisk, FaultyDisk) {
+    let memory = MemoryDisk::new(1 << 26);
+    (memory.clone(), FaultyDisk::new(Arc::new(memory)))
+}
+
+fn empty() -> (MemoryDisk, Arc<Store>) {
+    let disk = MemoryDisk::new(1 << 26);
+    let store = open(&disk);
+    (disk, store)
+}
+
+/// Fills sealed segments, complete ones that are not sealed yet, and a part of one; each message has a queue of two.
+fn full(store: &Store, messages: u64) {
+    for n in 0..messages {
+        append(store, "T", n as u32 % 2, &numbered(n, 308), 1000 + n as i64).unwrap();
+        if n == 70 {
+            store.look_after_space(0);
+        }
+    }
+}
+
+/// Where the log ends that [`full`] makes.
+fn end_of(messages: u64) -> u64 {
+    let (_, store) = empty();
+    full(&store, messages);
+    store.written()
+}
+
+fn all_numbers(store: &Store) -> Vec<u64> {
+    let mut all = [numbers(store, "T", 0), numbers(store, "T", 1)].concat();
+    all.sort_unstable();
+    all
+}
+
+#[test]
+fn a_log_that_is_cut_is_the_one_that_never_had_the_rest() {
+    for kept in (0..ALL).step_by(7).chain([1, 17, 18, 19, 20, ALL - 1]) {
+        let (disk, store) = empty();
+        let (other_disk, other) = empty();
+        full(&store, ALL);
+        full(&other, kept);
+        store.flush_now();
+        let moved = store.cut(other.written()).unwrap();
+        assert_eq!(moved.len(), if kept == ALL - 1 { 1 } else { 2 }, "who waits there has to hear so");
+        let check = |store: &Store, other: &Store| {
+            assert_same((other, &other_disk), (store, &disk));
+            assert_eq!(store.last_store_time(), other.last_store_time());
+            assert_eq!(store.last_record().unwrap(), other.last_record().unwrap());
+            let late = |store: &Store| store.offset_at_or_after(&store.queue("T", 0).unwrap(), i64::MAX);
+            assert!(kept == 0 || late(store).unwrap() == late(other).unwrap());
+            let gone = store.find_by_key("T", &format!("{:08}", ALL - 1), 0..=i64::MAX, 9).unwrap();
+            assert!(gone.is_empty(), "{kept}: a key of what was cut");
+        };
+        check(&store, &other);
+        assert!(store.flushed_offset() <= store.written());
+        drop(store);
+        let store = open(&disk);
+        check(&store, &other);
+        for store in [&store, &other] {
+            fill(store, 1000..1060);
+        }
+        check(&store, &other);
+        store.close();
+        drop(store);
+        check(&open(&disk), &other);
+    }
+}
+
+#[test]
+fn what_is_appended_after_a_cut_goes_on_without_a_restart() {
+    for kept in [10, 40, ALL - 5] {
+        let (disk, store) = empty();
+        let (other_disk, other) = empty();
+        full(&store, ALL);
+        full(&other, kept);
+        // Prepared before, it gets its place after.
+        let mut batch = Batch::default();
+        push(&store, &mut batch, "T", 0, "00005000", &numbered(5000, 100));
+        let old_end = store.written();
+        store.cut(other.written()).unwrap();
+        let end = store.append(&mut batch, 9000).unwrap();
+        append(&other, "T", 0, &numbered(5000, 100), 9000).unwrap();
+        assert!(end < old_end && batch.stored(0).is_some());
+        for store in [&store, &other] {
+            fill(store, 1000..1060);
+            store.look_after_space(0);
+        }
+        assert_same((&other, &other_disk), (&store, &disk));
+        store.flush_now();
+        assert_eq!(store.flushed_offset(), store.written());
+        drop(store);
+        disk.lose_power(kept);
+        assert_same((&other, &other_disk), (&open(&disk), &disk));
+    }
+}
+
+#[test]
+fn a_kill_or_power_loss_at_any_change_leaves_a_longer_log_and_the_next_cut_goes_on() {
+    for kept in [ALL - 2, 30] {
+        let to = end_of(kept);
+        for changes in 0.. {
+            let mut done = false;
+            for power in 0..6 {
+                let what = format!("{kept} kept, dead after {changes} changes, power {power}");
+                let (memory, disk) = disks();
+                let store = open(&disk);
+                full(&store, ALL);
+                store.flush_now();
+                disk.die_after(changes);
+                done = store.cut(to).is_ok();
+                drop(store);
+                if power > 0 {
+                    memory.lose_power(changes * 31 + power);
+                }
+                let store = open(&memory);
+                let there = all_numbers(&store);
+                assert!(there.len() as u64 >= kept && store.written() >= to, "{what}");
+                assert_eq!(there, (0..there.len() as u64).collect::<Vec<_>>(), "{what}");
+                store.cut(to).unwrap_or_else(|e| panic!("{what}: {e}"));
+                // As long as what stood there, so that the old record behind it would fit.
+                append(&store, "T", 0, &numbered(1000, 308), 1000).unwrap();
+                drop(store);
+                let expected: Vec<_> = (0..kept).chain([1000]).collect();
+                assert_eq!(all_numbers(&open(&memory)), expected, "{what}: what was cut came back");
+            }
+            if done {
+                assert!(changes >= 3, "{changes}");
+                break;
+            }
+        }
+    }
+}
+
+#[test]
+fn a_cut_that_fails_before_anything_is_gone_changes_nothing_and_one_that_fails_later_stops_the_store() {
+    let to = end_of(30);
+    let (_, disk) = disks();
+    let store = open(&disk);
+    full(&store, ALL);
+    disk.begin(Fault::NoSpace);
+    // Its index file covers more, and a smaller one cannot be written.
+    assert!(matches!(store.cut(to), Err(CutError::Io(_))));
+    disk.heal();
+    assert_eq!(*store.stopped().borrow(), None);
+    assert_eq!(all_numbers(&store), (0..ALL).collect::<Vec<_>>());
+    disk.begin(Fault::FailedRemove);
+    assert!(store.cut(to).is_err());
+    assert!(store.stopped().borrow().is_some());
+    assert!(append(&store, "T", 0, &numbered(0, 10), 1).is_err());
+}
+
+#[test]
+fn a_place_inside_of_a_record_or_outside_of_the_log_is_refused() {
+    let (disk, store) = empty();
+    full(&store, ALL);
+    let (first, last) = (end_of(30), end_of(ALL - 1));
+    for before in [first, last] {
+        for to in [before + 1, before + 7, before + 8, before + 300] {
+            let refused = store.cut(to);
+            assert!(
+                matches!(refused, Err(CutError::InRecord { before: b, .. }) if b == before),
+                "{refused:?}"
+            );
+        }
+    }
+    // The blank that ends a segment.
+    let blank = (1..).map(end_of).take_while(|end| *end < SEGMENT).last().unwrap();
+    assert!(matches!(store.cut(SEGMENT - 1), Err(CutError::InRecord { before, .. }) if before == blank));
+    let end = store.written();
+    assert!(matches!(store.cut(end + 1), Err(CutError::Outside { .. })));
+    assert_eq!(store.cut(end).unwrap().len(), 0);
+    assert_eq!(all_numbers(&store), (0..ALL).collect::<Vec<_>>());
+    store.close();
+    assert!(store.cut(first).is_err());
+    drop(store);
+    let store = open(&disk);
+    store.start_over(10 * SEGMENT).unwrap();
+    assert!(matches!(store.cut(first), Err(CutError::Outside { .. })));
+}
+
+#[test]
+fn an_idle_queue_whose_offset_only_the_shortened_index_file_tells_keeps_it() {
+    let (disk, store) = empty();
+    append(&store, "idle", 0, &numbered(0, 10), 1000).unwrap();
+    full(&store, ALL);
+    store.look_after_space(config().retention.reserved_ms + 5000 + 4 * 3_600_000);
+    assert!(store.begin() > 0 && store.queue("idle", 0).unwrap().bounds() == (1, 1));
+    store.close();
+    drop(store);
+    // Older releases left the file of the last segment, which was closed, as the only one.
+    let store = open(&disk);
+    disk.remove(Path::new(&format!("/s/index/{:020}.idx", store.begin() - SEGMENT))).unwrap();
+    let names = disk.list(Path::new("/s/index")).unwrap();
+    assert_eq!(names, [format!("{:020}.idx", store.begin())]);
+    store.cut(store.begin()).unwrap();
+    drop(store);
+    let store = open(&disk);
+    assert_eq!((store.is_empty_log(), store.queue("idle", 0).unwrap().bounds()), (true, (1, 1)));
+    let next = store.queue("T", 0).unwrap().next();
+    assert_eq!(append(&store, "T", 0, &numbered(0, 10), 1).unwrap().queue_offset, next);
+}
+
+#[test]
+fn a_deletion_behind_the_place_is_undone_and_one_before_it_is_not() {
+    for restarts in [false, true] {
+        let (disk, store) = empty();
+        append(&store, "gone", 0, &numbered(0, 10), 1000).unwrap();
+        store.delete_topic("gone").unwrap();
+        let gone = store.dropped();
+        full(&store, 60);
+        let to = store.written();
+        fill(&store, 60..100);
+        // Segments that are complete and not sealed: only memory knows what is in them.
+        store.delete_topic("T").unwrap();
+        fill(&store, 200..230);
+        store.look_after_space(0);
+        let store = if restarts { open(&copy_of(&disk)) } else { store };
+        assert_eq!(all_numbers(&store), (200..230).collect::<Vec<_>>());
+        store.cut(to).unwrap();
+        assert_eq!(all_numbers(&store), (0..60).collect::<Vec<_>>());
+        assert_eq!(store.dropped(), gone);
+        assert!(store.queue("gone", 0).is_none_or(|queue| queue.next() == 0));
+        // One that was announced for a log that does not come.
+        store.drop_topic_at("T", to + 5000).unwrap();
+        assert_eq!(all_numbers(&store), [0; 0]);
+        store.cut(to).unwrap();
+        assert_eq!((all_numbers(&store), store.dropped()), ((0..60).collect(), gone));
+    }
+}
+
+#[test]
+fn a_deletion_right_at_the_place_is_undone_when_the_new_master_never_heard_of_it() {
+    let (_, store) = empty();
+    fill(&store, 0..10);
+    let to = store.written();
+    store.delete_topic("T").unwrap();
+    append(&store, "changes", 0, &numbered(0, 10), 5000).unwrap();
+    store.cut_undoing(to, to).unwrap();
+    assert_eq!(all_numbers(&store), (0..10).collect::<Vec<_>>());
+}
+
+#[test]
+fn a_deletion_told_ahead_of_the_log_takes_nothing_that_is_appended_after_a_promotion() {
+    let (disk, store) = empty();
+    fill(&store, 0..10);
+    store.drop_topic_at("T", store.written() + 5000).unwrap();
+    store.end_deletions().unwrap();
+    fill(&store, 10..20);
+    assert_eq!(all_numbers(&open(&copy_of(&disk))), (10..20).collect::<Vec<_>>());
+}
+
+#[test]
+fn who_reads_while_the_log_is_cut_gets_whole_records_or_hears_that_they_are_gone() {
+    let dir = tempfile::tempdir().unwrap();
+    let config = StoreConfig { segment_bytes: 64 << 10, cache_bytes: 0, ..StoreConfig::new(dir.path()) };
+    let store = Store::open(config, Arc::new(RealDisk)).unwrap();
+    store.start().unwrap();
+    let done = AtomicBool::new(false);
+    thread::scope(|scope| {
+        for wait in [true, false] {
+            let (store, done) = (&store, &done);
+            scope.spawn(move || {
+                while !done.load(Ordering::Acquire) {
+                    let Some(queue) = store.queue("T", 0) else { continue };
+                    let (mut entries, mut out) = (Vec::new(), Vec::new());
+                    let (_, end) = queue.bounds();
+                    queue.entries(end.saturating_sub(40), 40, true, &mut entries).unwrap();
+                    match store.read_entries(&entries, wait, &mut out) {
+                        Ok(()) | Err(ReadError::Outside { .. } | ReadError::WouldBlock) => {}
+                        Err(e) => panic!("{e}"),
+                    }
+                    out.clear();
+                    match store.read_log(store.written() / 2, 30_000, true, &mut out) {
+                        Ok(_) | Err(ReadError::Outside { .. }) => {}
+                        Err(e) => panic!("{e}"),
+                    }
+                }
+            });
+        }
+        let mut chance = Chance::new(3);
+        let mut ends = vec![0];
+        for _ in 0..100 {
+            for _ in 0..chance.below(120) {
+                let stored = append(&store, "T", 0, &numbered(ends.len() as u64, 1000), 1).unwrap();
+                assert_eq!(stored.queue_offset, ends.len() as u64 - 1);
+                ends.push(stored.physical + stored.size as u64);
+            }
+            let kept = ends.len() - (chance.below(ends.len().min(100) as u64) as usize);
+            ends.truncate(kept);
+            store.cut(ends[kept - 1]).unwrap();
+        }
+        done.store(true, Ordering::Release);
+        assert_eq!(numbers(&store, "T", 0), (1..ends.len() as u64).collect::<Vec<_>>());
+    });
+    store.close();
+    assert_eq!(*store.stopped().borrow(), None);
+}
+
+#[test]
+fn a_file_made_ahead_of_what_was_cut_is_no_hole() {
+    let (disk, store) = empty();
+    full(&store, ALL);
+    let ahead = Path::new("/s/commitlog").join(format!("{:020}", (store.written() / SEGMENT + 1) * SEGMENT));
+    disk.open(&ahead, Create::Fresh).unwrap().allocate(SEGMENT).unwrap();
+    store.cut(end_of(30)).unwrap();
+    fill(&store, 1000..1100);
+    drop(store);
+    assert_eq!(all_numbers(&open(&disk)).len(), 130);
+}
+
+#[test]
+fn an_undone_deletion_brings_back_messages_whose_index_was_rewritten_meanwhile() {
+    let (disk, store) = empty();
+    fill(&store, 0..1);
+    let early = store.written();
+    fill(&store, 1..40);
+    let to = store.written();
+    fill(&store, 40..41);
+    store.delete_topic("T").unwrap();
+    store.drop_topic_at("Other", early).unwrap();
+    store.close();
+    drop(store);
+    let store = open(&disk);
+    assert_eq!(store.opened().scanned, 0, "while the deletion holds, the index files are used");
+    store.cut(to).unwrap();
+    assert_eq!(numbers(&store, "T", 0), Vec::from_iter(0..40));
+    assert_eq!(numbers(&open(&copy_of(&disk)), "T", 0), Vec::from_iter(0..40), "after a kill");
+    store.close();
+    drop(store);
+    let store = open(&disk);
+    assert_eq!((store.opened().scanned, numbers(&store, "T", 0)), (0, Vec::from_iter(0..40)));
+}
+
+#[test]
+fn an_undone_deletion_brings_back_messages_that_arrived_after_it_was_announced() {
+    let (_, master) = empty();
+    full(&master, ALL);
+    let (_, store) = empty();
+    store.drop_topic_at("T", master.written() + 1).unwrap();
+    harness::follow(&master, &store, &mut Chance::new(1)).unwrap();
+    store.look_after_space(0);
+    assert_eq!(all_numbers(&store), [0; 0]);
+    store.cut(master.written()).unwrap();
+    assert_eq!(all_numbers(&store), Vec::from_iter(0..ALL));
+}
+
+/// The only message of topic `idle` has expired with the first segment, and the second is sealed.
+fn with_an_idle_queue(disk: &MemoryDisk, before_the_second: impl FnOnce(&Store)) -> Arc<Store> {
+    let retention =
+        RetentionPolicy { reserved_ms: 1000, delete_hours: (0..24).collect(), ..Default::default() };
+    let store = Store::open(StoreConfig { retention, ..config() }, Arc::new(disk.clone())).unwrap();
+    let fill_to = |end, time| {
+        while store.written() < end {
+            append(&store, "filler", 0, &numbered(0, 308), time).unwrap();
+        }
+        store.look_after_space(5000);
+    };
+    append(&store, "idle", 0, b"", 0).unwrap();
+    fill_to(SEGMENT, 0);
+    before_the_second(&store);
+    fill_to(2 * SEGMENT, 5000);
+    assert_eq!(store.begin(), SEGMENT);
+    store
+}
+
+#[test]
+fn an_idle_queue_keeps_its_next_offset_when_a_deletion_is_undone() {
+    // Older releases removed the index file of an expired segment.
+    for (deleted, has_expired_index) in [("idle", true), ("other", false)] {
+        let disk = MemoryDisk::new(1 << 26);
+        let store =
+            with_an_idle_queue(&disk, |store| _ = store.drop_topic_at(deleted, 10 * SEGMENT).unwrap());
+        if !has_expired_index {
+            disk.remove(Path::new(&format!("/s/index/{:020}.idx", 0))).unwrap();
+        }
+        store.cut(store.written()).unwrap();
+        assert_eq!(store.queue("idle", 0).map(|queue| queue.next()), Some(1), "{deleted} was deleted");
+    }
+}
+
+#[test]
+fn an_idle_queue_keeps_its_next_offset_after_a_kill_while_the_oldest_index_file_is_rewritten() {
+    let disk = MemoryDisk::new(1 << 26);
+    let store = with_an_idle_queue(&disk, |_| ());
+    store.drop_topic_at("other", SEGMENT).unwrap();
+    assert_eq!(open(&copy_of(&disk)).queue("idle", 0).map(|queue| queue.next()), Some(1));
+}
+
+/// The deletion is forgotten before the log is cut. A start in between takes the messages of both topics for one topic's.
+#[test]
+fn a_kill_in_a_cut_that_undoes_the_deletion_of_a_recreated_topic_leaves_no_trace_of_the_new_one() {
+    // The cut is in the segment of the old topic's messages, or in one without any.
+    for (fillers, changes) in
+        [0, 30].into_iter().flat_map(|fillers| (0..40).map(move |changes| (fillers, changes)))
+    {
+        let (_, disk) = disks();
+        let store = open(&disk);
+        let send = |topic, n: u64, len| _ = append(&store, topic, 0, &numbered(n, len), 1).unwrap();
+        (0..2).for_each(|n| send("T", n, 10));
+        (0..fillers).for_each(|n| send("filler", n, 308));
+        let to = store.written();
+        (0..25).for_each(|n| send("filler", n, 308));
+        store.delete_topic("T").unwrap();
+        (100..140).for_each(|n| send("T", n, 308));
+        store.close();
+        drop(store);
+        let store = open(&disk);
+        disk.die_after(changes);
+        let _ = store.cut(to);
+        drop(store);
+        disk.heal();
+        let store = open(&disk);
+        store.look_after_space(0);
+        store.cut(to).unwrap();
+        let found = (numbers(&store, "T", 0), store.queue("T", 0).unwrap().next());
+        assert_eq!(found, (vec![0, 1], 2), "{fillers} fillers, after {changes} changes");
+    }
+}
+
+/// Retention relies on the index files. With one that was shortened, idle queues would lose their next offsets.
+#[test]
+fn a_cut_that_fails_after_it_has_shortened_an_index_file_stops_the_store() {
+    for changes in 0..12 {
+        let (memory, disk) = disks();
+        let store = open(&disk);
+        full(&store, ALL);
+        store.delete_topic("Other").unwrap();
+        let index = || read_all(&memory, Path::new(&format!("/s/index/{:020}.idx", 0))).unwrap().unwrap();
+        let before = index();
+        disk.die_after(changes);
+        store.cut(end_of(3)).unwrap_err();
+        assert!(index() == before || store.stopped().borrow().is_some(), "after {changes} changes");
+    }
+}
+
+#[test]
+fn a_kill_in_a_cut_leaves_no_gap_before_a_segment_that_was_made_ahead() {
+    for changes in 0..8 {
+        let disk = FaultyDisk::new(Arc::new(MemoryDisk::new(1 << 30)));
+        let store = open(&disk);
+        fill(&store, 0..2);
+        let to = store.written();
+        fill(&store, 2..4);
+        let spare = format!("/s/commitlog/{SEGMENT:020}");
+        disk.open(Path::new(&spare), Create::Fresh).unwrap().allocate(SEGMENT).unwrap();
+        disk.die_after(changes);
+        let _ = store.cut(to);
+        drop(store);
+        disk.heal();
+        assert!(numbers(&open(&disk), "T", 0).starts_with(&[0, 1]), "after {changes} changes");
+    }
+}

@@ -1,0 +1,456 @@
+//! Random lives of a store beside a model of what it promised: appends, flushes, seals, retention, deletions, cuts, faults,
+//! clean ends, kills at any change of the disk, power losses. A failure prints its seed; replay it with
+//! `STORE_SEED=<seed> cargo test -p store --test model`.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use store::disk::faulty::{Fault, FaultyDisk};
+use store::disk::memory::MemoryDisk;
+use store::retention::RetentionPolicy;
+use store::{Batch, Store, StoreConfig};
+
+use crate::harness::{Chance, content, number, numbered, push};
+use crate::harness;
+
+const SEEDS: u64 = 300;
+const STEPS: usize = 70;
+const TOPICS: [&str; 3] = ["A", "B", "idle"];
+
+#[test]
+fn no_life_of_a_store_breaks_a_promise() {
+    if let Ok(seed) = std::env::var("STORE_SEED") {
+        return live(seed.parse().unwrap());
+    }
+    let failed: Vec<u64> =
+        (0..harness::seeds(SEEDS)).filter(|seed| std::panic::catch_unwind(|| live(*seed)).is_err()).collect();
+    assert!(failed.is_empty(), "replay with STORE_SEED=<seed>: {failed:?}");
+}
+
+fn live(seed: u64) {
+    let mut life = Life::begin(seed);
+    let steps = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
+        (0..STEPS).for_each(|_| life.step());
+        life.disk.heal();
+        life.end_and_open();
+    }));
+    if let Err(panic) = steps {
+        println!("seed {seed}:\n  {}", life.trace.join("\n  "));
+        std::panic::resume_unwind(panic);
+    }
+}
+
+/// What happened since the model was right about the store.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Since {
+    Nothing,
+    Kill,
+    PowerLoss,
+}
+
+#[derive(Clone, Debug)]
+struct Acknowledged {
+    number: u64,
+    physical: u64,
+    end: u64,
+    time: i64,
+}
+
+#[derive(Clone, Default)]
+struct QueueModel {
+    /// All that was acknowledged, also what retention took.
+    records: BTreeMap<u64, Acknowledged>,
+    next: u64,
+    /// Refused numbers, with the log's end at that time. A crash may bring them back, as the producer sends them again.
+    refused: BTreeMap<u64, u64>,
+}
+
+impl QueueModel {
+    fn end_at(&mut self, end: u64) {
+        if let Some(first) = self.records.iter().find(|(_, r)| r.end > end).map(|(offset, _)| *offset) {
+            self.records.split_off(&first);
+            self.next = first;
+        }
+    }
+}
+
+/// A deletion, and what it took: a cut may undo it.
+struct Deletion {
+    topic: &'static str,
+    /// Where the log ended.
+    end: u64,
+    before: Vec<(u32, QueueModel)>,
+}
+
+struct Life {
+    chance: Chance,
+    memory: MemoryDisk,
+    disk: FaultyDisk,
+    store: Option<Arc<Store>>,
+    queues: BTreeMap<(&'static str, u32), QueueModel>,
+    deletions: Vec<Deletion>,
+    /// A topic whose deletion did not end, and where the log ended: a crash decides.
+    in_doubt: Option<(&'static str, u64)>,
+    /// Where a cut was to end the log that did not come to its end.
+    unfinished_cut: Option<u64>,
+    /// What a store said last of what survives power loss.
+    flushed: u64,
+    now: i64,
+    numbers: u64,
+    trace: Vec<String>,
+}
+
+impl Life {
+    fn begin(seed: u64) -> Life {
+        let memory = MemoryDisk::new(1 << 30);
+        let disk = FaultyDisk::new(Arc::new(memory.clone()));
+        let mut life = Life {
+            chance: Chance::new(seed),
+            memory,
+            disk,
+            store: None,
+            queues: BTreeMap::new(),
+            deletions: Vec::new(),
+            in_doubt: None,
+            unfinished_cut: None,
+            flushed: 0,
+            now: 1000,
+            numbers: 0,
+            trace: Vec::new(),
+        };
+        life.open(Since::Nothing);
+        life
+    }
+
+    fn store(&self) -> Arc<Store> {
+        self.store.clone().unwrap()
+    }
+
+    fn did(&mut self, what: String) {
+        self.trace.push(what);
+    }
+
+    fn step(&mut self) {
+        self.now += self.chance.below(100) as i64;
+        let stopped = self.store().stopped().borrow().is_some();
+        if stopped {
+            return self.end_and_open();
+        }
+        match self.chance.below(100) {
+            0..45 => self.append(),
+            45..50 => self.cut(),
+            50..60 => {
+                self.store().request_flush(u64::MAX);
+                self.store().flush_now();
+                self.did(format!("flush to {}", self.store().flushed_offset()));
+            }
+            60..70 => {
+                self.now += self.chance.below(3) as i64 * 500;
+                self.store().look_after_space(self.now);
+                self.did(format!("look after space, begin {}", self.store().begin()));
+            }
+            70..74 => self.delete(),
+            74..79 => {
+                let all = [
+                    Fault::NoSpace,
+                    Fault::ShortWrite,
+                    Fault::FailedSync,
+                    Fault::FailedRename,
+                    Fault::FailedRemove,
+                ];
+                let fault = all[self.chance.below(all.len() as u64) as usize];
+                self.disk.begin(fault);
+                self.did(format!("{fault:?} begins"));
+            }
+            79..83 => {
+                let changes = self.chance.below(30);
+                self.disk.die_after(changes);
+                self.did(format!("dies after {changes} changes"));
+            }
+            83..90 => {
+                self.disk.heal();
+                self.did("faults end".to_owned());
+                self.compare(Since::Nothing);
+            }
+            _ => self.end_and_open(),
+        }
+    }
+
+    fn append(&mut self) {
+        let store = self.store();
+        let mut batch = Batch::default();
+        let mut what = Vec::new();
+        for _ in 0..1 + self.chance.below(8) {
+            let topic = TOPICS[if self.chance.percent(3) { 2 } else { self.chance.below(2) as usize }];
+            let queue = self.chance.below(2) as u32;
+            let len = if self.chance.percent(10) { 1500 } else { self.chance.below(400) };
+            self.numbers += 1;
+            let body = numbered(self.numbers, len as usize);
+            push(&store, &mut batch, topic, queue, &self.numbers.to_string(), &body);
+            what.push((topic, queue, self.numbers));
+        }
+        let outcome = store.append(&mut batch, self.now);
+        self.did(format!(
+            "append {:?} at {}: {outcome:?}",
+            what.iter().map(|w| w.2).collect::<Vec<_>>(),
+            self.now
+        ));
+        for (i, (topic, queue, number)) in what.into_iter().enumerate() {
+            let model = self.queues.entry((topic, queue)).or_default();
+            match batch.stored(i) {
+                Some(s) => {
+                    assert_eq!(s.queue_offset, model.next, "{topic}/{queue} gives the next offset");
+                    model.next += 1;
+                    let (physical, end) = (s.physical, s.physical + s.size as u64);
+                    model
+                        .records
+                        .insert(s.queue_offset, Acknowledged { number, physical, end, time: self.now });
+                }
+                None => _ = model.refused.insert(number, store.written()),
+            }
+        }
+    }
+
+    fn delete(&mut self) {
+        let topic = TOPICS[self.chance.below(3) as usize];
+        let end = self.store().written();
+        let outcome = self.store().delete_topic(topic);
+        self.did(format!("delete {topic} at {end}: {outcome:?}"));
+        match outcome {
+            Ok(()) => self.forget(topic, end),
+            // Nobody can know; the end of the store comes next.
+            Err(_) => {
+                self.in_doubt = Some((topic, end));
+                self.end_and_open();
+            }
+        }
+    }
+
+    /// What was refused stays: its bytes may stand behind the log's end, where a deletion does not reach.
+    fn forget(&mut self, topic: &'static str, end: u64) {
+        let mut before = Vec::new();
+        for ((_, queue), model) in self.queues.iter_mut().filter(|((t, _), _)| *t == topic) {
+            // Of a deletion in doubt, power loss may have taken the last ones.
+            model.end_at(end);
+            before.push((*queue, model.clone()));
+            model.records.clear();
+            model.next = 0;
+        }
+        self.deletions.push(Deletion { topic, end, before });
+    }
+
+    /// Cuts the log back to where some record ends, mostly one of the last; now and then the process dies on the way.
+    fn cut(&mut self) {
+        let store = self.store();
+        let ends = self.queues.values().flat_map(|model| model.records.values().map(|r| r.end));
+        let mut ends: Vec<u64> = ends.chain([store.begin()]).filter(|end| *end >= store.begin()).collect();
+        ends.sort_unstable();
+        let near = if self.chance.percent(70) { 12 } else { ends.len() as u64 };
+        let to = ends[ends.len() - 1 - self.chance.below(near.min(ends.len() as u64)) as usize];
+        if self.chance.percent(50) {
+            let changes = self.chance.below(20);
+            self.disk.die_after(changes);
+            self.did(format!("dies after {changes} changes"));
+        }
+        let end = store.written();
+        let outcome = store.cut(to).map(|moved| moved.len());
+        self.did(format!("cut from {end} to {to}: {outcome:?}"));
+        match outcome {
+            Ok(_) if to == end => {}
+            Ok(_) => self.was_cut(to),
+            Err(_) if store.stopped().borrow().is_none() => {
+                self.disk.heal();
+                self.compare(Since::Nothing);
+            }
+            Err(_) => {
+                drop(store);
+                self.unfinished_cut = Some(to);
+                self.end_and_open();
+            }
+        }
+    }
+
+    /// What stood behind is gone for good, also what was refused there, and deletions behind are undone.
+    fn was_cut(&mut self, to: u64) {
+        let store = self.store();
+        let undone: Vec<_> = self.deletions.extract_if(.., |d| d.end > to).collect();
+        // A store notes the last deletion of a topic only; a master tells of the others.
+        self.disk.heal();
+        for deletion in &self.deletions {
+            store.drop_topic_at(deletion.topic, deletion.end).unwrap();
+        }
+        for undone in undone.into_iter().rev() {
+            for (queue, mut model) in undone.before {
+                if model.records.values().all(|r| r.end > to || r.physical < store.begin()) {
+                    // Of an idle queue nothing may be left that tells its next offset.
+                    model.next = store.queue(undone.topic, queue).map_or(0, |q| q.next());
+                    model.records.clear();
+                }
+                self.queues.insert((undone.topic, queue), model);
+            }
+        }
+        for model in self.queues.values_mut() {
+            model.end_at(to);
+            model.refused.retain(|_, at| *at < to);
+        }
+        self.flushed = self.flushed.min(to);
+        self.compare(Since::Nothing);
+    }
+
+    /// Forgets what power loss took from deleted topics, and ends a cut that the end of the store came in between of: what
+    /// that left is a longer log.
+    fn look_behind_the_end(&mut self) {
+        let store = self.store();
+        let (end, noted) = (store.written(), store.dropped());
+        let unfinished = self.unfinished_cut.take();
+        for deletion in &mut self.deletions {
+            // Notes go first, so this one may be undone though the log ends before it by now.
+            let is_undone =
+                deletion.end > unfinished.unwrap_or(u64::MAX) && !noted.contains_key(deletion.topic);
+            deletion.end = if is_undone { u64::MAX } else { deletion.end.min(end) };
+            for (_, model) in &mut deletion.before {
+                model.end_at(end);
+            }
+        }
+        let Some(to) = unfinished else { return };
+        assert!(end >= to.min(self.flushed), "a cut to {to} left a log that ends at {end}");
+        self.disk.heal();
+        self.did(format!("cut from {end} to {to}"));
+        store.cut(to.min(end)).unwrap();
+        self.was_cut(to.min(end));
+    }
+
+    /// Ends the store in one of three ways and opens it again.
+    fn end_and_open(&mut self) {
+        let store = self.store.take().unwrap();
+        let way = self.chance.below(3);
+        if way == 0 {
+            store.close();
+        }
+        self.flushed = self.flushed.max(store.flushed_offset());
+        self.did(format!("{} flushed {}", ["close", "kill", "power loss"][way as usize], self.flushed));
+        drop(store);
+        let mut since = Since::Kill;
+        self.disk.heal();
+        if way == 2 {
+            since = self.lose_power();
+        }
+        self.open(since);
+    }
+
+    fn lose_power(&mut self) -> Since {
+        let seed = self.chance.next();
+        self.memory.lose_power(seed);
+        Since::PowerLoss
+    }
+
+    /// Opens the store, now and then with a crash on the way, and compares it with the model.
+    fn open(&mut self, mut since: Since) {
+        loop {
+            let dying = self.chance.percent(25);
+            if dying {
+                let changes = self.chance.below(40);
+                self.disk.die_after(changes);
+                self.did(format!("opening dies after {changes} changes"));
+            }
+            let config = StoreConfig {
+                segment_bytes: 8192 + 4096 * self.chance.below(3),
+                max_record_bytes: 1024 << self.chance.below(3),
+                cache_bytes: (self.chance.below(3) << 20) as usize,
+                prewrite_bytes: 1500 * ((self.numbers + 1) % 5),
+                retention: RetentionPolicy {
+                    reserved_ms: 2000,
+                    delete_hours: (0..24).collect(),
+                    ..Default::default()
+                },
+                ..StoreConfig::new("/s")
+            };
+            match Store::open(config, Arc::new(self.disk.clone())) {
+                // It opened, and failed while it made its index files; it cannot end a cut.
+                Ok(store) if self.unfinished_cut.is_some() && store.stopped().borrow().is_some() => {}
+                Ok(store) => {
+                    self.did(format!("opened {:?}, begin {}", store.opened(), store.begin()));
+                    self.store = Some(store);
+                    self.look_behind_the_end();
+                    return self.compare(since);
+                }
+                Err(e) => assert!(dying, "open: {e}"),
+            }
+            self.disk.heal();
+            if self.chance.percent(40) {
+                self.did("and power is lost".to_owned());
+                since = self.lose_power();
+            }
+        }
+    }
+
+    /// Compares the store with the model, then takes over what a crash brought back or took.
+    fn compare(&mut self, since: Since) {
+        let store = self.store();
+        if let Some((topic, end)) = self.in_doubt.take() {
+            let end = end.min(store.written());
+            if store.dropped().get(topic).is_some_and(|noted| *noted >= end) {
+                self.forget(topic, end);
+            }
+        }
+        for topic in TOPICS {
+            for queue in 0..2 {
+                let model = self.queues.entry((topic, queue)).or_default();
+                compare_queue(&store, topic, queue, model, since, self.flushed);
+            }
+        }
+        self.look_up(&store);
+    }
+
+    /// Looks a random record up by key and by time.
+    fn look_up(&mut self, store: &Store) {
+        for ((topic, queue), model) in &self.queues {
+            let there: Vec<_> = model.records.iter().filter(|(_, r)| r.physical >= store.begin()).collect();
+            if there.is_empty() {
+                continue;
+            }
+            let (offset, wanted) = there[self.chance.below(there.len() as u64) as usize];
+            let found = store.find_by_key(topic, &wanted.number.to_string(), 0..=i64::MAX, 8).unwrap();
+            assert!(!found.is_empty(), "{topic}/{queue} at {offset} is found by its key {}", wanted.number);
+            let first = there.iter().find(|(_, r)| r.time >= wanted.time).map(|(o, _)| **o).unwrap();
+            let queue = store.queue(topic, *queue).unwrap();
+            assert_eq!(
+                store.offset_at_or_after(&queue, wanted.time).unwrap(),
+                first,
+                "by time {}",
+                wanted.time
+            );
+        }
+    }
+}
+
+fn compare_queue(store: &Store, topic: &str, queue: u32, model: &mut QueueModel, since: Since, flushed: u64) {
+    let promised = |r: &Acknowledged| since != Since::PowerLoss || r.end <= flushed;
+    let there = content(store, topic, queue);
+    let (min, next) = store.queue(topic, queue).map_or((0, 0), |q| q.bounds());
+    let at = |offset: u64| there.get(offset.checked_sub(min)? as usize);
+    for (offset, r) in model.records.iter().filter(|(_, r)| promised(r)) {
+        assert!(next > *offset, "{topic}/{queue}: next offset {next} went back before {offset}");
+        if r.physical >= store.begin() {
+            let (entry, body) = at(*offset).unwrap_or_else(|| panic!("{topic}/{queue} lost {offset}: {r:?}"));
+            assert_eq!((number(body), entry.physical), (r.number, r.physical), "{topic}/{queue} at {offset}");
+        }
+    }
+    if since == Since::Nothing {
+        assert_eq!(next, model.next, "{topic}/{queue}");
+    }
+    model.records.retain(|offset, _| *offset < next);
+    for (entry, body) in &there {
+        assert!(entry.physical >= store.begin());
+        let known = model.records.get(&entry.queue_offset).is_some_and(|r| r.number == number(body));
+        let came_back = since != Since::Nothing && model.refused.contains_key(&number(body));
+        assert!(known || came_back, "{topic}/{queue} at {} holds {}", entry.queue_offset, number(body));
+        if !known {
+            let time = store.store_time(entry).unwrap();
+            let (physical, end) = (entry.physical, entry.physical + entry.size as u64);
+            let r = Acknowledged { number: number(body), physical, end, time };
+            model.records.insert(entry.queue_offset, r);
+        }
+    }
+    model.next = next;
+}

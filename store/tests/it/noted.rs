@@ -1,0 +1,161 @@
+//! What stands beside the log for those who elect masters: epochs, and whether the end may be lost.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use store::disk::faulty::{Fault, FaultyDisk};
+use store::disk::memory::MemoryDisk;
+use store::disk::{Create, Disk, read_all, real};
+use store::{Epoch, EpochError, Epochs, Starts, Store, StoreConfig};
+
+use crate::harness::{append, fill, numbered};
+use crate::harness;
+
+fn open(disk: &(impl Disk + Clone + 'static)) -> Arc<Store> {
+    let config = StoreConfig { segment_bytes: 8192, max_record_bytes: 4096, ..StoreConfig::new("/s") };
+    Store::open(config, Arc::new(disk.clone())).unwrap()
+}
+
+fn disks() -> (MemoryDisk, FaultyDisk) {
+    let memory = MemoryDisk::new(1 << 24);
+    (memory.clone(), FaultyDisk::new(Arc::new(memory)))
+}
+
+/// Appends under an epoch; returns where it begins.
+fn reign(store: &Store, epoch: u64, messages: std::ops::Range<u64>) -> u64 {
+    let begin = store.written();
+    store.note_epoch(Epoch { epoch, begin }).unwrap();
+    fill(store, messages);
+    begin
+}
+
+fn known(store: &Store) -> (u64, Vec<(u64, u64)>) {
+    let Epochs { promised, epochs } = store.epochs();
+    (promised, epochs.iter().map(|e| (e.epoch, e.begin)).collect())
+}
+
+#[test]
+fn epochs_stand_in_their_file_before_their_first_record_and_go_with_their_last() {
+    let (disk, _) = disks();
+    let store = open(&disk);
+    fill(&store, 0..5);
+    assert_eq!(known(&store), (0, vec![]));
+    assert_eq!(disk.list(Path::new("/s")).unwrap(), [""; 0], "no file without elections");
+    let [first, second, third] = [(1, 5..15), (4, 15..30), (6, 30..60)].map(|(e, n)| reign(&store, e, n));
+    store.promise_epoch(9).unwrap();
+    let text = read_all(&disk, Path::new("/s/epochs.json")).unwrap().unwrap();
+    let expected = format!(
+        r#"{{"promised":9,"epochs":[{{"epoch":1,"begin":{first}}},{{"epoch":4,"begin":{second}}},{{"epoch":6,"begin":{third}}}]}}"#
+    );
+    assert_eq!(String::from_utf8(text).unwrap(), expected);
+    drop(store);
+    // Only what was noted was synced.
+    disk.lose_power(1);
+    let store = open(&disk);
+    let all = [(1, first), (4, second), (6, third)];
+    let left: Vec<_> = all.into_iter().filter(|(_, begin)| *begin < store.written()).collect();
+    assert_eq!(known(&store), (9, left.clone()));
+    assert!(left.len() < 3, "the log lost enough to show it");
+    reign(&store, 10, 60..90);
+    store.cut(first).unwrap();
+    assert_eq!(known(&store), (10, vec![]), "of an epoch that begins there nothing is left");
+    assert_eq!(known(&open(&harness::copy_of(&disk))), (10, vec![]));
+    reign(&store, 11, 0..3);
+    store.start_over(8192).unwrap();
+    assert_eq!(known(&store), (10 + 1, vec![]));
+    assert!(matches!(store.promise_epoch(10), Err(EpochError::Older { epoch: 10, newest: 11 })));
+}
+
+#[test]
+fn an_epoch_that_could_not_be_noted_is_not_known_and_one_whose_folder_is_not_synced_stops_the_store() {
+    let (_, disk) = disks();
+    let store = open(&disk);
+    disk.begin(Fault::NoSpace);
+    assert!(matches!(store.promise_epoch(3), Err(EpochError::Io(_))));
+    assert!(store.note_use("a", false).is_err());
+    disk.heal();
+    assert_eq!((known(&store), store.stopped().borrow().clone()), ((0, vec![]), None));
+    // What the failed write left is removed; then the new file, its content, its sync and its name.
+    disk.die_after(5);
+    assert!(store.promise_epoch(3).is_err());
+    assert!(store.stopped().borrow().is_some());
+}
+
+#[test]
+fn a_store_is_in_doubt_from_an_unclean_end_of_the_machine_until_it_is_level() {
+    let (disk, _) = disks();
+    let use_it = |boot_id: &str, flushes: bool| {
+        let store = open(&disk);
+        let doubtful = store.note_use(boot_id, flushes).unwrap();
+        assert_eq!(store.is_doubtful(), doubtful);
+        append(&store, "T", 0, &numbered(0, 10), 1).unwrap();
+        (store, doubtful)
+    };
+    // Killed, closed, and killed while every answer waited for the flush.
+    assert!(!use_it("a", false).1);
+    let (store, doubtful) = use_it("a", false);
+    assert!(!doubtful, "a killed process loses nothing");
+    store.close();
+    drop(store);
+    assert!(!use_it("b", true).1, "nor does a machine that was left in order");
+    assert!(!use_it("c", true).1, "nor one whose answers waited");
+    assert!(!use_it("d", false).1);
+    let (store, doubtful) = use_it("e", false);
+    assert!(doubtful);
+    store.close();
+    drop(store);
+    let (store, doubtful) = use_it("e", false);
+    assert!(doubtful, "a clean end brings nothing back");
+    store.clear_doubt().unwrap();
+    assert!(!store.is_doubtful());
+    drop(store);
+    assert!(!use_it("e", false).1);
+    // Nobody said how it was used then, so closing it says nothing.
+    open(&disk).close();
+    assert!(use_it("f", false).1);
+}
+
+#[test]
+fn a_log_whose_file_was_truncated_ends_before_that_and_is_in_doubt() {
+    for is_closed in [false, true] {
+        let (disk, _) = disks();
+        let store = open(&disk);
+        store.note_use("a", true).unwrap();
+        append(&store, "T", 0, &numbered(0, 10), 1).unwrap();
+        let intact = store.written();
+        append(&store, "T", 0, &numbered(1, 10), 1).unwrap();
+        if is_closed {
+            store.close();
+        }
+        drop(store);
+        let file = disk.open(Path::new("/s/commitlog/00000000000000000000"), Create::No).unwrap();
+        file.set_len(intact + 20).unwrap();
+        // The second start finds a file of the full length.
+        for _ in 0..2 {
+            let store = open(&disk);
+            assert_eq!((store.written(), store.note_use("a", true).unwrap()), (intact, true), "{is_closed}");
+        }
+    }
+}
+
+#[test]
+fn a_start_of_this_machine_has_one_name() {
+    let boot_id = real::boot_id().unwrap();
+    assert!(boot_id.len() > 8 && boot_id.trim() == boot_id);
+    assert_eq!(real::boot_id().unwrap(), boot_id);
+}
+
+#[test]
+fn an_idle_queue_goes_on_at_its_masters_offset_after_a_kill_and_at_0_after_its_deletion() {
+    let (disk, _) = disks();
+    let store = open(&disk);
+    store.start_over(8192).unwrap();
+    let starts = Starts { physical: 8192, queues: vec![("deleted".into(), 0, 5), ("idle".into(), 1, 70)] };
+    store.note_starts(starts.clone()).unwrap();
+    assert_eq!(store.starts(), starts);
+    fill(&store, 0..1);
+    store.delete_topic("deleted").unwrap();
+    let store = open(&harness::copy_of(&disk));
+    let next = |topic, queue| append(&store, topic, queue, &numbered(0, 10), 5000).unwrap().queue_offset;
+    assert_eq!((next("idle", 1), next("deleted", 0)), (70, 0));
+}

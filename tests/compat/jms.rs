@@ -1,0 +1,235 @@
+//! JMS through the gateway, with unmodified clients in one JVM. The checks are in `src/`; this file provides their servers
+//! and does what they ask. `JMS_ONLY` is a pattern for their names, `JMS_KILLS` the number of kills.
+
+mod frames;
+
+use std::fs;
+use std::io::{BufRead, BufReader, Write};
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use protocol::bodies::route::TopicRouteData;
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::json::JsonBody;
+use protocol::requests::Fields;
+use rustix::process::Signal;
+use serde_json::json;
+use tests::cluster::Cluster;
+use tests::gateway::Gateway;
+use tests::setting::setting;
+use tests::talk::{Answer, Talk};
+use tests::wait::until;
+use tls::testing::Authority;
+
+const PATIENCE: Duration = Duration::from_secs(120);
+
+struct Rig {
+    /// Never fails over, so checks can count deliveries.
+    steady: Cluster,
+    hasty: Gateway,
+    failing: Cluster,
+    victim: Gateway,
+}
+
+#[test]
+fn jms_clients_work_unmodified() {
+    let built = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/compat/jms/classpath")).output().unwrap();
+    assert!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr));
+    let (steady, failing) = (cluster(2, 1, "Async"), cluster(1, 3, "Controller"));
+    create_topic(&failing, "Ledger");
+
+    let (folder, authority, names) =
+        (tempfile::tempdir().unwrap(), Authority::new("company"), steady.name_server(0));
+    let file = |name: &str, text: &str| {
+        fs::write(folder.path().join(name), text).unwrap();
+        folder.path().join(name).display().to_string()
+    };
+    let issued = authority.issue(&["127.0.0.1"]);
+    let secure = Gateway::start(
+        &names,
+        &[
+            ("tls.server.mode", "permissive"),
+            ("tls.server.certPath", &file("server.crt", &issued.certificate)),
+            ("tls.server.keyPath", &file("server.key", &issued.key)),
+            ("aclMode", "enforce"),
+            ("innerUserFile", &steady.data().join("jms-access/inner-users").display().to_string()),
+            ("metadataRefreshMillis", "500"),
+            ("handshakeTimeoutMillis", "120000"),
+        ],
+    );
+    let [a, b] = [(); 2].map(|()| {
+        Gateway::start(&names, &[("amqpRedeliveryDelayMillis", "0"), ("handshakeTimeoutMillis", "120000")])
+    });
+    let [hasty, victim] = [&steady, &failing].map(|of| {
+        Gateway::start(
+            &of.name_server(0),
+            &[("amqpInvisibleTimeMillis", "3000"), ("handshakeTimeoutMillis", "120000")],
+        )
+    });
+
+    let plain = [("a", &a), ("b", &b), ("insecure", &secure), ("hasty", &hasty), ("victim", &victim)];
+    let mut java = Command::new("java")
+        .args(["-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"])
+        .args(plain.map(|(name, gateway)| format!("-D{name}=amqp://127.0.0.1:{}", gateway.amqp)))
+        .arg(format!("-Dsecure=amqps://127.0.0.1:{}", secure.amqp_tls))
+        .arg(format!("-Dmqtt=tcp://127.0.0.1:{}", b.mqtt))
+        .arg(format!("-Dnames={names}"))
+        .arg(format!("-Dauthority={}", file("ca.crt", &authority.pem())))
+        .arg(format!("-Dkills={}", setting("JMS_KILLS", 2)))
+        .arg(format!("-Duser.home={}", folder.path().display()))
+        .args(["-cp", String::from_utf8_lossy(&built.stdout).trim(), "Checks"])
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let (rig, mut answers) = (Rig { steady, hasty, failing, victim }, java.stdin.take().unwrap());
+    for line in BufReader::new(java.stdout.take().unwrap()).lines().map(Result::unwrap) {
+        match line.strip_prefix("? ") {
+            Some(request) => writeln!(answers, "{}", rig.serve(request)).unwrap(),
+            None => println!("{line}"),
+        }
+    }
+    assert!(
+        java.wait().unwrap().success(),
+        "a check failed\n{}\n{}\n{}",
+        a.log(),
+        secure.log(),
+        rig.victim.log()
+    );
+    [a, b, secure].iter().for_each(await_empty);
+}
+
+impl Rig {
+    fn serve(&self, request: &str) -> String {
+        let Rig { steady, failing, .. } = self;
+        match Vec::from_iter(request.split(' '))[..] {
+            ["topic", name] => create_topic(steady, name),
+            ["routed", name] => return (routed_groups(steady, name) > 0).to_string(),
+            ["group", name] => {
+                let answers = ask(steady, RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, &[("group", name)], "");
+                return answers.iter().any(|answer| answer.code == ResponseCode::SUCCESS).to_string();
+            }
+            ["backlog", group, topic] => {
+                let sum = |code| -> i64 {
+                    let of = |queue| {
+                        ask(
+                            steady,
+                            code,
+                            &[("consumerGroup", group), ("topic", topic), ("queueId", queue)],
+                            "",
+                        )
+                    };
+                    let answers = ["0", "1"].into_iter().flat_map(of);
+                    answers
+                        .filter(|answer| answer.code == ResponseCode::SUCCESS)
+                        .map(|answer| answer.number("offset"))
+                        .sum()
+                };
+                return (sum(RequestCode::GET_MAX_OFFSET) - sum(RequestCode::QUERY_CONSUMER_OFFSET))
+                    .to_string();
+            }
+            ["user", name, ref resources @ ..] => {
+                let entries = resources
+                    .iter()
+                    .map(|on| json!({"resource": on, "actions": ["Pub", "Sub"], "decision": "Allow"}));
+                self.change_user(
+                    RequestCode::CREATE_USER,
+                    name,
+                    json!({"password": format!("{name}-password")}),
+                );
+                self.change_user(
+                    RequestCode::CREATE_ACL,
+                    name,
+                    json!({"policies": [{"entries": Vec::from_iter(entries)}]}),
+                );
+            }
+            ["revoke", name] => self.change_user(RequestCode::DELETE_ACL, name, json!({})),
+            ["ready"] => {
+                return (0..3)
+                    .all(|member| tests::http::is_ready(failing.health_port(&failing.member(0, member))))
+                    .to_string();
+            }
+            ["kill", "master"] => {
+                until("a master", PATIENCE, || failing.routed_master(0)).signal(Signal::KILL)
+            }
+            ["kill", "gateway"] => {
+                self.victim.kill();
+                self.victim.start_and_wait();
+            }
+            ["stop", "hasty"] => assert!(self.hasty.stop()),
+            _ => panic!("unknown request: {request}"),
+        }
+        String::new()
+    }
+
+    fn change_user(&self, code: RequestCode, name: &str, body: serde_json::Value) {
+        for answer in ask(
+            &self.steady,
+            code,
+            &[("username", name), ("subject", &format!("User:{name}"))],
+            &body.to_string(),
+        ) {
+            assert_eq!(answer.code, ResponseCode::SUCCESS, "{answer:?}");
+        }
+    }
+}
+
+fn cluster(groups: u32, replicas: u32, mode: &str) -> Cluster {
+    let controllers = if mode == "Controller" { "controllers: { replicas: 1 }" } else { "" };
+    Cluster::of(&format!(
+        "apiVersion: gantry.rs/v1alpha1
+kind: RocketMQCluster
+metadata: {{ name: jms }}
+spec:
+  clusterName: DefaultCluster
+  version: 0.1.0
+  nameServers: {{ replicas: 1 }}
+  {controllers}
+  brokers:
+    groups: {groups}
+    replicasPerGroup: {replicas}
+    replication: {{ mode: {mode} }}
+    flush: {{ mode: Async }}
+    storage: {{ size: 10Gi, diskFullPercent: 94 }}
+    config: {{ mappedFileSizeCommitLog: 32MiB }}
+"
+    ))
+}
+
+/// Asks each broker group.
+fn ask(cluster: &Cluster, code: RequestCode, fields: &[(&str, &str)], body: &str) -> Vec<Answer> {
+    let one = |group| {
+        let talk = Talk::connect(&cluster.broker(group))?.signing(Some(cluster.inner_user()));
+        talk.waiting(PATIENCE)?.call(code, &Fields(fields), body.as_bytes())
+    };
+    (0..cluster.shape().0).map(|group| one(group).unwrap()).collect()
+}
+
+fn create_topic(cluster: &Cluster, name: &str) {
+    let fields = [("topic", name), ("readQueueNums", "2"), ("writeQueueNums", "2"), ("perm", "6")];
+    until("a topic to be created", PATIENCE, || {
+        let answers = ask(cluster, RequestCode::UPDATE_AND_CREATE_TOPIC, &fields, "");
+        answers.iter().all(|answer| answer.code == ResponseCode::SUCCESS).then_some(())
+    });
+    until("its route", PATIENCE, || {
+        (routed_groups(cluster, name) == cluster.shape().0 as usize).then_some(())
+    });
+}
+
+fn routed_groups(cluster: &Cluster, topic: &str) -> usize {
+    let mut talk = Talk::connect(&cluster.name_server(0)).unwrap().waiting(PATIENCE).unwrap();
+    let answer = talk.call(RequestCode::GET_ROUTEINFO_BY_TOPIC, &Fields(&[("topic", topic)]), b"").unwrap();
+    TopicRouteData::decode(&answer.body).map_or(0, |route| route.queue_datas.len())
+}
+
+/// A gateway whose clients have left holds nothing of theirs.
+fn await_empty(gateway: &Gateway) {
+    for gauge in
+        ["gantry_gateway_connections", "gantry_gateway_subscriptions", "gantry_gateway_buffered_bytes"]
+    {
+        until(&format!("{gauge} to be 0"), PATIENCE, || {
+            (gateway.metric(gauge, "") == Some(0.0)).then_some(())
+        });
+    }
+    assert!(!gateway.log().contains("panicked"), "{}", gateway.log());
+}

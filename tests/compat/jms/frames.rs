@@ -1,0 +1,165 @@
+//! What no JMS client sends: frames written by hand, and seeded damage to them (`JMS_FRAMES`, `JMS_SEED`).
+
+use std::io::{Read, Write};
+use std::net::{Shutdown, TcpStream};
+
+use tests::gateway::Gateway;
+use tests::mutate::mutate;
+use tests::random::Random;
+use tests::setting::setting;
+
+use crate::jms::{PATIENCE, await_empty, cluster, create_topic};
+
+const NULL: &[u8] = b"\x40";
+const YES: &[u8] = b"\x41";
+const NO: &[u8] = b"\x42";
+const ZERO: &[u8] = b"\x43";
+const ONE: &[u8] = b"\x52\x01";
+const TWO: &[u8] = b"\x52\x02";
+const MANY: &[u8] = b"\x52\xff";
+
+#[test]
+fn malformed_frames_end_their_connection_and_nothing_else() {
+    let cluster = cluster(1, 1, "Async");
+    create_topic(&cluster, "T");
+    let gateway = Gateway::start(&cluster.name_server(0), &[]);
+    let (opening, traffic) = (opening(), traffic());
+    let attached = || {
+        let mut socket = connect(&gateway, &opening.concat());
+        expect(&mut socket, &["producer", "consumer", "coordinator"]);
+        socket
+    };
+    let mut bystander = attached();
+    let deep = (0..4000).fold(NULL.to_vec(), |inner, _| list(0x13, &[&inner]));
+    for (bytes, answer) in [
+        (b"\xff\xff\xff\xff\x02\0\0\0".to_vec(), "framing-error"),
+        (frame(0, &deep), "decode-error"),
+        (frame(0, &list(0x16, &[MANY])), "not attached"),
+        (transfer(ONE, NULL, b""), "without credit"),
+    ] {
+        let mut socket = attached();
+        socket.write_all(&bytes).unwrap();
+        expect(&mut socket, &[answer]);
+        socket.read_to_end(&mut Vec::new()).unwrap();
+    }
+    expect(&mut connect(&gateway, b"AMQP\0\0\x09\x01"), &["AMQP\x03\x01\0\0"]);
+
+    let seed = setting("JMS_SEED", 1);
+    println!("JMS_SEED={seed}");
+    for round in 0..setting("JMS_FRAMES", 400) {
+        let mut random = Random::nth(seed, round);
+        let (mut socket, good) =
+            if random.one_in(2) { (attached(), &traffic) } else { (connect(&gateway, b""), &opening) };
+        let (mut frames, at) = (good.clone(), random.below(good.len()));
+        match random.below(3) {
+            0 => frames[at] = mutate(&mut random, &good[at], good),
+            1 => frames[at][random.below(good[at].len())] ^= 1 << random.below(8),
+            _ => frames.insert(at, random.pick(&[&opening[..], &traffic].concat()).clone()),
+        }
+        let _ = socket.write_all(&frames.concat()).and_then(|()| socket.shutdown(Shutdown::Write));
+        let end = socket.read_to_end(&mut Vec::new());
+        assert!(
+            !end.is_err_and(|error| error.kind() == std::io::ErrorKind::WouldBlock),
+            "round {round} hangs"
+        );
+        bystander.write_all(&frame(0, b"")).unwrap();
+    }
+
+    let global = transfer(TWO, NULL, &value(&list(0x31, &[b"\xa0\x01x"])));
+    let last = transfer(ZERO, NULL, &message("still served"));
+    bystander.write_all(&[global, last, traffic[0].clone()].concat()).unwrap();
+    expect(&mut bystander, &["(XA) are not supported", "still served"]);
+    drop(bystander);
+    await_empty(&gateway);
+
+    let impatient = Gateway::start(&cluster.name_server(0), &[("amqpIdleTimeoutMillis", "1000")]);
+    expect(&mut connect(&impatient, &opening.concat()), &["amqpIdleTimeoutMillis"]);
+}
+
+fn opening() -> Vec<Vec<u8>> {
+    let attach = |name, handle, role, source, target| {
+        frame(0, &list(0x12, &[&text(name), handle, role, NULL, NULL, source, target, NULL, NULL, ZERO]))
+    };
+    let filter = map(
+        b"\xa3\x01s",
+        &[b"\0\x80\0\0\x46\x8c\0\0\0\x04", &*text("p LIKE 'still%' OR (n + 1 > 2)")].concat(),
+    );
+    let source =
+        list(0x28, &[&text("T"), NULL, NULL, NULL, NULL, NULL, NULL, &filter, NULL, NULL, b"\xa3\x05topic"]);
+    let (target, coordinator) = (list(0x29, &[&text("T")]), list(0x30, &[]));
+    vec![
+        b"AMQP\x03\x01\0\0".to_vec(),
+        frame(1, &list(0x41, &[b"\xa3\x05PLAIN", b"\xa0\x04\0u\0p"])),
+        b"AMQP\0\x01\0\0".to_vec(),
+        frame(0, &list(0x10, &[&text("client")])),
+        frame(0, &list(0x11, &[NULL, ZERO, MANY, MANY])),
+        attach("producer", ZERO, NO, NULL, &target),
+        attach("consumer", ONE, YES, &source, NULL),
+        attach("coordinator", TWO, NO, NULL, &coordinator),
+    ]
+}
+
+fn traffic() -> Vec<Vec<u8>> {
+    let transaction = b"\xa0\x08\0\0\0\0\0\0\0\x01";
+    vec![
+        frame(0, &list(0x13, &[ZERO, MANY, ZERO, MANY, ONE, ZERO, MANY])),
+        transfer(ZERO, NULL, &message("plain")),
+        transfer(TWO, NULL, &value(&list(0x31, &[]))),
+        transfer(ZERO, &list(0x34, &[transaction]), &message("transacted")),
+        transfer(TWO, NULL, &value(&list(0x32, &[transaction, NO]))),
+        frame(0, &list(0x15, &[YES, ZERO, MANY, YES, &list(0x24, &[])])),
+        frame(0, &list(0x16, &[ONE, YES])),
+        frame(0, &list(0x17, &[])),
+        frame(0, &list(0x18, &[])),
+    ]
+}
+
+fn connect(gateway: &Gateway, bytes: &[u8]) -> TcpStream {
+    let mut socket = TcpStream::connect(("127.0.0.1", gateway.amqp)).unwrap();
+    socket.set_read_timeout(Some(PATIENCE)).unwrap();
+    socket.write_all(bytes).unwrap();
+    socket
+}
+
+fn expect(socket: &mut TcpStream, texts: &[&str]) {
+    let (mut all, mut part) = (String::new(), [0; 4096]);
+    while !texts.iter().all(|text| all.contains(text)) {
+        let Ok(size @ 1..) = socket.read(&mut part) else { panic!("expected {texts:?}, got {all:?}") };
+        all.extend(part[..size].iter().map(|byte| char::from(*byte)));
+    }
+}
+
+fn message(body: &str) -> Vec<u8> {
+    [list(0x70, &[YES]), b"\0\x53\x74".to_vec(), map(&text("p"), &text(body)), value(&text(body))].concat()
+}
+
+fn transfer(handle: &[u8], state: &[u8], payload: &[u8]) -> Vec<u8> {
+    frame(0, &[&list(0x14, &[handle, ZERO, b"\xa0\0", ZERO, NO, NO, NULL, state]), payload].concat())
+}
+
+fn frame(kind: u8, body: &[u8]) -> Vec<u8> {
+    [&(body.len() as u32 + 8).to_be_bytes(), &[2, kind, 0, 0], body].concat()
+}
+
+fn list(descriptor: u8, fields: &[&[u8]]) -> Vec<u8> {
+    let all = fields.concat();
+    [
+        &[0, 0x53, descriptor, 0xd0],
+        &(all.len() as u32 + 4).to_be_bytes(),
+        &[0, 0, 0, fields.len() as u8],
+        &all[..],
+    ]
+    .concat()
+}
+
+fn map(key: &[u8], value: &[u8]) -> Vec<u8> {
+    [&[0xc1, (key.len() + value.len() + 1) as u8, 2], key, value].concat()
+}
+
+fn value(inner: &[u8]) -> Vec<u8> {
+    [b"\0\x53\x77", inner].concat()
+}
+
+fn text(text: &str) -> Vec<u8> {
+    [&[0xa1, text.len() as u8], text.as_bytes()].concat()
+}

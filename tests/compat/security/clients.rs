@@ -1,0 +1,115 @@
+//! Apache's clients, unmodified, against `gantry up`: a cluster for each group of the Java program beside this file.
+//! README.md says how checks are chosen.
+
+use std::env::var;
+use std::fs;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use tests::cluster::Cluster;
+use tests::options::Options;
+use tests::setting::setting;
+
+const USER: &str = "acceptance-admin";
+const PASSWORD: &str = "acceptance-secret";
+/// Group `acl` against a cluster that keeps rights but enforces none, where each of its checks must fail.
+const OPEN: &str = "open";
+
+const GROUPS: [&str; 7] = ["tls-disabled", "tls-permissive", "tls-enforcing", "mtls", "both", "acl", OPEN];
+/// What runs by default: group, client, checks.
+const QUICK: [[&str; 3]; 3] = [
+    ["mtls", "4.9.8", "client-certificate"],
+    ["both", "5.3.3", "signature,rights"],
+    ["acl", "4.9.8", "signature,binary-headers,group-right,transaction"],
+];
+
+#[test]
+fn apaches_clients_are_let_in_and_kept_out() {
+    assert!(Command::new(script("run")).arg("--build").status().unwrap().success());
+    let folder = tempfile::Builder::new().prefix("gantry-test-").tempdir().unwrap();
+    write_secrets(folder.path());
+    let client = var("SECURITY_VERSION").unwrap_or_else(|_| "both".to_owned());
+    let (chosen, only) = (var("SECURITY_GROUPS"), var("SECURITY_ONLY").unwrap_or_default());
+    let mut runs: Vec<[&str; 3]> = match chosen.as_deref() {
+        Err(_) => QUICK.into(),
+        Ok("all") => GROUPS.map(|group| [group, &client, &only]).into(),
+        Ok(groups) => groups.split(',').map(|group| [group, &client, &only]).collect(),
+    };
+    runs.retain(|run| !passes(folder.path(), *run));
+    assert!(runs.is_empty(), "failed: {runs:?}");
+}
+
+fn passes(folder: &Path, [group, client, only]: [&str; 3]) -> bool {
+    let secrets = ["mine", "admin"].map(|name| format!("--secret={name}={}", folder.join(name).display()));
+    let mut cluster = Cluster::with_arguments(&manifest(group), &secrets);
+    let results = folder.join("results.json");
+    let mut run = Command::new(script("run"));
+    run.args(["--namesrv", &cluster.name_server(0), "--client", client])
+        .args(["--group", if group == OPEN { "acl" } else { group }])
+        .args(["--user", &format!("{USER}:{PASSWORD}"), "--inner", "gantry-inner"])
+        .args([Path::new("--certs"), folder, Path::new("--json"), &results])
+        .env("ACCEPTANCE_TMP", folder.join("work"));
+    if !only.is_empty() {
+        run.args(["--only", only]);
+    }
+    let passed = (0..setting("SECURITY_ROUNDS", 1)).all(|_| {
+        println!("{group}:");
+        let all_passed = run.status().unwrap().success();
+        let results = fs::read_to_string(&results).unwrap();
+        if group == OPEN {
+            results.contains("\"ok\":false") && !results.contains("\"ok\":true")
+        } else {
+            all_passed
+        }
+    });
+    // Refusals are warnings, and are what these checks ask for.
+    let complaints = cluster.complaints().join("\n");
+    let passed = passed && !complaints.contains(r#""level":"ERROR""#);
+    if !passed {
+        eprintln!("the servers complained:\n{complaints}");
+    }
+    cluster.stop() && passed
+}
+
+fn manifest(group: &str) -> String {
+    let acl = "  acl: { enabled: true, superUserSecretRef: { name: admin } }\n";
+    let tls = |mode: &str, clients: &str| {
+        format!(
+            "  listeners: [{{ name: internal, type: PodIP, port: 10911, tls: {{ mode: {mode} }} }}]\n  \
+             tls: {{ issuer: {{ type: Secret, secretName: mine }}, clientAuth: {clients} }}\n"
+        )
+    };
+    let alone = Options {
+        config: &[("traceTopicEnable", "true"), ("mappedFileSizeCommitLog", "67108864")],
+        ..Options::default()
+    };
+    let pair = Options { replicas: 2, replication: "mode: Sync", ..alone };
+    let (options, access) = match group {
+        "tls-disabled" => (alone, String::new()),
+        "tls-permissive" => (alone, tls("Permissive", "None")),
+        "tls-enforcing" => (alone, tls("Required", "None")),
+        "mtls" => (alone, tls("Required", "Required")),
+        "both" => (alone, tls("Required", "None") + acl),
+        "acl" => (pair, acl.to_owned()),
+        OPEN => (pair, acl.replace("true,", "true, enforcement: Report,")),
+        _ => panic!("SECURITY_GROUPS={group}: allowed is all, or some of {}", GROUPS.join(",")),
+    };
+    options.manifest("security") + &access
+}
+
+/// The Secret `mine` links to the files that the checks replace.
+fn write_secrets(folder: &Path) {
+    assert!(Command::new(script("certs")).arg(folder).status().unwrap().success(), "is openssl installed?");
+    ["mine", "admin"].iter().for_each(|name| fs::create_dir(folder.join(name)).unwrap());
+    for (key, file) in [("tls.crt", "server.pem"), ("tls.key", "server.key"), ("ca.crt", "trust-client.pem")]
+    {
+        symlink(folder.join(file), folder.join("mine").join(key)).unwrap();
+    }
+    fs::write(folder.join("admin/username"), USER).unwrap();
+    fs::write(folder.join("admin/password"), PASSWORD).unwrap();
+}
+
+fn script(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("compat/security").join(name)
+}

@@ -1,0 +1,258 @@
+//! What the README, `STYLE.md` and the pages in `docs/` point at is there: files, sections, commands of the Makefile. What
+//! they say of the workspace is what its `Cargo.toml` files say.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
+}
+
+fn pages() -> Vec<PathBuf> {
+    let mut pages = vec![root().join("README.md"), root().join("STYLE.md")];
+    for folder in ["docs", "docs/decisions"] {
+        let entries = fs::read_dir(root().join(folder)).unwrap().map(|entry| entry.unwrap().path());
+        pages.extend(entries.filter(|path| path.extension().is_some_and(|extension| extension == "md")));
+    }
+    pages
+}
+
+/// Sections as code hosts name them, and places that a page names itself.
+fn anchors(page: &str) -> BTreeSet<String> {
+    let headings = page.lines().filter(|line| line.starts_with('#'));
+    let anchor = |heading: &str| {
+        let kept = heading.trim_start_matches('#').trim().chars();
+        let kept = kept.filter(|letter| letter.is_alphanumeric() || [' ', '-', '_'].contains(letter));
+        kept.collect::<String>().to_lowercase().replace(' ', "-")
+    };
+    let named = page.split("<a id=\"").skip(1).filter_map(|rest| rest.split('"').next());
+    headings.map(anchor).chain(named.map(str::to_owned)).collect()
+}
+
+#[test]
+fn every_link_leads_somewhere() {
+    let mut dead = Vec::new();
+    for path in pages() {
+        let page = fs::read_to_string(&path).unwrap();
+        for link in page.split("](").skip(1).filter_map(|rest| rest.split(')').next()) {
+            if link.contains("://") {
+                continue;
+            }
+            let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+            let target = if file.is_empty() { path.clone() } else { path.parent().unwrap().join(file) };
+            let is_there = target.exists()
+                && (anchor.is_empty()
+                    || fs::read_to_string(&target).is_ok_and(|page| anchors(&page).contains(anchor)));
+            if !is_there {
+                dead.push(format!("{}: {link}", path.file_name().unwrap().to_string_lossy()));
+            }
+        }
+    }
+    assert_eq!(dead, Vec::<String>::new());
+}
+
+#[test]
+fn every_command_of_the_makefile_that_is_mentioned_is_one() {
+    let makefile = fs::read_to_string(root().join("Makefile")).unwrap();
+    let commands: BTreeSet<&str> =
+        makefile.lines().filter_map(|line| line.split_once(": ##")).map(|(name, _)| name).collect();
+    for path in pages() {
+        let page = fs::read_to_string(&path).unwrap();
+        for rest in page.split("`make ").skip(1).chain(page.split("\nmake ").skip(1)) {
+            let name: String = rest.chars().take_while(char::is_ascii_alphanumeric).collect();
+            assert!(commands.contains(name.as_str()), "{path:?}: make {name}");
+        }
+    }
+}
+
+/// Files and folders as a page names them: in code, with or without the folders above them.
+fn named_files<'a>(page: &'a str, top: &BTreeSet<String>) -> Vec<&'a str> {
+    let words = page.split(['`', ' ', '\n', '=', '(', ')', ';', '"', '#']);
+    let words = words.map(|word| word.trim_end_matches([',', ':', '.']));
+    let in_a_folder = |word: &str| word.split_once('/').is_some_and(|(folder, _)| top.contains(folder));
+    let is_source =
+        |word: &str| word.contains("/src/") || word.ends_with(".rs") && word.matches('.').count() == 1;
+    words.filter(|word| is_source(word) || in_a_folder(word)).collect()
+}
+
+/// Every file and folder of the repository, from its root; what git ignores is left out.
+fn files() -> BTreeSet<String> {
+    let mut files = BTreeSet::new();
+    let mut folders = vec![root()];
+    while let Some(folder) = folders.pop() {
+        for entry in fs::read_dir(&folder).unwrap() {
+            let path = entry.unwrap().path();
+            let name = path.strip_prefix(root()).unwrap().to_str().unwrap().to_owned();
+            if ["target", ".git"].contains(&name.as_str()) {
+                continue;
+            }
+            if path.is_dir() {
+                folders.push(path);
+            }
+            files.insert(name);
+        }
+    }
+    files
+}
+
+#[test]
+fn every_file_that_is_named_exists() {
+    let files = files();
+    let top: BTreeSet<String> = files.iter().filter(|file| root().join(file).is_dir()).cloned().collect();
+    let exists = |name: &str| {
+        let name = name.trim_end_matches('/');
+        // Without its folders a file may be anywhere.
+        files.contains(name)
+            || !name.contains('/') && files.iter().any(|file| file.ends_with(&format!("/{name}")))
+    };
+    let mut missing = Vec::new();
+    for path in pages() {
+        let page = fs::read_to_string(&path).unwrap();
+        let named = named_files(&page, &top).into_iter().filter(|name| !exists(name));
+        missing.extend(named.map(|name| format!("{}: {name}", path.file_name().unwrap().to_string_lossy())));
+    }
+    assert_eq!(missing, Vec::<String>::new());
+}
+
+/// An arrow stands for "this is where you see it done".
+#[test]
+fn every_arrow_of_the_style_guide_points_at_a_file_or_a_command() {
+    let (files, style) = (files(), fs::read_to_string(root().join("STYLE.md")).unwrap());
+    let arrows: Vec<&str> =
+        style.lines().filter_map(|line| line.split_once("→ ")).map(|(_, to)| to).collect();
+    assert!(arrows.len() >= 15, "{arrows:?}");
+    for arrow in arrows {
+        for target in arrow.split(", ").map(|target| target.trim_matches('`')) {
+            let name = target.trim_end_matches('/');
+            assert!(files.contains(name) || name.starts_with("make "), "{target} in: {arrow}");
+        }
+    }
+}
+
+/// Comments cite facts of RocketMQ's protocol by section: `P\u{a7}4.1`.
+#[test]
+fn every_section_of_the_protocol_that_is_cited_exists() {
+    let page = fs::read_to_string(root().join("docs/protocol.md")).unwrap();
+    let headings = page.lines().filter_map(|line| line.strip_prefix("## ").or(line.strip_prefix("### ")));
+    let sections: BTreeSet<&str> = headings
+        .filter_map(|heading| heading.split(' ').next())
+        .map(|number| number.trim_end_matches('.'))
+        .collect();
+    let (mut cited, mut missing) = (0, BTreeSet::new());
+    for file in files().iter().filter(|file| [".rs", ".md"].iter().any(|ending| file.ends_with(ending))) {
+        let text = fs::read_to_string(root().join(file)).unwrap();
+        for rest in text.split("P\u{a7}").skip(1) {
+            let number: String = rest.chars().take_while(|c| c.is_ascii_digit() || *c == '.').collect();
+            let number = number.trim_end_matches('.');
+            cited += 1;
+            if !number.is_empty() && !sections.contains(number) {
+                missing.insert(format!("{file}: {number}"));
+            }
+        }
+    }
+    assert!(cited > 50, "{cited}");
+    assert_eq!(missing, BTreeSet::new());
+}
+
+/// The rows of the page on architecture: folders, and the crates of ours that each uses.
+fn folders_of_the_page() -> BTreeMap<String, BTreeSet<String>> {
+    let page = fs::read_to_string(root().join("docs/architecture.md")).unwrap();
+    let table = page.split("| Folder | Is | Uses |").nth(1).unwrap().split("\n\n").next().unwrap().to_owned();
+    let code = |cell: &str| -> BTreeSet<String> {
+        cell.split('`').skip(1).step_by(2).map(|name| name.trim_end_matches('/').to_owned()).collect()
+    };
+    let mut rows = BTreeMap::new();
+    for row in table.lines().skip(2) {
+        let cells: Vec<&str> = row.split('|').collect();
+        rows.extend(code(cells[1]).into_iter().map(|folder| (folder, code(cells[3]))));
+    }
+    rows
+}
+
+#[test]
+fn the_page_on_architecture_has_every_crate_with_those_it_uses() {
+    let workspace = fs::read_to_string(root().join("Cargo.toml")).unwrap();
+    let crates = workspace.split("members = [").nth(1).unwrap().split(']').next().unwrap();
+    let crates: BTreeSet<&str> = crates.split('"').skip(1).step_by(2).collect();
+    let mut rows = folders_of_the_page();
+    for name in &crates {
+        let listed = rows.remove(*name).unwrap_or_else(|| panic!("{name} has no row"));
+        let cargo = fs::read_to_string(root().join(name).join("Cargo.toml")).unwrap();
+        let used =
+            cargo.split("[dependencies]").nth(1).unwrap_or_default().split("\n[").next().unwrap().to_owned();
+        let used = used.lines().filter_map(|line| line.split(['.', ' ', '=']).next());
+        let used: BTreeSet<String> = used.filter(|used| crates.contains(used)).map(str::to_owned).collect();
+        // Tests may use everything.
+        assert!(*name == "tests" || listed == used, "{name} uses {used:?}, the page says {listed:?}");
+    }
+    for folder in rows.keys() {
+        assert!(root().join(folder).is_dir(), "{folder}");
+    }
+}
+
+/// A dashboard or an alert that asks for a metric that nobody has stays empty, and looks as if all were quiet.
+#[test]
+fn every_metric_of_the_dashboard_and_of_alerts_is_one_that_a_server_has() {
+    let read = |file: &&str| fs::read_to_string(root().join(file)).unwrap();
+    let servers = [
+        "broker/src/metrics.rs",
+        "controller/src/metrics.rs",
+        "namesrv/src/metrics.rs",
+        "operator/src/metrics.rs",
+        "operator/src/run.rs",
+    ];
+    let sources: String = servers.iter().map(read).collect();
+    let asking = [
+        "deploy/dashboards/gantry.json",
+        "planner/tests/golden/production.yaml",
+        "charts/gantry-operator/templates/prometheusrule.yaml",
+    ];
+    let asking: String = asking.iter().map(read).collect();
+    let metrics: BTreeSet<String> = asking
+        .split("gantry_")
+        .skip(1)
+        .map(|rest| rest.chars().take_while(|letter| letter.is_ascii_lowercase() || *letter == '_').collect())
+        .collect();
+    assert!(metrics.len() >= 15, "{metrics:?}");
+    for metric in metrics {
+        // Counters get their ending from the format, those of requests stand in `daemon`.
+        let name = metric.trim_end_matches("_total");
+        let known = sources.contains(&format!("\"gantry_{name}\"")) || name.ends_with("_requests");
+        assert!(known, "gantry_{metric}");
+    }
+}
+
+/// The page on monitoring leaves out how names begin.
+#[test]
+fn every_metric_of_the_page_on_monitoring_is_one_that_a_server_has() {
+    let read = |file: &str| fs::read_to_string(root().join(file)).unwrap();
+    let broker = ("gantry_broker_", read("broker/src/metrics.rs") + &read("broker/src/lite/metrics.rs"));
+    let operator = (
+        "gantry_operator_",
+        ["metrics", "run", "documents/shelves"].map(|file| read(&format!("operator/src/{file}.rs"))).concat(),
+    );
+    let controller = ("gantry_controller_", read("controller/src/metrics.rs"));
+    let name_server = ("gantry_namesrv_", read("namesrv/src/metrics.rs"));
+    let page = read("docs/monitoring.md");
+    let metrics = page.split("## Metrics").nth(1).unwrap().split("\n## ").next().unwrap();
+    let mut named = 0;
+    for table in metrics.split("\n| Of ").skip(1) {
+        let (beginning, source) = match table.split(' ').nth(1).unwrap() {
+            "broker" | "master" | "slave" => &broker,
+            "controller" => &controller,
+            "name" => &name_server,
+            _ => &operator,
+        };
+        let names = table.lines().skip(2).filter_map(|row| row.split('|').nth(1));
+        for name in names.flat_map(|cell| cell.split('`').skip(1).step_by(2)) {
+            let name = name.trim_end_matches("_total");
+            // Those of requests stand in `daemon`.
+            let of_requests =
+                ["requests", "request_", "response_"].iter().any(|start| name.starts_with(start));
+            assert!(of_requests || source.contains(&format!("\"{beginning}{name}\"")), "{beginning}{name}");
+            named += 1;
+        }
+    }
+    assert!(named >= 40, "{named}");
+}

@@ -1,0 +1,389 @@
+//! Whoever is on call asks the command line where a message is, and sends dead letters again: on a cluster with slaves, whole and
+//! with each kind of member away.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{BufRead, BufReader};
+use std::process::{Command, Stdio};
+
+use protocol::bodies::heartbeat::{ConsumerData, HeartbeatData, SubscriptionData};
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::json::JsonBody;
+use protocol::message::{self, Decoded};
+use protocol::requests::{Fields, NoFields};
+use rustix::process::Signal;
+use serde_json::{Value, json};
+use tests::cluster::Cluster;
+use tests::command::gantry;
+use tests::consumer::commit;
+use tests::ledger::pull;
+use tests::options::Options;
+use tests::talk::Talk;
+use tests::wait::until;
+
+use crate::cluster::LIMIT;
+
+const GROUP: &str = "billing";
+
+/// A cluster and who looks after it.
+struct Desk(Cluster);
+
+impl Desk {
+    fn start(name: &str) -> Desk {
+        let options = Options { name_servers: 2, groups: 2, replicas: 2, ..Options::default() };
+        let desk = Desk(Cluster::start(name, &options));
+        desk.wait_until_well();
+        desk
+    }
+
+    fn command(&self, line: &str) -> Command {
+        let name_servers = [0, 1].map(|index| self.0.name_server(index)).join(";");
+        let mut command = Command::new(gantry());
+        command.args(line.split(' ')).env("NAMESRV_ADDR", name_servers).stdin(Stdio::null());
+        command
+    }
+
+    /// Returns the exit status and what was written to standard output and standard error.
+    fn run(&self, line: &str) -> (i32, String, String) {
+        let output = self.command(line).output().expect("gantry runs");
+        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+        (output.status.code().unwrap_or(-1), text(&output.stdout), text(&output.stderr))
+    }
+
+    fn good(&self, line: &str) -> String {
+        let (status, said, notes) = self.run(line);
+        assert_eq!(status, 0, "gantry {line}: {said}{notes}");
+        said
+    }
+
+    fn json(&self, line: &str) -> Vec<Value> {
+        let said = self.good(&format!("{line} --output json"));
+        said.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect()
+    }
+
+    /// Returns what a command complains about.
+    fn refused(&self, line: &str) -> String {
+        let (status, _, notes) = self.run(line);
+        assert_eq!(status, 1, "gantry {line}: {notes}");
+        notes
+    }
+
+    fn wait_until_well(&self) {
+        until("all brokers to be there and in sync", LIMIT, || (self.run("status").0 == 0).then_some(()));
+    }
+
+    /// Kills a member, and keeps the runner from starting it again while `then` looks around.
+    fn without(&self, member: &str, then: impl FnOnce()) {
+        self.0.assert_logs_identical();
+        self.0.gantry().signal(Signal::STOP);
+        self.0.kill(member);
+        if member.contains("-broker-") {
+            until("status to show it", LIMIT, || (self.run("status").0 == 6).then_some(()));
+        }
+        then();
+        self.0.gantry().signal(Signal::CONT);
+        self.0.wait_ready(member);
+        self.wait_until_well();
+    }
+
+    /// Returns the number of a broker group.
+    fn group_of(&self, message: &Value) -> u32 {
+        let name = text(&message["broker"]);
+        let number = name.rsplit('-').next().and_then(|number| number.parse().ok());
+        number.expect("a name that ends with a number")
+    }
+
+    fn master_of(&self, message: &Value) -> Talk {
+        Talk::connect(&self.0.broker(self.group_of(message))).expect("the broker serves")
+    }
+
+    /// Connects a consumer of the group to a member.
+    fn consumer(&self, addr: &str, topic: &str, tag: &str) -> Talk {
+        let subscription = SubscriptionData {
+            topic: topic.to_owned(),
+            sub_string: tag.to_owned(),
+            tags_set: [tag.to_owned()].into(),
+            ..SubscriptionData::default()
+        };
+        let consumer = ConsumerData {
+            group_name: GROUP.to_owned(),
+            subscription_data_set: vec![subscription],
+            ..ConsumerData::default()
+        };
+        let heartbeat = HeartbeatData {
+            client_id: "consumer".to_owned(),
+            consumer_data_set: vec![consumer],
+            ..HeartbeatData::default()
+        };
+        let mut talk = Talk::connect(addr).expect("the broker serves");
+        let answer = talk.call(RequestCode::HEART_BEAT, &NoFields, &heartbeat.encode());
+        assert_eq!(answer.expect("the broker answers").code, ResponseCode::SUCCESS);
+        talk
+    }
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().expect("a text")
+}
+
+/// Gives a message back as a consumer does that failed on it; with a negative level it is given up.
+fn give_back(broker: &mut Talk, log_offset: i64, delay_level: &str) {
+    let fields = [("offset", &*log_offset.to_string()), ("group", GROUP), ("delayLevel", delay_level)];
+    let answer = broker.call(RequestCode::CONSUMER_SEND_MSG_BACK, &Fields(&fields), b"");
+    let answer = answer.expect("the broker answers");
+    assert_eq!(answer.code, ResponseCode::SUCCESS, "{}", answer.remark);
+}
+
+#[test]
+fn a_message_is_found_and_followed_and_sent_again_whoever_is_away() {
+    let desk = Desk::start("messages");
+    desk.good("topic create orders --queues 1");
+    let sent =
+        &desk.json("produce orders --key order-17 --key eu --tag new --property colour=red --body hello")[0];
+    let id = text(&sent["id"]);
+    let found = || {
+        let (broker, queue, offset) = (text(&sent["broker"]), &sent["queue"], &sent["offset"]);
+        let shown = desk.json(&format!("message show {id}"));
+        let offset_id = text(&shown[0]["offset_id"]);
+        let others = [
+            format!("message find {id} --topic orders --since 1h"),
+            format!("message show {offset_id}"),
+            "message find --key order-17".to_owned(),
+            format!("message show --topic orders --broker {broker} --queue {queue} --offset {offset}"),
+        ];
+        // The oldest comes first: what it became later, and what was sent again, has the same id or key.
+        for line in others {
+            assert_eq!(desk.json(&line)[0], shown[0], "{line}");
+        }
+        shown[0].clone()
+    };
+    let shown = found();
+    let names = ["id", "topic", "broker", "offset", "body", "way", "reconsumed"];
+    let expected = json!([id, "orders", sent["broker"], 0, "hello", null, 0]);
+    assert_eq!(json!(names.map(|name| shown[name].clone())), expected);
+    assert_eq!(
+        [&shown["properties"]["TAGS"], &shown["properties"]["KEYS"], &shown["properties"]["colour"]],
+        ["new", "order-17 eu", "red"]
+    );
+    assert!(desk.good(&format!("message show {id}")).ends_with("\n\nhello\n"));
+    refusals(&desk, id);
+    consumers(&desk, id, &shown);
+    let master = desk.0.broker_member(desk.group_of(sent));
+    desk.without(&master, || {
+        assert_eq!(found(), shown, "a slave has it");
+        until("a slave to say what became of it", LIMIT, || {
+            let groups = desk.json(&format!("message consumers {id}"));
+            (groups.first()?["state"] == "dead_letter").then_some(())
+        });
+        resent(&desk, id);
+    });
+    desk.without(&desk.0.member(desk.group_of(sent), 1), || {
+        assert_eq!(found(), shown);
+        resent(&desk, id);
+    });
+    desk.without(&desk.0.name_server_member(0), || {
+        assert_eq!(found(), shown);
+        resent(&desk, id);
+    });
+    timers(&desk);
+}
+
+fn timers(desk: &Desk) {
+    let sent = desk.json("produce orders --delay 30d");
+    let shown = desk.good(&format!("message show {}", sent[0]["id"].as_str().expect("an id")));
+    assert!(shown.contains("parked until ") && shown.contains("then delivered in topic orders"), "{shown}");
+    assert!(desk.refused("produce orders --deliver-at 2999-01-01").contains("timerMaxDelaySec"));
+}
+
+fn refusals(desk: &Desk, id: &str) {
+    let nothing = desk.refused("message show NOBODY --topic orders");
+    let expected = "gantry: no message with id NOBODY is found in topic orders; without --topic all topics are looked through\n";
+    assert_eq!(nothing, expected);
+    // Somebody listens there, who is no broker of the cluster.
+    let outside = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
+    outside.set_nonblocking(true).expect("a socket that does not wait");
+    let address = outside.local_addr().expect("its address");
+    let refused = desk.refused(&format!("message show {}", message::offset_msg_id(address, 0)));
+    assert!(refused.contains(&format!("the broker at {address}, position 0")), "{refused}");
+    assert!(outside.accept().is_err(), "an id made the command connect to somebody");
+    let refused = desk.refused("message show --topic orders --broker nobody --queue 0 --offset 0");
+    assert!(refused.contains("topic orders is not on a broker nobody; it is on: "), "{refused}");
+    let refused = desk.refused(&format!("message resend {id} --to SCHEDULE_TOPIC_XXXX"));
+    assert!(refused.contains("topic SCHEDULE_TOPIC_XXXX is the brokers' own"), "{refused}");
+    let refused = desk.refused(&format!("message resend {id} --to gone"));
+    assert!(refused.ends_with("create it with: gantry topic create gone\n"), "{refused}");
+}
+
+/// A message on its way through a group: waiting for it, taken, failed, given up.
+fn consumers(desk: &Desk, id: &str, message: &Value) {
+    let states = || -> Vec<Value> {
+        let groups = desk.json(&format!("message consumers {id}"));
+        groups.iter().map(|group| json!([group["group"], group["state"], group["failed"]])).collect()
+    };
+    let becomes = |state: &str, failed: i32| {
+        let expected = [json!([GROUP, state, failed])];
+        until(&format!("the message to be {state}"), LIMIT, || (states() == expected).then_some(()));
+    };
+    assert_eq!(states(), Vec::<Value>::new());
+    let mut broker = desk.master_of(message);
+    let addr = desk.0.broker(desk.group_of(message));
+    let other_tag = desk.consumer(&addr, "orders", "old");
+    becomes("filtered", 0);
+    drop(other_tag);
+    until("the broker to miss its client", LIMIT, || states().is_empty().then_some(()));
+    let online = desk.consumer(&addr, "orders", "new");
+    becomes("not_yet", 0);
+    commit(&mut broker, GROUP, "orders", 0, 0).expect("the broker answers");
+    drop(online);
+    becomes("not_online", 0);
+    commit(&mut broker, GROUP, "orders", 0, 1).expect("the broker answers");
+    becomes("consumed", 0);
+    let log_offset = message["log_offset"].as_i64().expect("a position");
+    // Longer than this test takes.
+    give_back(&mut broker, log_offset, "18");
+    becomes("tried_again", 1);
+    give_back(&mut broker, log_offset, "-1");
+    becomes("dead_letter", 1);
+    let ways: Vec<String> = desk.json(&format!("message show {id}"))[1..]
+        .iter()
+        .map(|message| text(&message["way"]).to_owned())
+        .collect();
+    let failed = "after it failed 1 time; first in topic orders";
+    assert_eq!(
+        ways,
+        [
+            format!("parked for delay level 18, then tried again by group {GROUP} {failed}"),
+            format!("given up by group {GROUP} {failed}"),
+        ]
+    );
+}
+
+fn resent(desk: &Desk, id: &str) {
+    let before = desk.json("consume orders").len();
+    assert_eq!(desk.json(&format!("message resend {id} --dry-run"))[0]["sent"], false);
+    assert_eq!(desk.json("consume orders").len(), before);
+    let new = desk.json(&format!("message resend {id}"))[0]["new_id"].clone();
+    let found = &desk.json(&format!("message show {} --topic orders", text(&new)))[0];
+    assert_eq!(
+        [&found["body"], &found["properties"]["colour"], &found["properties"]["KEYS"]],
+        ["hello", "red", "order-17 eu"]
+    );
+    assert_eq!(found["reconsumed"], 0);
+}
+
+#[test]
+fn dead_letters_are_listed_and_sent_again_once_whoever_is_away() {
+    let desk = Desk::start("letters");
+    desk.good("topic create orders --queues 1");
+    desk.good("topic create bills --queues 1");
+    let mut ids = Vec::new();
+    for topic in ["orders", "bills", "orders", "bills", "orders"] {
+        // On either broker group.
+        for message in desk.json(&format!("produce {topic} --count 2 --key k --body {topic}")) {
+            ids.push(text(&message["id"]).to_owned());
+        }
+    }
+    for id in &ids {
+        let message = &desk.json(&format!("message show {id}"))[0];
+        let log_offset = message["log_offset"].as_i64().expect("a position");
+        give_back(&mut desk.master_of(message), log_offset, "-1");
+    }
+    let listed = || {
+        let rows = desk.json("dead-letters list");
+        assert_eq!(rows.len(), 1);
+        assert_eq!([&rows[0]["group"], &rows[0]["topics"]], [&json!(GROUP), &json!(["bills", "orders"])]);
+        (rows[0]["letters"].as_u64(), rows[0]["sent_again"].as_u64())
+    };
+    // How many have each result.
+    let resend = |rest: &str| -> BTreeMap<String, usize> {
+        let mut results = BTreeMap::new();
+        for letter in desk.json(&format!("dead-letters resend {GROUP}{rest}")) {
+            *results.entry(text(&letter["result"]).to_owned()).or_default() += 1;
+        }
+        results
+    };
+    let sent = |results: &BTreeMap<String, usize>| results["sent"];
+    until("name servers to know the letters' topic on both brokers", LIMIT, || {
+        (desk.json("dead-letters list").first()?["letters"] == 10).then_some(())
+    });
+    assert_eq!(listed(), (Some(10), Some(0)));
+    let shown = desk.json(&format!("dead-letters show {GROUP} --max 3"));
+    let of_letters = |letters: &[Value]| -> Vec<String> {
+        letters.iter().map(|letter| text(&letter["id"]).to_owned()).collect()
+    };
+    assert_eq!(of_letters(&shown), ids[7..]);
+    assert_eq!([&shown[2]["topic"], &shown[2]["failed"]], [&json!("orders"), &json!(1)]);
+
+    assert_eq!(resend(" --dry-run"), [("would_be_sent".to_owned(), 10)].into());
+    assert_eq!(resend(&format!(" {}", ids[4])), [("sent".to_owned(), 1)].into());
+    assert_eq!(sent(&resend(" --limit 2")), 2);
+    assert_eq!(listed(), (Some(10), Some(3)));
+    let refused = desk.refused("dead-letters resend billing NOBODY");
+    assert!(refused.starts_with("gantry: group billing has no dead letter with id NOBODY"), "{refused}");
+    let refused = desk.refused("dead-letters show nobody");
+    assert!(refused.starts_with("gantry: group nobody has no dead letters"), "{refused}");
+    desk.without(&desk.0.broker_member(0), || {
+        assert_eq!(listed(), (Some(10), Some(3)));
+        assert_eq!(sent(&resend(" --limit 3")), 3);
+    });
+    desk.without(&desk.0.member(1, 1), || {
+        assert_eq!(listed(), (Some(10), Some(6)));
+        assert_eq!(sent(&resend(" --limit 1")), 1);
+    });
+    desk.without(&desk.0.name_server_member(0), || {
+        let said = desk.good("dead-letters resend billing");
+        assert!(said.contains("\n3 dead letters of group billing sent again "), "{said}");
+        assert!(said.ends_with("; 7 had been before\n"), "{said}");
+    });
+    assert_eq!(resend(""), [("sent_before".to_owned(), 10)].into());
+    assert_eq!([desk.json("consume orders").len(), desk.json("consume bills").len()], [12, 8]);
+    // A letter whose topic is gone waits for somebody to decide.
+    desk.good("topic delete bills");
+    let (status, said, notes) = desk.run("dead-letters resend billing");
+    assert_eq!((status, notes.starts_with("gantry: some letters cannot be sent")), (1, true), "{notes}");
+    assert!(said.ends_with("; 6 had been before\n4 cannot be: topic bills does not exist\n"), "{said}");
+}
+
+#[test]
+fn an_interrupted_run_loses_no_letter_and_the_next_one_sends_the_rest() {
+    const LETTERS: usize = 500;
+    let cluster = Cluster::start("interrupted", &Options { name_servers: 2, ..Options::default() });
+    let desk = Desk(cluster);
+    desk.good("topic create orders --queues 1");
+    desk.good(&format!("produce orders --count {LETTERS}"));
+    let mut broker = Talk::connect(&desk.0.broker(0)).expect("the broker serves");
+    let mut next = 0;
+    while next < LETTERS as i64 {
+        let records = pull(&mut broker, GROUP, "orders", 0, next, 32).expect("the broker answers").body;
+        let mut rest = &records[..];
+        while let Decoded::Record(record) = message::decode(rest, rest.len()) {
+            give_back(&mut broker, record.physical_offset, "-1");
+            next = record.queue_offset + 1;
+            rest = &rest[record.total_size..];
+        }
+    }
+    for signal in [Signal::KILL, Signal::INT] {
+        let line = format!("dead-letters resend {GROUP} --output json");
+        let mut run = desk.command(&line).stdout(Stdio::piped()).spawn().expect("gantry runs");
+        let mut lines = BufReader::new(run.stdout.take().expect("a pipe")).lines();
+        let is_sent =
+            |line: &std::io::Result<String>| line.as_ref().is_ok_and(|line| line.contains("\"sent\""));
+        assert!(lines.any(|line| is_sent(&line)), "some are sent");
+        tests::process::Process(run.id()).signal(signal);
+        let rest = lines.count();
+        let status = run.wait().expect("it ends");
+        assert!(
+            rest < LETTERS - 1 && status.success() == (signal == Signal::INT),
+            "{signal:?}: {rest}, {status}"
+        );
+    }
+    desk.good(&format!("dead-letters resend {GROUP}"));
+    let copies: BTreeSet<String> = desk
+        .json("consume orders")
+        .split_off(LETTERS)
+        .iter()
+        .map(|message| text(&message["body"]).to_owned())
+        .collect();
+    assert_eq!(copies.len(), LETTERS, "each message comes again");
+    let last = desk.good(&format!("dead-letters resend {GROUP}"));
+    assert_eq!(last, format!("0 dead letters of group {GROUP} sent again; {LETTERS} had been before\n"));
+}

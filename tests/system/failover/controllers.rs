@@ -1,0 +1,80 @@
+//! Controllers that fail: one, a majority, all of them with their disks.
+
+use std::time::{Duration, Instant};
+
+use tests::relay::Relay;
+use tests::setting::setting;
+use tests::wait::until_ok;
+
+use crate::failover::LIMIT;
+use crate::failover::fault::Fault::*;
+use crate::failover::group::Setup;
+use crate::failover::run::{Run, survives};
+
+#[test]
+fn writes_go_on_without_a_majority_and_a_new_leader_elects() {
+    survives(&Setup { controllers: 3, ..Setup::default() }, &[QuorumLost, LeaderAndMasterKilled]);
+}
+
+#[test]
+fn controllers_that_are_all_lost_are_rebuilt_from_the_logs_of_brokers() {
+    survives(&Setup { controllers: 3, ..Setup::default() }, &[Switchover, ControllersRebuilt]);
+}
+
+#[test]
+fn with_stop_writes_nothing_is_acknowledged_without_controllers() {
+    let run =
+        Run::start(&Setup { controller_config: &[("onControllerLoss", "StopWrites")], ..Setup::default() });
+    let (quorum, master) = (&run.group.quorum, run.settle());
+    let lease = Duration::from_millis(until_ok("a leader", LIMIT, || quorum.leader()).1.policy.lease_ms);
+    quorum.servers[0].kill();
+    let expired = Instant::now() + lease;
+    while Instant::now() < expired {
+        run.traffic.wait_for_failure_at(master);
+    }
+    run.traffic.wait_for_failure_at(master);
+    assert!(
+        (0..3).all(|member| !run.traffic.acknowledged_since(member, expired)),
+        "acknowledged without a lease"
+    );
+    quorum.servers[0].start();
+    run.judge();
+}
+
+/// As on a drained node: the leader stops with the master, or is gone a moment before.
+#[test]
+fn a_master_that_stops_with_the_leader_of_the_controllers_hands_over() {
+    let run = Run::start(&Setup { controllers: 3, ..Setup::default() });
+    let group = &run.group;
+    for round in 0..2 * setting("FAILOVER_ROUNDS", 1) {
+        let (leader, master) = (&group.quorum.servers[group.quorum.wait_whole()], run.settle());
+        // The next leader hears from the master first, and so has to refuse its first request.
+        let others = || (0..3).filter(|member| *member != master).map(|member| &group.members[member]);
+        if round % 2 == 0 {
+            others().flat_map(|member| &member.to_controllers).for_each(Relay::stall_both);
+            leader.kill();
+        }
+        let (broker, begun) = (group.broker(master), Instant::now());
+        let aborted = || broker.log().matches("switchover aborted").count();
+        let before = aborted();
+        std::thread::scope(|scope| {
+            let stop = scope.spawn(|| assert!(broker.stop(), "an unclean exit"));
+            if round % 2 == 0 {
+                until_ok("a refusal", LIMIT, || {
+                    (aborted() > before || stop.is_finished()).then_some(()).ok_or("none".to_owned())
+                });
+                others().for_each(|member| member.heal());
+            } else {
+                assert!(leader.stop(), "an unclean exit");
+            }
+        });
+        // A master gives up after 8 s, which a machine that stands still can exceed.
+        let had_time = begun.elapsed() < Duration::from_secs(8);
+        group.wait_for_successor(master);
+        let cause = group.status().last_failover.expect("a failover").cause;
+        assert!(cause == "Switchover" || !had_time, "round {round}: {cause}");
+        leader.start();
+        broker.start();
+    }
+    run.judge();
+}

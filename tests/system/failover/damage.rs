@@ -1,0 +1,76 @@
+//! What power cuts and bad disks do to the files of a broker that does not run.
+
+use std::fs::{self, File};
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+use tests::server::Server;
+use tests::wait::until;
+
+use crate::failover::LIMIT;
+
+const OURS: &str = "files in our own folder";
+
+/// Kills brokers as a power cut would: they come back on a machine that has booted, without what they had not flushed.
+///
+/// Where answers wait for the flush, the logs are left as they are: the flushed offset moves between asking and killing, and
+/// no power cut takes what was flushed.
+pub fn cut_power(brokers: &[&Server], sync_flush: bool) {
+    let flushed = |broker: &&Server| {
+        until("the flushed offset", LIMIT, || broker.metric("gantry_broker_log_flushed_bytes", "")) as u64
+    };
+    let flushed: Vec<u64> = brokers.iter().map(flushed).collect();
+    brokers.iter().for_each(|broker| broker.suspend());
+    for (broker, flushed) in brokers.iter().zip(flushed) {
+        broker.kill();
+        if !sync_flush {
+            lose_end(&broker.store(), flushed);
+        }
+        let path = broker.store().join("doubt.json");
+        let mut noted: Value = serde_json::from_slice(&fs::read(&path).expect(OURS)).expect("JSON");
+        noted["bootId"] = "an-earlier-boot".into();
+        fs::write(path, noted.to_string()).expect(OURS);
+    }
+}
+
+/// Makes the log end at an offset, as if nothing behind it had reached the disk.
+pub fn lose_end(store: &Path, physical: u64) {
+    unseal(store, physical);
+    truncate(store, physical);
+    let later = files(&store.join("commitlog")).filter(|(base, _)| *base > physical);
+    later.for_each(|(_, path)| fs::remove_file(path).expect(OURS));
+}
+
+/// Truncates the segment that holds an offset, and touches nothing else.
+pub fn truncate(store: &Path, physical: u64) {
+    let (base, file) = segment(store, physical);
+    file.set_len(physical - base).expect(OURS);
+}
+
+/// Inverts a sector's worth of bytes from an offset on, as far as its segment reaches.
+pub fn corrupt(store: &Path, physical: u64) {
+    let (base, file) = segment(store, physical);
+    let mut bytes = [0; 512];
+    let length = file.read_at(&mut bytes, physical - base).expect(OURS);
+    file.write_all_at(&bytes.map(|byte| !byte)[..length], physical - base).expect(OURS);
+}
+
+/// Removes the index files from an offset's segment on, so that the next start reads that part of the log.
+pub fn unseal(store: &Path, physical: u64) {
+    let (first, _) = segment(store, physical);
+    let indexes = files(&store.join("index")).filter(|(base, _)| *base >= first);
+    indexes.for_each(|(_, path)| fs::remove_file(path).expect(OURS));
+}
+
+fn segment(store: &Path, physical: u64) -> (u64, File) {
+    let before = files(&store.join("commitlog")).filter(|(base, _)| *base <= physical);
+    let (base, path) = before.max().expect("a segment that holds the offset");
+    (base, File::options().read(true).write(true).open(path).expect(OURS))
+}
+
+/// Returns the files that are named after an offset.
+fn files(folder: &Path) -> impl Iterator<Item = (u64, PathBuf)> + use<> {
+    let paths = fs::read_dir(folder).expect(OURS).map(|entry| entry.expect(OURS).path());
+    paths.filter_map(|path| Some((path.file_stem()?.to_str()?.parse().ok()?, path)))
+}

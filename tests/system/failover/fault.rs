@@ -1,0 +1,232 @@
+//! Every fault that a whole group must survive: how it is caused, what must happen meanwhile, and how it is repaired.
+
+use std::fs;
+use std::time::{Duration, Instant};
+
+use protocol::bodies::controller_status::Order;
+use tests::relay::Relay;
+use tests::server::Server;
+use tests::wait::{until, until_ok};
+
+use crate::failover::group::{Group, NAME, master_of};
+use crate::failover::traffic::Traffic;
+use crate::failover::{LIMIT, damage};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Fault {
+    /// kill -9; it is started again when another one leads.
+    MasterKilled,
+    /// kill -9; it is started again at once, in a race with the election.
+    MasterRestarted,
+    MasterTerminated,
+    MasterSuspended,
+    /// It exchanges nothing with controllers and slaves; connections stay open.
+    MasterIsolated,
+    /// It hears controllers and slaves, and they do not hear it.
+    MasterMute,
+    /// Controllers and slaves hear it, and it does not hear them.
+    MasterDeaf,
+    MasterCutFromControllers,
+    MasterCutFromSlaves,
+    /// Its connections to controllers and slaves close, as if it had died.
+    MasterConnectionsReset,
+    MasterPowerCut,
+    /// Killed; acknowledged messages are missing from its log, and nothing tells it so.
+    MasterLogTruncated,
+    MasterLogCorrupted,
+    Switchover,
+    SlaveKilled,
+    SlaveSuspended,
+    SlavePowerCut,
+    SlaveLogTruncated,
+    SlaveDiskReplaced,
+    /// The controllers' leader and the master at once.
+    LeaderAndMasterKilled,
+    /// All controllers but one; a slave restarts meanwhile.
+    QuorumLost,
+    /// All controllers with their disks, and the master with them.
+    ControllersRebuilt,
+    /// All brokers and controllers at once; where answers wait for the flush, by a power cut.
+    AllKilled,
+}
+
+use Fault::*;
+
+impl Fault {
+    #[rustfmt::skip]
+    pub const ALL: [Fault; 23] = [
+        MasterKilled, MasterRestarted, MasterTerminated, MasterSuspended, MasterIsolated, MasterMute, MasterDeaf,
+        MasterCutFromControllers, MasterCutFromSlaves, MasterConnectionsReset, MasterPowerCut, MasterLogTruncated,
+        MasterLogCorrupted, Switchover, SlaveKilled, SlaveSuspended, SlavePowerCut, SlaveLogTruncated, SlaveDiskReplaced,
+        LeaderAndMasterKilled, QuorumLost, ControllersRebuilt, AllKilled,
+    ];
+
+    /// Returns the pause in writes that 99 of 100 such faults must stay within, where one is promised.
+    pub fn target(self) -> Option<Duration> {
+        match self {
+            Switchover | MasterTerminated => Some(Duration::from_millis(500)),
+            MasterKilled | MasterRestarted => Some(Duration::from_secs(1)),
+            MasterSuspended | MasterIsolated | MasterMute => Some(Duration::from_secs(4)),
+            _ => None,
+        }
+    }
+
+    /// Causes the fault in a whole group, and removes its cause.
+    pub fn inflict(self, group: &Group, traffic: &Traffic, master: usize) {
+        let (scene, slave) = (Scene { group, traffic }, group.next(master));
+        let links = &group.members[master];
+        let power_cut = |broker: &Server| damage::cut_power(&[broker], group.sync_flush);
+        match self {
+            MasterKilled => scene.take_down(master, Server::kill),
+            MasterRestarted => scene.restart_damaged(master, |_, _| {}),
+            MasterTerminated => scene.take_down(master, |broker| assert!(broker.stop(), "an unclean exit")),
+            MasterSuspended => scene.suspend(master),
+            MasterIsolated => scene.depose(master, || links.links().for_each(Relay::stall_both)),
+            MasterMute => scene.depose(master, || links.mute()),
+            MasterDeaf => scene.partition(master, || links.deafen()),
+            MasterCutFromControllers => {
+                scene.depose(master, || links.to_controllers.iter().for_each(Relay::stall_both))
+            }
+            MasterCutFromSlaves => {
+                scene.partition(master, || links.from_members.iter().for_each(Relay::stall_both))
+            }
+            MasterConnectionsReset => links.links().for_each(Relay::reset),
+            MasterPowerCut => scene.take_down(master, power_cut),
+            MasterLogTruncated => scene.restart_damaged(master, damage::lose_end),
+            MasterLogCorrupted => scene.restart_damaged(master, |store, physical| {
+                damage::unseal(store, physical);
+                damage::corrupt(store, physical);
+            }),
+            Switchover => switch_over(group, slave),
+            SlaveKilled => scene.take_down(slave, Server::kill),
+            SlaveSuspended => scene.suspend(slave),
+            SlavePowerCut => scene.take_down(slave, power_cut),
+            SlaveLogTruncated => scene.restart_damaged(slave, damage::lose_end),
+            SlaveDiskReplaced => replace_disk(group, slave),
+            LeaderAndMasterKilled => {
+                let leader = &group.quorum.servers[group.quorum.wait_whole()];
+                leader.kill();
+                scene.take_down(master, Server::kill);
+                leader.start();
+            }
+            QuorumLost => scene.lose_quorum(),
+            ControllersRebuilt => scene.rebuild_controllers(master),
+            AllKilled => scene.kill_all(),
+        }
+        group.quorum.wait_whole();
+    }
+}
+
+/// Makes a member the master. An attempt is given up when the target is slow, which it may be on a busy machine.
+pub fn switch_over(group: &Group, to: usize) {
+    let order = Order::Switchover { group: NAME.to_owned(), from: None, to: Some(to as u32) };
+    until_ok("a switchover", LIMIT, || group.quorum.order(&order));
+}
+
+/// Gives a member an empty disk, as the operator does.
+pub fn replace_disk(group: &Group, member: usize) {
+    let broker = group.broker(member);
+    let known = group.status().members.into_iter().find(|known| known.member as usize == member);
+    let store_id = known.expect("a registered member").store_id;
+    broker.kill();
+    fs::remove_dir_all(broker.store()).expect("a folder of our own");
+    let order = Order::Forget { group: NAME.to_owned(), member: member as u32, store_id };
+    until_ok("a lost store to be forgotten", LIMIT, || group.quorum.order(&order));
+    broker.start();
+}
+
+struct Scene<'a> {
+    group: &'a Group,
+    traffic: &'a Traffic,
+}
+
+impl Scene<'_> {
+    /// Waits until the others take messages without this member.
+    fn go_on_without(&self, member: usize) {
+        self.traffic.wait_served_by([self.group.wait_for_successor(member)]);
+        self.traffic.wait_for_more(30);
+    }
+
+    fn take_down(&self, member: usize, end: impl FnOnce(&Server)) {
+        end(self.group.broker(member));
+        self.go_on_without(member);
+        self.group.broker(member).start();
+    }
+
+    fn suspend(&self, member: usize) {
+        self.group.broker(member).suspend();
+        self.go_on_without(member);
+        self.group.broker(member).resume();
+    }
+
+    /// Kills a member, damages its log at an offset with acknowledged messages behind it, and starts it at once.
+    fn restart_damaged(&self, member: usize, damage: impl FnOnce(&std::path::Path, u64)) {
+        let broker = self.group.broker(member);
+        let within_a_record = broker.end() + 50;
+        self.traffic.wait_for_more(30);
+        broker.kill();
+        damage(&broker.store(), within_a_record);
+        broker.start();
+    }
+
+    /// A partition that must end in an election. The old master has producers all the while, and the ledger holds it to
+    /// whatever it acknowledges.
+    fn depose(&self, master: usize, cut: impl FnOnce()) {
+        cut();
+        self.go_on_without(master);
+        self.group.members[master].heal();
+    }
+
+    /// A partition in which controllers still hear the master. Writes must go on, with a smaller set or another master.
+    fn partition(&self, master: usize, cut: impl FnOnce()) {
+        cut();
+        let now = Instant::now();
+        self.group.wait_for("writes during a partition", |status| {
+            self.traffic.acknowledged_since(master_of(status), now)
+        });
+        self.group.members[master].heal();
+    }
+
+    fn lose_quorum(&self) {
+        let quorum = &self.group.quorum;
+        let lease = Duration::from_millis(until_ok("a leader", LIMIT, || quorum.leader()).1.policy.lease_ms);
+        let master = self.group.wait_whole();
+        quorum.servers[1..].iter().for_each(Server::kill);
+        until("the last controller to lead no more", LIMIT, || quorum.leader().err());
+        let expired = Instant::now() + lease;
+        until("writes without a lease", LIMIT, || {
+            self.traffic.acknowledged_since(master, expired).then_some(())
+        });
+        // Nobody can take a slave out of the set now, so it has to find its master by itself.
+        let slave = self.group.broker(self.group.next(master));
+        slave.kill();
+        slave.start();
+        self.traffic.wait_served_by(0..self.group.members.len());
+        quorum.servers[1..].iter().for_each(Server::start);
+    }
+
+    fn rebuild_controllers(&self, master: usize) {
+        let (group, before) = (self.group, self.group.status().state.epoch);
+        group.quorum.destroy();
+        self.traffic.wait_served_by([master]);
+        group.broker(master).kill();
+        group.quorum.initialize(&format!("after-epoch-{before}"));
+        let waiting = group.wait_for("the others to register", |status| {
+            status.members.len() == group.members.len() - 1 && status.waiting_for.is_some()
+        });
+        assert_eq!(waiting.state.master, None, "elected before all logs were known");
+        group.broker(master).start();
+        let after = group.wait_for("the first election", |status| status.writable).state.epoch;
+        assert!(after > before, "epoch {after} follows epoch {before}");
+    }
+
+    fn kill_all(&self) {
+        let brokers: Vec<&Server> = self.group.brokers().collect();
+        if self.group.sync_flush {
+            damage::cut_power(&brokers, true);
+        }
+        let all = || self.group.brokers().chain(&self.group.quorum.servers);
+        all().for_each(Server::kill);
+        all().for_each(Server::start);
+    }
+}

@@ -1,0 +1,244 @@
+//! A name server, controllers and one broker group as plain processes. Members reach controllers and each other through
+//! relays; clients reach every member directly, so they are on both sides of any partition.
+
+use std::fs;
+use std::path::Path;
+
+use protocol::bodies::controller_status::GroupStatus;
+use tempfile::TempDir;
+use tests::group::{name_server_with, owned};
+use tests::ports::Slot;
+use tests::relay::{Relay, Way};
+use tests::replica::{Replica, runtime_info};
+use tests::server::{Program, Server};
+use tests::wait::until_ok;
+
+use crate::failover::LIMIT;
+use crate::failover::quorum::Quorum;
+
+pub const CLUSTER: &str = "Tests";
+/// The group's `brokerName`.
+pub const NAME: &str = "group";
+pub const TOKEN: &str = "the-token-of-a-test-cluster";
+
+/// What a test may want different from one controller and three members that flush asynchronously.
+#[derive(Clone, Copy)]
+pub struct Setup<'a> {
+    pub controllers: u16,
+    /// 2 or 3; the floor is one less.
+    pub members: u16,
+    pub sync_flush: bool,
+    pub config: &'a [(&'a str, &'a str)],
+    pub controller_config: &'a [(&'a str, &'a str)],
+    pub names_config: &'a [(&'a str, &'a str)],
+    /// Each store is on a disk of its own with this many MiB, which is empty at every start.
+    pub small_disks: Option<u32>,
+    /// Each broker and controller has a wall clock that can be set.
+    pub own_clocks: bool,
+}
+
+impl Default for Setup<'_> {
+    fn default() -> Self {
+        Setup {
+            controllers: 1,
+            members: 3,
+            sync_flush: false,
+            config: &[],
+            controller_config: &[],
+            names_config: &[],
+            small_disks: None,
+            own_clocks: false,
+        }
+    }
+}
+
+/// A broker with its links.
+pub struct Member {
+    pub server: Server,
+    /// How other members reach it: with requests, and for its log.
+    pub from_members: [Relay; 2],
+    pub to_controllers: Vec<Relay>,
+}
+
+/// A running group.
+pub struct Group {
+    pub members: Vec<Member>,
+    pub quorum: Quorum,
+    pub names: Server,
+    pub sync_flush: bool,
+    // Removed and given back last.
+    _folder: TempDir,
+    _slot: Slot,
+}
+
+impl Group {
+    /// Starts everything and waits until the group is whole.
+    pub fn start(setup: &Setup<'_>) -> Group {
+        let slot = Slot::take();
+        let folder = tempfile::Builder::new().prefix("gantry-test-").tempdir().expect("a temporary folder");
+        let token_file = folder.path().join("token").display().to_string();
+        fs::write(&token_file, TOKEN).expect("a file in our own folder");
+        let names = name_server_with(folder.path(), slot.offset, setup.names_config);
+        let quorum = Quorum::new(folder.path(), slot.offset, &token_file, setup);
+        let mut settings = owned(&[
+            ("brokerClusterName", CLUSTER),
+            ("brokerName", NAME),
+            ("enableControllerMode", "true"),
+            ("namesrvAddr", &names.addr()),
+            ("adminTokenFile", &token_file),
+            ("bindAddress", "127.0.0.1"),
+            ("brokerIP1", "127.0.0.1"),
+            ("flushDiskType", if setup.sync_flush { "SYNC_FLUSH" } else { "ASYNC_FLUSH" }),
+            ("autoCreateTopicEnable", "true"),
+            ("autoCreateSubscriptionGroup", "true"),
+            ("slaveReadEnable", "true"),
+            // Small segments, so that faults also meet the change from one to the next.
+            ("mappedFileSizeCommitLog", "1048576"),
+            ("maxMessageSize", "65536"),
+            // Machines that run tests are often fuller than servers should be.
+            ("diskMaxUsedSpaceRatio", "95"),
+            ("diskSpaceCleanForciblyRatio", "97"),
+            ("diskSpaceWarningLevelRatio", "98"),
+        ]);
+        settings.extend(owned(setup.config));
+        let member =
+            |ordinal| Member::new(folder.path(), ordinal, slot.offset, &quorum, setup.small_disks, &settings);
+        let members = (0..setup.members).map(member).collect();
+        let group =
+            Group { members, quorum, names, sync_flush: setup.sync_flush, _folder: folder, _slot: slot };
+        if setup.own_clocks {
+            group.brokers().chain(&group.quorum.servers).for_each(|server| server.set_clock(0));
+        }
+        group.names.start_and_wait();
+        group.quorum.initialize("first");
+        group.brokers().for_each(Server::start);
+        group.wait_whole();
+        group
+    }
+
+    pub fn brokers(&self) -> impl Iterator<Item = &Server> {
+        self.members.iter().map(|member| &member.server)
+    }
+
+    pub fn broker(&self, member: usize) -> &Server {
+        &self.members[member].server
+    }
+
+    /// Returns the member behind this one, in a circle.
+    pub fn next(&self, member: usize) -> usize {
+        (member + 1) % self.members.len()
+    }
+
+    pub fn replicas(&self) -> Vec<Replica> {
+        self.brokers().map(Server::replica).collect()
+    }
+
+    /// Waits until what controllers know of the group meets a condition.
+    pub fn wait_for(&self, what: &str, condition: impl Fn(&GroupStatus) -> bool) -> GroupStatus {
+        until_ok(what, LIMIT, || {
+            for server in self.brokers().chain(&self.quorum.servers) {
+                assert!(
+                    server.process().is_none_or(|process| process.runs()),
+                    "{} ended by itself",
+                    server.name
+                );
+            }
+            let status = self.quorum.leader()?.1.groups.remove(NAME).ok_or("no member has registered")?;
+            if condition(&status) { Ok(status) } else { Err(format!("{status:?}")) }
+        })
+    }
+
+    pub fn status(&self) -> GroupStatus {
+        self.wait_for("controllers to know the group", |_| true)
+    }
+
+    /// Waits until every member is in the set, trusted, ready and in the master's epoch. Returns the master.
+    pub fn wait_whole(&self) -> usize {
+        let status = self.wait_for("all members to be in the set", |status| {
+            let epoch = status.state.epoch.to_string();
+            let knows = |broker: &Server| {
+                runtime_info(&broker.addr()).is_ok_and(|info| info.get("masterEpoch") == Some(&epoch))
+            };
+            status.writable
+                && status.state.set.len() == self.members.len()
+                && status.state.doubtful.is_empty()
+                && status.members.iter().all(|member| member.alive)
+                && self.brokers().all(|broker| broker.is_ready() && knows(broker))
+        });
+        master_of(&status)
+    }
+
+    /// Waits until another member than this one leads and can acknowledge, and returns it.
+    pub fn wait_for_successor(&self, member: usize) -> usize {
+        let what = format!("another master than member {member}");
+        master_of(&self.wait_for(&what, |status| status.writable && master_of(status) != member))
+    }
+}
+
+impl Drop for Group {
+    /// Clean stops have their own test; here they would only take time.
+    fn drop(&mut self) {
+        self.brokers().chain(&self.quorum.servers).for_each(Server::kill);
+    }
+}
+
+impl Member {
+    fn new(
+        folder: &Path,
+        ordinal: u16,
+        offset: u16,
+        quorum: &Quorum,
+        small_disk: Option<u32>,
+        shared: &[(String, String)],
+    ) -> Member {
+        let (name, port) = (format!("{NAME}-{ordinal}"), 10911 + 20 * ordinal + offset);
+        let relay = |target: String| Relay::start("127.0.0.1:0", &target);
+        let from_members = [port, port + 1].map(|port| relay(format!("127.0.0.1:{port}")));
+        let to_controllers: Vec<Relay> = quorum.servers.iter().map(Server::addr).map(relay).collect();
+        let controllers: Vec<String> = to_controllers.iter().map(Relay::addr).collect();
+        let own = owned(&[
+            ("brokerId", &ordinal.to_string()),
+            ("listenPort", &port.to_string()),
+            ("haListenPort", &(port + 1).to_string()),
+            ("healthPort", &(port + 3).to_string()),
+            ("memberAddress", &from_members[0].addr()),
+            ("haAddress", &from_members[1].addr()),
+            ("controllerAddr", &controllers.join(";")),
+            ("storePathRootDir", &folder.join(&name).join("store").display().to_string()),
+        ]);
+        let server = Server::new(
+            folder,
+            &name,
+            Program::Broker,
+            [port, port + 3],
+            small_disk,
+            &[shared, &own].concat(),
+        );
+        Member { server, from_members, to_controllers }
+    }
+
+    pub fn links(&self) -> impl Iterator<Item = &Relay> {
+        self.from_members.iter().chain(&self.to_controllers)
+    }
+
+    /// Nothing that it sends arrives.
+    pub fn mute(&self) {
+        self.from_members.iter().for_each(|link| link.stall(Way::Back));
+        self.to_controllers.iter().for_each(|link| link.stall(Way::There));
+    }
+
+    /// Nothing arrives at it.
+    pub fn deafen(&self) {
+        self.from_members.iter().for_each(|link| link.stall(Way::There));
+        self.to_controllers.iter().for_each(|link| link.stall(Way::Back));
+    }
+
+    pub fn heal(&self) {
+        self.links().for_each(Relay::heal);
+    }
+}
+
+/// Returns who was elected last.
+pub fn master_of(status: &GroupStatus) -> usize {
+    status.state.master.as_ref().expect("a group that has had an election").member as usize
+}

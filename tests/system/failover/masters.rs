@@ -1,0 +1,118 @@
+//! A master that dies, hangs, is cut off or hands over.
+
+use std::collections::BTreeMap;
+use std::io::ErrorKind;
+use std::time::{Duration, Instant};
+
+use protocol::bodies::route::TopicRouteData;
+use protocol::codes::RequestCode;
+use protocol::json::JsonBody;
+use protocol::requests::{Fields, NoFields};
+use tests::relay::Relay;
+use tests::setting::setting;
+use tests::talk::Talk;
+use tests::wait::until_ok;
+
+use crate::failover::fault::Fault::*;
+use crate::failover::group::{Group, Setup};
+use crate::failover::run::{Run, is_timed, survives};
+use crate::failover::{LIMIT, TOPIC};
+
+#[test]
+fn a_killed_master_is_replaced_and_routes_name_its_successor() {
+    let mut run = Run::start(&Setup { controllers: 3, ..Setup::default() });
+    for _ in 0..setting("FAILOVER_KILLS", 3) {
+        run.inflict(MasterKilled);
+        wait_for_route(&run.group);
+    }
+    run.judge();
+}
+
+/// After an ordinary close a Java consumer 4.x would wait 30 s for its held pulls.
+#[test]
+fn the_connections_of_a_killed_master_are_reset() {
+    let group = Group::start(&Setup::default());
+    let master = group.broker(group.wait_whole());
+    let mut client = Talk::connect(&master.addr()).expect("a connection");
+    client.call(RequestCode::GET_BROKER_CONFIG, &NoFields, &[]).expect("an answer");
+    master.kill();
+    assert_eq!(client.receive().expect_err("the end").kind(), ErrorKind::ConnectionReset);
+}
+
+#[test]
+fn a_master_that_is_terminated_restarted_or_disconnected_loses_nothing() {
+    survives(&Setup::default(), &[MasterTerminated, MasterRestarted, MasterConnectionsReset]);
+}
+
+#[test]
+fn a_suspended_master_is_replaced_and_follows_when_it_wakes() {
+    survives(&Setup::default(), &[MasterSuspended]);
+}
+
+#[test]
+fn an_isolated_master_acknowledges_nothing_that_its_successor_lacks() {
+    survives(&Setup::default(), &[MasterIsolated, MasterCutFromControllers]);
+}
+
+#[test]
+fn one_way_partitions_lose_nothing() {
+    survives(&Setup::default(), &[MasterMute, MasterDeaf]);
+}
+
+#[test]
+fn a_group_of_two_goes_on_with_either_member() {
+    survives(&Setup { members: 2, ..Setup::default() }, &[MasterKilled, MasterIsolated, MasterCutFromSlaves]);
+}
+
+#[test]
+fn a_master_alone_in_its_set_stops_when_its_lease_ends() {
+    let run = Run::start(&Setup { members: 2, ..Setup::default() });
+    let (group, traffic) = (&run.group, &run.traffic);
+    let lease =
+        Duration::from_millis(until_ok("a leader", LIMIT, || group.quorum.leader()).1.policy.lease_ms);
+    group.broker(1).kill();
+    group.wait_for("member 0 to be alone", |status| status.writable && status.state.set == [0].into());
+    traffic.wait_served_by([0]);
+    group.members[0].links().for_each(Relay::stall_both);
+    let expired = Instant::now() + lease;
+    while Instant::now() < expired {
+        traffic.wait_for_failure_at(0);
+    }
+    traffic.wait_for_failure_at(0);
+    assert!(!traffic.acknowledged_since(0, expired), "acknowledged without a lease");
+    group.members[0].heal();
+    group.broker(1).start();
+    run.judge();
+}
+
+#[test]
+fn no_send_fails_in_a_switchover() {
+    let mut run = Run::start(&Setup::default());
+    for _ in 0..setting("FAILOVER_SWITCHOVERS", 4) {
+        let epoch = run.group.status().state.epoch;
+        let seen = run.inflict(Switchover);
+        // Requests are held for a bounded time, which a machine that stands still can exceed.
+        if is_timed() || Some(seen.pause) <= Switchover.target() {
+            assert_eq!(seen.failed, BTreeMap::new(), "in a pause of {:?}", seen.pause);
+        }
+        assert!(run.group.status().state.epoch > epoch, "the master has not changed");
+    }
+    run.judge();
+}
+
+/// The master has id 0, every other member its ordinal + 1.
+fn wait_for_route(group: &Group) {
+    until_ok("the route to name the master", LIMIT, || {
+        let master = group.wait_whole();
+        let id = |member: usize| if member == master { 0 } else { member as i64 + 1 };
+        let expected: BTreeMap<i64, String> =
+            group.brokers().enumerate().map(|(member, broker)| (id(member), broker.addr())).collect();
+        let ask = |mut talk: Talk| {
+            talk.call(RequestCode::GET_ROUTEINFO_BY_TOPIC, &Fields(&[("topic", TOPIC)]), b"")
+        };
+        let answer = Talk::connect(&group.names.addr()).and_then(ask).map_err(|e| e.to_string())?;
+        let route = TopicRouteData::decode(&answer.body).map_err(|_| answer.remark.clone())?;
+        let found: Vec<_> = route.broker_datas.into_iter().map(|group| group.broker_addrs).collect();
+        if found == [expected] { Ok(()) } else { Err(format!("{found:?}, member {master} leads")) }
+    });
+}

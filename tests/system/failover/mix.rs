@@ -1,0 +1,34 @@
+//! All faults in a random order, so that each meets what the others have left behind.
+
+use tests::random::Random;
+use tests::setting::setting;
+
+use crate::failover::fault::Fault;
+use crate::failover::group::Setup;
+use crate::failover::run::Run;
+
+#[test]
+fn a_mix_of_faults_loses_nothing_with_asynchronous_flush() {
+    mix(false);
+}
+
+#[test]
+fn a_mix_of_faults_loses_nothing_with_synchronous_flush() {
+    mix(true);
+}
+
+fn mix(sync_flush: bool) {
+    let seed = setting("FAILOVER_SEED", 1);
+    println!("FAILOVER_SEED={seed}");
+    let mut random = Random::nth(seed, u64::from(sync_flush));
+    let mut run = Run::start(&Setup { controllers: 3, sync_flush, ..Setup::default() });
+    // Drawn like cards: every fault comes once before any comes again.
+    let mut deck = Vec::new();
+    for _ in 0..setting("FAILOVER_FAULTS", 3) {
+        if deck.is_empty() {
+            deck = Fault::ALL.to_vec();
+        }
+        run.inflict(deck.swap_remove(random.below(deck.len())));
+    }
+    run.judge();
+}

@@ -1,0 +1,93 @@
+//! The controllers of a test as plain processes, and what an operator asks of them.
+
+use std::fs;
+use std::path::Path;
+
+use protocol::bodies::controller_status::{ControllerStatus, Order};
+use tests::group::owned;
+use tests::http;
+use tests::server::{Program, Server};
+use tests::wait::until_ok;
+
+use crate::failover::LIMIT;
+use crate::failover::group::{CLUSTER, Setup, TOKEN};
+
+/// One Raft group.
+pub struct Quorum {
+    pub servers: Vec<Server>,
+}
+
+impl Quorum {
+    /// Prepares the controllers below `folder`; none runs yet.
+    pub fn new(folder: &Path, offset: u16, token_file: &str, setup: &Setup<'_>) -> Quorum {
+        let port = |ordinal: u16| 9678 + 10 * ordinal + offset;
+        let address = |ordinal| format!("127.0.0.1:{}", port(ordinal));
+        let peers: Vec<String> = (0..setup.controllers).map(address).collect();
+        let server = |ordinal| {
+            let (name, port) = (format!("controller-{ordinal}"), port(ordinal));
+            let mut settings = owned(&[
+                ("brokerClusterName", CLUSTER),
+                ("bindAddress", "127.0.0.1"),
+                ("listenPort", &port.to_string()),
+                ("healthPort", &(port - 2).to_string()),
+                ("adminPort", &(port - 1).to_string()),
+                ("adminTokenFile", token_file),
+                ("controllerStorePath", &folder.join(&name).join("store").display().to_string()),
+                ("controllerAddress", &address(ordinal)),
+                ("controllerPeers", &peers.join(";")),
+                ("replicasPerGroup", &setup.members.to_string()),
+                ("minInSyncReplicas", &(setup.members - 1).to_string()),
+            ]);
+            settings.extend(owned(setup.controller_config));
+            Server::new(folder, &name, Program::Controller, [port, port - 2], None, &settings)
+        };
+        Quorum { servers: (0..setup.controllers).map(server).collect() }
+    }
+
+    /// Starts empty controllers and makes a Raft group of them.
+    pub fn initialize(&self, identity: &str) {
+        self.servers.iter().for_each(Server::start);
+        let order = Order::Initialize { identity: identity.to_owned() };
+        until_ok("a controller to be initialized", LIMIT, || post(&self.servers[0], &order));
+        self.wait_whole();
+    }
+
+    /// Kills all controllers and empties their disks.
+    pub fn destroy(&self) {
+        for server in &self.servers {
+            server.kill();
+            fs::remove_dir_all(server.store()).expect("a folder of our own");
+        }
+    }
+
+    /// Waits until all controllers vote and have the leader's entries, and returns the leader.
+    pub fn wait_whole(&self) -> usize {
+        until_ok("all controllers to vote", LIMIT, || {
+            let (leader, status) = self.leader()?;
+            let voters = status.peers.iter().filter(|peer| peer.voter && peer.caught_up).count();
+            let is_whole = voters == self.servers.len() && self.servers.iter().all(Server::is_ready);
+            if is_whole { Ok(leader) } else { Err(format!("{:?}", status.peers)) }
+        })
+    }
+
+    /// Returns who leads now, and what it knows.
+    pub fn leader(&self) -> Result<(usize, ControllerStatus), String> {
+        let answers = self.servers.iter().map(|server| call(server, "GET /admin/v1/status", ""));
+        let mut known = answers.enumerate().filter_map(|(index, status)| Some((index, status.ok()?)));
+        known.find(|(_, status)| status.leads).ok_or_else(|| "no controller leads".to_owned())
+    }
+
+    /// Gives the leader an order, once.
+    pub fn order(&self, order: &Order) -> Result<ControllerStatus, String> {
+        post(&self.servers[self.leader()?.0], order)
+    }
+}
+
+fn post(server: &Server, order: &Order) -> Result<ControllerStatus, String> {
+    call(server, "POST /admin/v1/orders", &serde_json::to_string(order).expect("an order is plain data"))
+}
+
+fn call(server: &Server, request: &str, body: &str) -> Result<ControllerStatus, String> {
+    let answer = http::admin(server.health() + 1, TOKEN, request, body)?;
+    Ok(serde_json::from_str(&answer).unwrap_or_else(|e| panic!("{e}: {answer}")))
+}

@@ -1,0 +1,44 @@
+//! Request-reply between clients whose routes name different members, as they do for up to 30 s after a change of master.
+
+use std::io::Result;
+
+use protocol::codes::ResponseCode;
+use tests::replies::{expect, reply, request, take};
+use tests::talk::Talk;
+use tests::wait::until_ok;
+
+use crate::failover::fault::switch_over;
+use crate::failover::group::{Group, Setup};
+use crate::failover::{LIMIT, TOPIC};
+
+#[test]
+fn a_reply_finds_its_requester_through_members_that_forward() {
+    let group = Group::start(&Setup::default());
+    for (asks_at, replies_at) in (0..3).flat_map(|one| (0..3).map(move |other| (one, other))) {
+        until_ok(&format!("a reply from member {replies_at} to reach member {asks_at}"), LIMIT, || {
+            exchange(&group, [asks_at, replies_at], "asks", || ()).map_err(|e| e.to_string())
+        });
+    }
+    until_ok("a reply to reach a client that only the former master knows", LIMIT, || {
+        let master = group.wait_whole();
+        let change = || {
+            switch_over(&group, group.next(master));
+            group.wait_for_successor(master);
+        };
+        exchange(&group, [master, master], "asked-before", change).map_err(|e| e.to_string())
+    });
+}
+
+/// Asks at one member and replies at another, twice: the requester takes the first reply and refuses the second.
+fn exchange(group: &Group, members: [usize; 2], client: &str, between: impl FnOnce()) -> Result<()> {
+    let [requester, replier] = members.map(|member| Talk::connect(&group.broker(member).addr()));
+    let (mut requester, mut replier) = (requester?, replier?);
+    request(&mut requester, TOPIC, client)?;
+    between();
+    for code in [ResponseCode::SUCCESS, ResponseCode::SYSTEM_ERROR] {
+        reply(&mut replier, TOPIC, client, b"reply")?;
+        assert_eq!(take(&mut requester, code)?.body, b"reply");
+        expect(code, &replier.receive()?.1)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,112 @@
+//! A group under load: faults one after another, the pause that each caused, and the verdict.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use tests::replica::assert_identical;
+use tests::server::Server;
+use tests::setting::setting;
+use tests::wait::until_ok;
+
+use crate::failover::fault::Fault;
+use crate::failover::group::{Group, Setup};
+use crate::failover::traffic::{Seen, Traffic};
+use crate::failover::{LIMIT, QUEUES, TOPIC};
+
+pub struct Run {
+    pub traffic: Traffic,
+    pub group: Group,
+    seen: BTreeMap<Fault, Vec<Seen>>,
+    started: Instant,
+}
+
+/// Inflicts each of the faults `FAILOVER_ROUNDS` times on a new group, and judges it.
+pub fn survives(setup: &Setup<'_>, faults: &[Fault]) {
+    let mut run = Run::start(setup);
+    for _ in 0..setting("FAILOVER_ROUNDS", 1) {
+        for fault in faults {
+            run.inflict(*fault);
+        }
+    }
+    run.judge();
+}
+
+/// Whether times are judged, and not only printed.
+pub fn is_timed() -> bool {
+    setting("FAILOVER_TIMED", 0) > 0
+}
+
+impl Run {
+    pub fn start(setup: &Setup<'_>) -> Run {
+        let group = Group::start(setup);
+        let traffic = Traffic::start(&group.brokers().map(Server::addr).collect::<Vec<_>>());
+        let run = Run { traffic, group, seen: BTreeMap::new(), started: Instant::now() };
+        run.settle();
+        run
+    }
+
+    /// Waits until the group is whole and sends succeed at every member. Returns the master.
+    pub fn settle(&self) -> usize {
+        self.group.wait_whole();
+        self.traffic.wait_served_by(0..self.group.members.len());
+        self.traffic.wait_for_more(setting("FAILOVER_MESSAGES", 30) as usize);
+        self.group.wait_whole()
+    }
+
+    /// Inflicts a fault, repairs it, and returns what producers saw until the group was whole again.
+    pub fn inflict(&mut self, fault: Fault) -> &Seen {
+        let master = self.group.wait_whole();
+        println!("{:6.1} s: {fault:?}, member {master} leads", self.started.elapsed().as_secs_f64());
+        self.traffic.take_seen();
+        fault.inflict(&self.group, &self.traffic, master);
+        self.settle();
+        let all = self.seen.entry(fault).or_default();
+        all.push(self.traffic.take_seen());
+        &all[all.len() - 1]
+    }
+
+    /// Stops the load, reads everything back from every member and compares their logs.
+    pub fn judge(mut self) {
+        self.settle();
+        self.traffic.stop();
+        let (ledger, took) = (self.traffic.ledger(), self.started.elapsed());
+        let bytes = assert_identical(&self.group.replicas());
+        for broker in self.group.brokers() {
+            // A slave shows the last messages once it has heard that they are confirmed.
+            until_ok(&format!("{} to have everything", broker.name), LIMIT, || {
+                let broken = ledger.judge(&broker.addr(), TOPIC, QUEUES).broken;
+                let first = &broken[..broken.len().min(10)];
+                if broken.is_empty() {
+                    Ok(())
+                } else {
+                    Err(format!("{} broken promises: {first:#?}", broken.len()))
+                }
+            });
+        }
+        for server in self.group.brokers().chain(&self.group.quorum.servers) {
+            assert_eq!(server.log().lines().find(|line| line.contains("panicked")), None, "{}", server.name);
+        }
+        println!(
+            "{} messages acknowledged in {took:.1?}, {} delivered, none lost; {bytes} bytes identical",
+            ledger.acknowledged(),
+            ledger.delivered()
+        );
+        let slow: Vec<_> =
+            self.seen.iter().filter(|(fault, seen)| !report(**fault, seen)).map(|(fault, _)| fault).collect();
+        assert!(slow.is_empty() || !is_timed(), "pauses miss their targets: {slow:?}");
+    }
+}
+
+/// Prints the pauses of a fault and says whether they meet its target.
+fn report(fault: Fault, seen: &[Seen]) -> bool {
+    let mut pauses: Vec<Duration> = seen.iter().map(|seen| seen.pause).collect();
+    pauses.sort();
+    let percentile = |percent: usize| pauses[(pauses.len() * percent).div_ceil(100) - 1];
+    let [p50, p99, longest] = [50, 99, 100].map(|percent| percentile(percent).as_millis());
+    let failed: u64 = seen.iter().flat_map(|seen| seen.failed.values()).sum();
+    println!(
+        "{fault:?} x {}: pause p50 {p50} ms, p99 {p99} ms, longest {longest} ms; {failed} failed sends",
+        seen.len()
+    );
+    fault.target().is_none_or(|target| percentile(99) <= target)
+}

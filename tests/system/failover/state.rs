@@ -1,0 +1,193 @@
+//! What a new master must know beside messages: topics, groups, offsets, locks, delayed messages and open transactions.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::message::{Decoded, decode};
+use protocol::requests::Fields;
+use serde_json::{Value, json};
+use tests::ledger::{self, Ledger};
+use tests::relay::Relay;
+use tests::replica::assert_identical;
+use tests::setting::setting;
+use tests::talk::{Answer, Talk};
+use tests::wait::{until, until_ok};
+use tests::waiting::{self, Waiting};
+
+use crate::failover::fault::switch_over;
+use crate::failover::group::{Group, NAME, Setup};
+use crate::failover::{LIMIT, TOPIC};
+
+#[test]
+fn a_topic_a_group_and_an_offset_that_were_answered_outlive_their_master() {
+    let group = Group::start(&Setup::default());
+    let rounds = setting("FAILOVER_TABLES", 3) as usize;
+    for round in 0..rounds {
+        let master = group.wait_whole();
+        // Every other time through a member that passes the requests on.
+        let addr = group.broker(if round % 2 == 0 { master } else { group.next(master) }).addr();
+        let (name, offset) = (format!("Made{round}"), (round + 1).to_string());
+        succeed(&addr, |talk| ledger::send(talk, TOPIC, 0, round as u64, 100));
+        succeed(&addr, |talk| ledger::pull(talk, "Reading", TOPIC, 0, 0, 0));
+        let topic = [
+            ("topic", &*name),
+            ("defaultTopic", protocol::names::AUTO_CREATE_TOPIC),
+            ("readQueueNums", "3"),
+            ("writeQueueNums", "3"),
+            ("perm", "6"),
+            ("topicFilterType", "SINGLE_TAG"),
+        ];
+        let commit =
+            [("consumerGroup", "Reading"), ("topic", TOPIC), ("queueId", "0"), ("commitOffset", &offset)];
+        let subscription = json!({ "groupName": name, "retryMaxTimes": 7 }).to_string();
+        let mut changes = [
+            (RequestCode::UPDATE_AND_CREATE_TOPIC, &topic[..], ""),
+            (RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &[], &subscription),
+            (RequestCode::UPDATE_CONSUMER_OFFSET, &commit, ""),
+        ];
+        // Each is in turn the last before the kill.
+        changes.rotate_left(round % 3);
+        for (code, fields, body) in changes {
+            succeed(&addr, |talk| talk.call(code, &Fields(fields), body.as_bytes()));
+        }
+        group.broker(master).kill();
+        let successor = group.broker(group.wait_for_successor(master)).addr();
+        let ask = |code, fields| succeed(&successor, |talk| talk.call(code, &Fields(fields), b""));
+        let table = |code| serde_json::from_slice::<Value>(&ask(code, &[]).body).expect("JSON");
+        let topics = table(RequestCode::GET_ALL_TOPIC_CONFIG);
+        let groups = table(RequestCode::GET_ALL_SUBSCRIPTIONGROUP_CONFIG);
+        for name in (0..=round).map(|made| format!("Made{made}")) {
+            assert_eq!(
+                topics["topicConfigTable"][&name]["readQueueNums"], 3,
+                "topic {name} in round {round}"
+            );
+            assert_eq!(
+                groups["subscriptionGroupTable"][&name]["retryMaxTimes"], 7,
+                "group {name} in round {round}"
+            );
+        }
+        assert_eq!(ask(RequestCode::QUERY_CONSUMER_OFFSET, &commit[..3]).field("offset"), offset);
+        group.broker(master).start();
+    }
+    group.wait_whole();
+    println!("{rounds} kills; {} bytes identical", assert_identical(&group.replicas()));
+}
+
+#[test]
+fn a_forwarded_send_names_its_client_and_a_queue_lock_outlives_its_master() {
+    let group = Group::start(&Setup::default());
+    let slave = group.broker(group.next(group.wait_whole())).addr();
+    let mut client = Talk::connect(&slave).expect("the slave serves");
+    let sent = until("a send to be acknowledged", LIMIT, || {
+        ledger::send(&mut client, TOPIC, 0, 0, 100).ok().filter(|answer| answer.code == ResponseCode::SUCCESS)
+    });
+    let pulled =
+        succeed(&slave, |talk| ledger::pull(talk, "Orderly", TOPIC, 0, sent.number("queueOffset"), 0)).body;
+    let Decoded::Record(record) = decode(&pulled, pulled.len()) else { panic!("no record: {pulled:?}") };
+    assert_eq!(Some(record.born_host), client.local_addr().ok());
+
+    let gets_lock = |addr: &str, client: &str| {
+        let queue = json!({ "brokerName": NAME, "topic": TOPIC, "queueId": 0 });
+        let body = json!({ "clientId": client, "consumerGroup": "Orderly", "mqSet": [queue] }).to_string();
+        let answer =
+            succeed(addr, |talk| talk.call(RequestCode::LOCK_BATCH_MQ, &Fields(&[]), body.as_bytes()));
+        serde_json::from_slice::<Value>(&answer.body).expect("JSON")["lockOKMQSet"] == json!([queue])
+    };
+    let master = group.wait_whole();
+    assert!(gets_lock(&slave, "first"));
+    group.broker(master).kill();
+    let successor = group.broker(group.wait_for_successor(master)).addr();
+    assert_eq!(["second", "first"].map(|client| gets_lock(&successor, client)), [false, true]);
+}
+
+#[test]
+fn a_topic_that_only_an_isolated_master_deleted_is_back_when_it_rejoins() {
+    let (group, ledger) = (Group::start(&Setup::default()), Ledger::with_failover());
+    let mut talk = Talk::connect(&group.broker(0).addr()).expect("a member serves");
+    let mut send_until = |count: usize| {
+        until("sends to be acknowledged", LIMIT, || {
+            ledger.send(&mut talk, TOPIC, 0, 100).ok().filter(|_| ledger.acknowledged() >= count)
+        })
+    };
+    send_until(10);
+    let master = group.wait_whole();
+    let mut admin = Talk::connect(&group.broker(master).addr()).expect("the master serves");
+    group.members[master].links().for_each(Relay::stall_both);
+    let answer = admin.call(RequestCode::DELETE_TOPIC_IN_BROKER, &Fields(&[("topic", TOPIC)]), b"");
+    assert!(!answer.is_ok_and(|answer| answer.code == ResponseCode::SUCCESS), "answered without a copy");
+    group.wait_for_successor(master);
+    group.members[master].heal();
+    group.wait_whole();
+    switch_over(&group, master);
+    send_until(20);
+    for broker in group.brokers() {
+        until_ok(&format!("{} to have everything", broker.name), LIMIT, || {
+            let broken = ledger.judge(&broker.addr(), TOPIC, 1).broken;
+            if broken.is_empty() { Ok(()) } else { Err(format!("{broken:#?}")) }
+        });
+    }
+    assert_identical(&group.replicas());
+}
+
+#[test]
+fn delayed_messages_retries_and_transactions_come_once_through_failovers() {
+    let group = Group::start(&Setup { config: waiting::CONFIG, ..Setup::default() });
+    // Their one address leads to a master, to nobody and to a slave in turn.
+    let (waiting, addr) = (Waiting::default(), group.broker(0).addr());
+    let stops = [AtomicBool::new(false), AtomicBool::new(false)];
+    let [stop_sending, stop_answering] = &stops;
+    let rounds = 2 * setting("FAILOVER_ROUNDS", 1);
+    std::thread::scope(|scope| {
+        let _stop = StopAtEnd(&stops);
+        let sending = scope.spawn(|| waiting.keep_sending(&addr, stop_sending));
+        for addr in group.brokers().map(|broker| broker.addr()) {
+            scope.spawn(move || waiting::keep_answering(&addr, stop_answering));
+        }
+        for round in 0..rounds {
+            // Longer than the shortest delay, so that messages fall due at any moment.
+            let (due, enough) = (Instant::now() + Duration::from_millis(1_200), waiting.acknowledged() + 30);
+            until("messages between two failovers", LIMIT, || {
+                (waiting.acknowledged() >= enough && Instant::now() >= due).then_some(())
+            });
+            let master = group.wait_whole();
+            if round % 2 == 0 {
+                group.broker(master).kill();
+                group.wait_for_successor(master);
+                group.broker(master).start();
+            } else {
+                switch_over(&group, group.next(master));
+            }
+        }
+        stop_sending.store(true, Ordering::Relaxed);
+        sending.join().expect("senders live through failovers");
+        group.wait_whole();
+        for broker in group.brokers() {
+            let judge = || waiting.judge(&broker.addr()).map_err(|e| e.to_string());
+            assert_eq!(until_ok("all that waits to come", LIMIT, judge), [""; 0], "{}", broker.name);
+        }
+        // Producers wait for questions until their connections end.
+        println!("{} bytes identical", assert_identical(&group.replicas()));
+        group.brokers().for_each(|broker| broker.kill());
+    });
+    println!("{rounds} failovers, {} messages acknowledged in each way", waiting.acknowledged());
+}
+
+/// Repeats a request until it succeeds, as clients do.
+fn succeed(addr: &str, request: impl Fn(&mut Talk) -> std::io::Result<Answer>) -> Answer {
+    until_ok("a request to succeed", LIMIT, || {
+        match Talk::connect(addr).and_then(|mut talk| request(&mut talk)) {
+            Ok(answer) if answer.code == ResponseCode::SUCCESS => Ok(answer),
+            other => Err(format!("{other:?}")),
+        }
+    })
+}
+
+/// Whatever goes wrong, the threads of a scope must hear of its end.
+struct StopAtEnd<'a>(&'a [AtomicBool]);
+
+impl Drop for StopAtEnd<'_> {
+    fn drop(&mut self) {
+        self.0.iter().for_each(|stop| stop.store(true, Ordering::Relaxed));
+    }
+}

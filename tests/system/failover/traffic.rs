@@ -1,0 +1,218 @@
+//! Producers and a consumer at every member, whatever its role: clients whose routes are out of date for ever. They go on
+//! through every fault and keep a ledger.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::thread::{JoinHandle, sleep, spawn};
+use std::time::{Duration, Instant};
+
+use protocol::codes::ResponseCode;
+use tests::ledger::{Ledger, messages, pull};
+use tests::setting::setting;
+use tests::talk::Talk;
+use tests::wait::until_ok;
+
+use crate::failover::{LIMIT, QUEUES, TOPIC};
+
+const BODY_BYTES: usize = 500;
+/// Messages per second that one producer offers at most; each has one send in flight.
+const RATE_OF_ONE: u64 = 200;
+/// How long a client rests after a failure, and a consumer that has read everything.
+const REST: Duration = Duration::from_millis(20);
+
+/// Running clients; dropping it stops them.
+pub struct Traffic {
+    shared: Arc<Shared>,
+    clients: Vec<JoinHandle<()>>,
+}
+
+/// What producers saw during some time.
+#[derive(Debug, Default)]
+pub struct Seen {
+    /// The longest time in which no send was acknowledged.
+    pub pause: Duration,
+    /// Sends that were not acknowledged, by member and by what became of them.
+    pub failed: BTreeMap<(usize, String), u64>,
+}
+
+struct Shared {
+    ledger: Ledger,
+    stop: AtomicBool,
+    progress: Mutex<Progress>,
+}
+
+struct Progress {
+    seen: Seen,
+    last_acknowledged: Instant,
+    /// For each member, when the latest send began that it acknowledged.
+    began: Vec<Option<Instant>>,
+}
+
+impl Traffic {
+    /// Starts clients at the members with these addresses.
+    pub fn start(members: &[String]) -> Traffic {
+        let progress = Progress {
+            seen: Seen::default(),
+            last_acknowledged: Instant::now(),
+            began: vec![None; members.len()],
+        };
+        let shared = Arc::new(Shared {
+            ledger: Ledger::with_failover(),
+            stop: AtomicBool::new(false),
+            progress: Mutex::new(progress),
+        });
+        let rate = setting("FAILOVER_RATE", 300).max(1);
+        let producers = (rate.div_ceil(RATE_OF_ONE) as usize).max(2 * members.len());
+        let interval = Duration::from_secs(producers as u64) / rate as u32;
+        let mut clients = Vec::new();
+        for number in 0..producers {
+            let (shared, member) = (shared.clone(), number % members.len());
+            let addr = members[member].clone();
+            clients.push(spawn(move || shared.produce(member, &addr, number as i32 % QUEUES, interval)));
+        }
+        for addr in members {
+            let (shared, addr) = (shared.clone(), addr.clone());
+            clients.push(spawn(move || shared.consume(&addr)));
+        }
+        Traffic { shared, clients }
+    }
+
+    pub fn ledger(&self) -> &Ledger {
+        &self.shared.ledger
+    }
+
+    /// Says whether a member has acknowledged a send that began after `moment`.
+    pub fn acknowledged_since(&self, member: usize, moment: Instant) -> bool {
+        self.shared.progress().began[member] > Some(moment)
+    }
+
+    /// Waits until each of these members has acknowledged a send that begins from now on.
+    pub fn wait_served_by(&self, members: impl IntoIterator<Item = usize>) {
+        let now = Instant::now();
+        for member in members {
+            self.wait(&format!("member {member} to acknowledge a send"), || {
+                self.acknowledged_since(member, now)
+            });
+        }
+    }
+
+    /// Waits until a further send to this member has failed.
+    pub fn wait_for_failure_at(&self, member: usize) {
+        let failures = || -> u64 {
+            let progress = self.shared.progress();
+            progress.seen.failed.iter().filter(|((at, _), _)| *at == member).map(|(_, count)| count).sum()
+        };
+        let before = failures();
+        self.wait(&format!("a send to member {member} to fail"), || failures() > before);
+    }
+
+    /// Waits until so many further sends are acknowledged.
+    pub fn wait_for_more(&self, count: usize) {
+        let enough = self.ledger().acknowledged() + count;
+        self.wait("sends to be acknowledged", || self.ledger().acknowledged() >= enough);
+    }
+
+    /// Returns what producers saw since this was asked last.
+    pub fn take_seen(&self) -> Seen {
+        std::mem::take(&mut self.shared.progress().seen)
+    }
+
+    /// Stops the clients, and panics if one of them did.
+    pub fn stop(&mut self) {
+        self.shared.stop.store(true, Ordering::Relaxed);
+        for client in self.clients.drain(..) {
+            client.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        }
+    }
+
+    fn wait(&self, what: &str, condition: impl Fn() -> bool) {
+        until_ok(what, LIMIT, || {
+            assert!(!self.clients.iter().any(JoinHandle::is_finished), "a client saw a broken promise");
+            if condition() { Ok(()) } else { Err(format!("{:?}", self.shared.progress().seen)) }
+        });
+    }
+}
+
+impl Drop for Traffic {
+    fn drop(&mut self) {
+        self.shared.stop.store(true, Ordering::Relaxed);
+        // Whoever drops it without stopping it is failing already.
+        self.clients.drain(..).for_each(|client| drop(client.join()));
+    }
+}
+
+impl Shared {
+    fn produce(&self, member: usize, addr: &str, queue: i32, interval: Duration) {
+        let mut due = Instant::now();
+        self.repeat(addr, |talk| {
+            let began = Instant::now();
+            let code = self.ledger.send_for_code(talk, TOPIC, queue, BODY_BYTES);
+            match &code {
+                Ok(ResponseCode::SUCCESS) => self.note_acknowledged(member, began),
+                Ok(code) => self.note_failed(member, format!("code {}", code.0)),
+                Err(error) => self.note_failed(member, error.kind().to_string()),
+            }
+            // Jitter is made up for, an outage is not.
+            due = (due + interval).max(began - REST);
+            sleep(due.saturating_duration_since(Instant::now()));
+            code.map(drop)
+        });
+    }
+
+    fn note_acknowledged(&self, member: usize, began: Instant) {
+        let mut progress = self.progress();
+        let pause = std::mem::replace(&mut progress.last_acknowledged, Instant::now()).elapsed();
+        progress.seen.pause = progress.seen.pause.max(pause);
+        progress.began[member] = progress.began[member].max(Some(began));
+    }
+
+    fn note_failed(&self, member: usize, how: String) {
+        *self.progress().seen.failed.entry((member, how)).or_default() += 1;
+    }
+
+    /// Stays at the end of every queue, where a member would show what is cut off later.
+    fn consume(&self, addr: &str) {
+        let mut next = [0; QUEUES as usize];
+        self.repeat(addr, |talk| {
+            let mut is_behind = false;
+            for (queue, next) in (0..).zip(&mut next) {
+                let answer = pull(talk, "Tail", TOPIC, queue, *next, 0)?;
+                if answer.code == ResponseCode::PULL_OFFSET_MOVED {
+                    assert_eq!(
+                        answer.number("nextBeginOffset"),
+                        *next,
+                        "{addr} moves a consumer: {answer:?}"
+                    );
+                }
+                if answer.code != ResponseCode::SUCCESS {
+                    continue;
+                }
+                for (offset, id) in messages(&answer.body) {
+                    assert_eq!(offset, *next, "queue {queue} of {addr} skips a message");
+                    self.ledger.note_delivery((queue, offset), id);
+                    *next += 1;
+                }
+                is_behind |= *next < answer.number("maxOffset");
+            }
+            if !is_behind {
+                sleep(REST);
+            }
+            Ok(())
+        });
+    }
+
+    fn repeat(&self, addr: &str, mut step: impl FnMut(&mut Talk) -> std::io::Result<()>) {
+        let goes_on = || !self.stop.load(Ordering::Relaxed);
+        while goes_on() {
+            if let Ok(mut talk) = Talk::connect(addr) {
+                while goes_on() && step(&mut talk).is_ok() {}
+            }
+            sleep(REST);
+        }
+    }
+
+    fn progress(&self) -> MutexGuard<'_, Progress> {
+        self.progress.lock().unwrap_or_else(|e| e.into_inner())
+    }
+}

@@ -1,0 +1,73 @@
+//! `gantry migrate` replaces a Java cluster under load with one of `gantry up`, and no client notices.
+//!
+//! `MIGRATE_FROM` lists the Java versions, `5.3` and `4.9`, with commas. More variables: `tests/src/migration.rs`.
+
+mod printed;
+mod rights;
+
+use std::process::Command;
+use std::time::Duration;
+
+use rustix::process::Signal;
+use tests::cluster::Cluster;
+use tests::command::gantry;
+use tests::migration::{Migration, OldCluster, SETTINGS};
+use tests::options::Options;
+use tests::wait::until;
+
+const PATIENCE: Duration = Duration::from_secs(180);
+const SMALL: (&str, &str) = ("mappedFileSizeCommitLog", "64MiB");
+
+#[test]
+fn a_java_cluster_is_replaced_under_load_after_every_way_back_and_every_kill() {
+    for version in std::env::var("MIGRATE_FROM").as_deref().unwrap_or("5.3").split(',') {
+        let config = [&SETTINGS[..], &[SMALL]].concat();
+        let new =
+            Cluster::start("new", &Options { groups: 2, replicas: 2, config: &config, ..Options::default() });
+        let old = OldCluster::start(version, "127.0.0.1");
+        let command = |words: &[&str]| command(&new, words);
+        let mut migration = Migration::start(&old, &command);
+        migration.there_and_back();
+        println!("from {version}: {}", migration.replace());
+        drop(migration);
+        a_killed_broker_leaves_the_old_name_server_and_returns(&old, &new);
+    }
+}
+
+fn a_killed_broker_leaves_the_old_name_server_and_returns(old: &OldCluster, new: &Cluster) {
+    let is_known = || old.brokers().contains(&new.broker(0));
+    assert!(is_known());
+    // Else it would be back before anybody has looked.
+    new.gantry().signal(Signal::STOP);
+    new.process(&new.broker_member(0)).unwrap().signal(Signal::KILL);
+    until("the name server to drop it", PATIENCE, || (!is_known()).then_some(()));
+    new.gantry().signal(Signal::CONT);
+    until("it to register again", PATIENCE, || is_known().then_some(()));
+}
+
+#[test]
+fn definitions_are_copied_from_an_export() {
+    let new = Cluster::start("export", &Options { config: &[SMALL], ..Options::default() });
+    let file = new.data().with_file_name("metadata.json");
+    let export = r#"{"exportTime":1,
+        "topicConfigTable":{"orders":{"order":false,"perm":6,"readQueueNums":3,"topicName":"orders","writeQueueNums":3}},
+        "subscriptionGroupTable":{"billing":{"groupName":"billing","retryMaxTimes":3}}}"#;
+    std::fs::write(&file, export).unwrap();
+    let said = |words: &[&str]| {
+        let output = command(&new, words).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    };
+    said(&["migrate", "copy", "--definitions", file.to_str().unwrap()]);
+    until("the topic to be listed", PATIENCE, || said(&["topic", "list"]).contains("orders").then_some(()));
+    assert!(said(&["group", "list"]).contains("billing"));
+}
+
+fn command(new: &Cluster, words: &[&str]) -> Command {
+    let mut command = Command::new(gantry());
+    command.args(words).args(["-n", &new.name_server(0)]);
+    if words.contains(&"join") {
+        command.arg("--manifest").arg(new.data().with_file_name("cluster.yaml"));
+    }
+    command
+}

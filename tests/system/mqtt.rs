@@ -1,0 +1,22 @@
+//! The gateway's MQTT side, as a process beside a real cluster.
+//!
+//! `MQTT_KILLS` and `MQTT_PACKETS` make it longer, `MQTT_SEED` chooses the faults, `GANTRY_GATEWAY` names another binary.
+
+mod bars;
+mod client;
+mod delivery;
+mod faults;
+mod refusals;
+mod rig;
+mod rights;
+mod sessions;
+
+use std::process::Command;
+
+#[test]
+fn mosquitto_paho_and_rocketmq_clients_exchange_text_and_bytes() {
+    let rig = rig::Rig::start(&[]);
+    let mut run = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/system/mqtt/run"));
+    assert!(run.args([rig.gateway.mqtt.to_string(), rig.cluster.name_server(0)]).status().unwrap().success());
+    assert_eq!(rig.metric("refusals_total", ""), 0.0);
+}

@@ -1,0 +1,154 @@
+//! An MQTT 5 client that does only what it is told.
+
+use std::io::{BufReader, ErrorKind, Read, Write};
+use std::net::{Shutdown, TcpStream};
+
+use mqtt_proto::v5::{Connect, LastWill, Packet, Puback, Publish, Subscribe, SubscriptionOptions};
+use mqtt_proto::{Pid, QoS, QosPid};
+
+use crate::mqtt::rig::LIMIT;
+
+/// MQTT 3.1.1 with a clean session, no keep-alive and no client id.
+pub const CONNECT_V3: &[u8] = b"\x10\x0c\0\x04MQTT\x04\x02\0\0\0\0";
+
+pub struct Client(BufReader<TcpStream>);
+
+pub fn hello(change: impl FnOnce(&mut Connect)) -> Connect {
+    changed(Connect::new("".into(), 0), change)
+}
+
+pub fn message(name: &str, payload: impl Into<Vec<u8>>) -> Publish {
+    Publish::new(QosPid::Level1(Pid::default()), name.try_into().unwrap(), payload.into().into())
+}
+
+/// A message whose payload and packet id follow from a number.
+pub fn numbered(name: &str, number: usize) -> Publish {
+    Publish { qos_pid: QosPid::Level1(id_of(number)), ..message(name, number.to_string()) }
+}
+
+pub fn id_of(number: usize) -> Pid {
+    Pid::try_from((number % 60_000) as u16 + 1).unwrap()
+}
+
+pub fn will(name: &str) -> LastWill {
+    LastWill::new(QoS::Level1, name.try_into().unwrap(), "gone".into())
+}
+
+pub fn subscription(filter: &str, qos: u8) -> Subscribe {
+    Subscribe::new(
+        Pid::default(),
+        vec![(filter.try_into().unwrap(), SubscriptionOptions::new(QoS::from_u8(qos).unwrap()))],
+    )
+}
+
+pub fn changed<T>(mut value: T, change: impl FnOnce(&mut T)) -> T {
+    change(&mut value);
+    value
+}
+
+pub fn bytes(packet: impl Into<Packet>) -> Vec<u8> {
+    packet.into().encode().unwrap().as_ref().to_vec()
+}
+
+impl Client {
+    pub fn open(port: u16) -> Client {
+        let stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
+        stream.set_nodelay(true).unwrap();
+        stream.set_read_timeout(Some(LIMIT)).unwrap();
+        stream.set_write_timeout(Some(LIMIT)).unwrap();
+        Client(BufReader::new(stream))
+    }
+
+    pub fn connect(port: u16, change: impl FnOnce(&mut Connect)) -> Client {
+        let mut client = Client::open(port);
+        assert_eq!(client.ask(hello(change)), ("CONNACK", 0));
+        client
+    }
+
+    /// A closed connection shows in the next read.
+    pub fn write(&mut self, bytes: &[u8]) {
+        let _ = self.0.get_mut().write_all(bytes);
+    }
+
+    pub fn send(&mut self, packet: impl Into<Packet>) {
+        self.write(&bytes(packet));
+    }
+
+    pub fn stop_writing(&mut self) {
+        let _ = self.0.get_ref().shutdown(Shutdown::Write);
+    }
+
+    /// Returns the bytes of the next packet; `None` when the connection has ended.
+    pub fn frame(&mut self) -> Option<Vec<u8>> {
+        let mut frame = self.take(2)?;
+        while frame[frame.len() - 1] >= 0x80 {
+            frame.extend(self.take(1)?);
+        }
+        let length = frame[1..].iter().rev().fold(0, |length, byte| length << 7 | usize::from(byte & 0x7F));
+        frame.extend(self.take(length)?);
+        Some(frame)
+    }
+
+    /// Returns all that comes until the gateway closes the connection.
+    pub fn rest(&mut self) -> Vec<u8> {
+        std::iter::from_fn(|| self.frame()).flatten().collect()
+    }
+
+    pub fn packet(&mut self) -> Option<Packet> {
+        self.frame().map(|frame| Packet::decode(&frame).unwrap().unwrap())
+    }
+
+    /// Returns the type and reason code of the next packet.
+    pub fn answer(&mut self) -> (&'static str, u8) {
+        match self.packet() {
+            Some(Packet::Connack(ack)) => ("CONNACK", ack.reason_code as u8),
+            Some(Packet::Puback(ack)) => ("PUBACK", ack.reason_code as u8),
+            Some(Packet::Suback(ack)) => ("SUBACK", ack.topics[0] as u8),
+            Some(Packet::Unsuback(ack)) => ("UNSUBACK", ack.topics[0] as u8),
+            Some(Packet::Disconnect(bye)) => ("DISCONNECT", bye.reason_code as u8),
+            Some(Packet::Pingresp) => ("PINGRESP", 0),
+            Some(Packet::Publish(_)) => ("PUBLISH", 0),
+            Some(other) => panic!("{other:?}"),
+            None => ("closed", 0),
+        }
+    }
+
+    pub fn ask(&mut self, packet: impl Into<Packet>) -> (&'static str, u8) {
+        self.send(packet);
+        self.answer()
+    }
+
+    pub fn publish(&mut self, message: Publish) {
+        assert_eq!(self.ask(message), ("PUBACK", 0));
+    }
+
+    pub fn subscribe(&mut self, filter: &str, qos: u8) -> u8 {
+        let (kind, code) = self.ask(subscription(filter, qos));
+        assert_eq!(kind, "SUBACK");
+        code
+    }
+
+    /// Returns the next message, and acknowledges it.
+    pub fn receive(&mut self) -> Publish {
+        let packet = self.packet();
+        let Some(Packet::Publish(message)) = packet else { panic!("expected PUBLISH: {packet:?}") };
+        if let Some(id) = message.qos_pid.pid() {
+            self.send(Puback::new_success(id));
+        }
+        message
+    }
+
+    /// The same as `name payload`.
+    pub fn line(&mut self) -> String {
+        let message = self.receive();
+        format!("{} {}", message.topic_name, String::from_utf8_lossy(&message.payload))
+    }
+
+    fn take(&mut self, length: usize) -> Option<Vec<u8>> {
+        let mut bytes = vec![0; length];
+        let read = self.0.read_exact(&mut bytes);
+        read.inspect_err(|error| assert_ne!(error.kind(), ErrorKind::WouldBlock, "the gateway is silent"))
+            .ok()?;
+        Some(bytes)
+    }
+}

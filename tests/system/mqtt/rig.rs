@@ -1,0 +1,87 @@
+//! A cluster with the topic `t`, and a gateway beside it.
+
+use std::process::Command;
+use std::time::Duration;
+
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::requests::Fields;
+use tests::cluster::Cluster;
+use tests::gateway::Gateway;
+use tests::options::Options;
+use tests::talk::Talk;
+use tests::wait::until;
+
+use crate::mqtt::client::Client;
+
+pub const LIMIT: Duration = Duration::from_secs(120);
+
+pub struct Rig {
+    pub gateway: Gateway,
+    pub cluster: Cluster,
+}
+
+impl Rig {
+    pub fn start(settings: &[(&str, &str)]) -> Rig {
+        Rig::beside(Cluster::start("mqtt", &Options::default()), settings)
+    }
+
+    pub fn beside(cluster: Cluster, settings: &[(&str, &str)]) -> Rig {
+        let settings = [&[("metadataRefreshMillis", "200"), ("workerThreads", "2")], settings].concat();
+        let rig = Rig { gateway: Gateway::start(&cluster.name_server(0), &settings), cluster };
+        rig.create("t", 2);
+        rig
+    }
+
+    /// Creates a topic and waits for its route.
+    pub fn create(&self, topic: &str, queues: u32) {
+        until("a master", LIMIT, || self.cluster.routed_master(0));
+        self.gantry(&format!("topic create {topic} --queues {queues}"));
+        let mut talk = Talk::connect(&self.cluster.name_server(0)).unwrap();
+        until("a route", LIMIT, || {
+            let route = talk.call(RequestCode::GET_ROUTEINFO_BY_TOPIC, &Fields(&[("topic", topic)]), b"");
+            (route.unwrap().code == ResponseCode::SUCCESS).then_some(())
+        });
+    }
+
+    /// Runs the command as the inner user, and returns what it printed.
+    pub fn gantry(&self, arguments: &str) -> String {
+        let user = self.cluster.inner_user();
+        let mut command = Command::new(tests::command::gantry());
+        command.args(arguments.split(' ')).args(["-n", &self.cluster.name_server(0)]);
+        let output = command
+            .env("GANTRY_USER", user.user)
+            .env("GANTRY_SECRET", user.secret.expose())
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{arguments}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    pub fn client(&self) -> Client {
+        Client::connect(self.gateway.mqtt, |_| {})
+    }
+
+    pub fn subscriber(&self, filter: &str) -> Client {
+        let mut client = self.client();
+        assert_eq!(client.subscribe(filter, 1), 1);
+        client
+    }
+
+    pub fn metric(&self, name: &str, labels: &str) -> f64 {
+        let page = until("metrics", LIMIT, || tests::http::get(self.gateway.health(), "/metrics"));
+        tests::http::sum(&page, &format!("gantry_gateway_{name}"), labels).unwrap_or(0.0)
+    }
+
+    pub fn await_metric(&self, name: &str, labels: &str, value: f64) {
+        until(&format!("{name} {labels} to be {value}"), LIMIT, || {
+            (self.metric(name, labels) == value).then_some(())
+        });
+    }
+
+    /// Waits until clients that have left hold nothing any more.
+    pub fn await_empty(&self) {
+        ["connections", "subscriptions", "buffered_bytes"]
+            .iter()
+            .for_each(|name| self.await_metric(name, "", 0.0));
+    }
+}

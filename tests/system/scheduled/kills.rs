@@ -1,0 +1,59 @@
+//! kill -9 of a broker, alone and with a slave, while messages wait in every way: for their time, for another try, for a
+//! verdict.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use tests::group::{Group, Setup};
+use tests::random::Random;
+use tests::setting::setting;
+use tests::wait::{until, until_ok};
+use tests::waiting::{self, StopAtEnd, Waiting};
+
+use crate::scheduled::LIMIT;
+
+#[test]
+fn what_waits_at_a_broker_that_is_killed_comes_once_and_no_verdict_flips() {
+    kill_while_all_waits(&Setup { slaves: 0, ..Setup::default() });
+}
+
+#[test]
+fn what_waits_at_a_master_with_a_slave_comes_once_on_both() {
+    kill_while_all_waits(&Setup { sync: true, ..Setup::default() });
+}
+
+fn kill_while_all_waits(setup: &Setup<'_>) {
+    let small = [("mappedFileSizeCommitLog", "4194304"), ("maxMessageSize", "1048576")];
+    let config = [waiting::CONFIG, &small].concat();
+    let group = Group::start(&Setup { config: &config, ..setup.clone() });
+    let (kills, seed) = (setting("WAITING_KILLS", 3), setting("WAITING_SEED", 1));
+    let (waiting, addr) = (Waiting::default(), group.master.addr());
+    let (stop_sending, stop_answering) = (AtomicBool::new(false), AtomicBool::new(false));
+    std::thread::scope(|scope| {
+        let sending = scope.spawn(|| waiting.keep_sending(&addr, &stop_sending));
+        scope.spawn(|| waiting::keep_answering(&addr, &stop_answering));
+        // Whatever goes wrong in between, the others must hear of the end.
+        let _stop = (StopAtEnd(&stop_sending), StopAtEnd(&stop_answering));
+        for kill in 0..kills {
+            let (ready, before) = (Instant::now(), waiting.acknowledged());
+            // Longer than most delays, so that something is being made at any moment.
+            let moment = Duration::from_millis(1_500 + Random::nth(seed, kill).below(1_000) as u64);
+            until("messages between two kills", LIMIT, || {
+                (waiting.acknowledged() >= before + 50 && ready.elapsed() >= moment).then_some(())
+            });
+            group.master.kill();
+            group.master.start_and_wait();
+        }
+        stop_sending.store(true, Ordering::Relaxed);
+        sending.join().expect("senders live through crashes");
+        let slaves = group.slaves.iter().map(|slave| &slave.server);
+        for member in std::iter::once(&group.master).chain(slaves) {
+            let broken = until_ok("all that waits to come", LIMIT, || {
+                waiting.judge(&member.addr()).map_err(|e| e.to_string())
+            });
+            assert!(broken.is_empty(), "seed {seed}, {}: {broken:#?}", member.name);
+        }
+    });
+    println!("{kills} kills, {} messages acknowledged in each way", waiting.acknowledged());
+    assert!(waiting.acknowledged() as u64 >= 50 * kills);
+}

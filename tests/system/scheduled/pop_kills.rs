@@ -1,0 +1,223 @@
+//! kill -9 of the master while consumers pop: nothing is missing, and an acknowledged message comes again only if the kill
+//! followed within 5 s. `POP_KILLS` says how often.
+
+use std::collections::BTreeMap;
+use std::io::{Error, Result};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::{Mutex, MutexGuard};
+use std::time::Duration;
+
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::message::{Decoded, Record, decode};
+use protocol::properties;
+use protocol::requests::Fields;
+use rustix::process::Signal;
+use tests::cluster::Cluster;
+use tests::options::Options;
+use tests::random::Random;
+use tests::setting::setting;
+use tests::talk::Talk;
+use tests::wait::{until, until_ok};
+use tests::waiting::{StopAtEnd, message, now_ms, pop};
+
+use crate::scheduled::LIMIT;
+
+const MAY_REPEAT_MS: i64 = 5_000;
+
+#[test]
+fn popped_messages_survive_kills_of_their_broker() {
+    kill_while_popping(&Options::default());
+}
+
+#[test]
+fn popped_messages_survive_failovers() {
+    kill_while_popping(&Options { replicas: 3, replication: "mode: Controller", ..Options::default() });
+}
+
+fn kill_while_popping(options: &Options<'_>) {
+    let cluster = Cluster::start("pop", options);
+    let (ledger, mut kills) = (Ledger::default(), Vec::new());
+    let (stop_sending, stop_popping) = (AtomicBool::new(false), AtomicBool::new(false));
+    // Every member leads to the master.
+    let members: Vec<String> = (0..options.replicas).map(|ordinal| cluster.member_addr(0, ordinal)).collect();
+    let pinned = until_ok("the first pop", LIMIT, || pin(&members[0]).map_err(|e| e.to_string()));
+    std::thread::scope(|scope| {
+        let _stop = (StopAtEnd(&stop_sending), StopAtEnd(&stop_popping));
+        let sending = scope.spawn(|| repeat(&members[0], &stop_sending, |talk| ledger.send(talk)));
+        for member in members.iter().cycle().take(3) {
+            scope.spawn(|| repeat(member, &stop_popping, |talk| ledger.consume(talk)));
+        }
+        for kill in 0..setting("POP_KILLS", 1) {
+            ledger.wait_for_traffic();
+            // Long enough that some acknowledgements are too old to be forgotten.
+            let pause =
+                MAY_REPEAT_MS as usize + 1_000 + Random::nth(setting("WAITING_SEED", 1), kill).below(1_000);
+            std::thread::sleep(Duration::from_millis(pause as u64));
+            ledger.wait_for_traffic();
+            let (master, before) = (until("a master", LIMIT, || cluster.routed_master(0)), now_ms());
+            master.signal(Signal::KILL);
+            until("the master to end", LIMIT, || (!master.runs()).then_some(()));
+            kills.push((before, now_ms()));
+        }
+        ledger.wait_for_traffic();
+        stop_sending.store(true, Relaxed);
+        sending.join().expect("the sender lives through crashes");
+        until_ok("every message to be acknowledged", LIMIT, || {
+            let is_open = |(_, fate): &(&u64, &Fate)| fate.is_sent && fate.acks.is_empty();
+            ledger.fates().iter().find(is_open).map_or(Ok(()), |open| Err(format!("{open:?}")))
+        });
+        // What a kill has undone comes when its invisible time is over.
+        until("only the pinned message to be in flight", LIMIT, || {
+            let port = |ordinal| cluster.health_port(&cluster.member(0, ordinal));
+            let in_flight =
+                |ordinal| tests::http::metric(port(ordinal), "gantry_broker_pop_inflight_messages", "");
+            (0..options.replicas).find_map(in_flight).filter(|messages| *messages <= pinned as f64)
+        });
+    });
+    ledger.judge(&kills);
+}
+
+/// What became of a message; all times in ms since 1970.
+#[derive(Debug, Default)]
+struct Fate {
+    is_sent: bool,
+    last_pop: i64,
+    /// Pop time, and when the accepted acknowledgement was sent and answered.
+    acks: Vec<(i64, i64, i64)>,
+    /// When retry copies were stored. A kill right behind one makes a second.
+    copies: Vec<i64>,
+}
+
+#[derive(Default)]
+struct Ledger {
+    fates: Mutex<BTreeMap<u64, Fate>>,
+    last_id: AtomicU64,
+    acked: AtomicU64,
+}
+
+impl Ledger {
+    fn fates(&self) -> MutexGuard<'_, BTreeMap<u64, Fate>> {
+        self.fates.lock().expect("no client panics")
+    }
+
+    fn wait_for_traffic(&self) {
+        let before = self.acked.load(Relaxed);
+        until("acknowledgements", LIMIT, || (self.acked.load(Relaxed) > before + 50).then_some(()));
+    }
+
+    fn send(&self, talk: &mut Talk) -> Result<()> {
+        let id = self.last_id.fetch_add(1, Relaxed) + 1;
+        send(talk, id)?;
+        self.fates().entry(id).or_default().is_sent = true;
+        std::thread::sleep(Duration::from_millis(3));
+        Ok(())
+    }
+
+    /// Acknowledges what it gets, but every tenth message only when it comes again.
+    fn consume(&self, talk: &mut Talk) -> Result<()> {
+        let answer = talk.call(RequestCode::POP_MESSAGE, &Fields(&pop("Work", "G", "2000", "500")), b"")?;
+        if ![ResponseCode::SUCCESS, ResponseCode::POLLING_TIMEOUT].contains(&answer.code) {
+            return Err(Error::other(answer.remark));
+        }
+        let (mut rest, popped) = (&answer.body[..], answer.number("popTime"));
+        while let Decoded::Record(record) = decode(rest, rest.len()) {
+            rest = &rest[record.total_size..];
+            let (id, is_retry) =
+                (u64::from_be_bytes(record.body.try_into().expect("an id")), record.reconsume_times > 0);
+            let sent = now_ms();
+            let acked =
+                if is_retry || !id.is_multiple_of(10) { ack(talk, &record, popped) } else { Ok(false) };
+            let mut fates = self.fates();
+            let fate = fates.entry(id).or_default();
+            fate.last_pop = fate.last_pop.max(popped);
+            fate.copies.extend(is_retry.then_some(record.store_timestamp));
+            match acked {
+                Ok(true) => fate.acks.push((popped, sent, now_ms())),
+                Ok(false) => continue,
+                // Nobody knows whether it counted: the message need not come again, and may.
+                Err(_) => fate.acks.push((i64::MAX, sent, sent)),
+            }
+            acked?;
+            self.acked.fetch_add(1, Relaxed);
+        }
+        Ok(())
+    }
+
+    fn judge(&self, kills: &[(i64, i64)]) {
+        let to_kill =
+            |from: i64, to: i64| kills.iter().find(|(_, dead)| from <= *dead).map(|(alive, _)| alive - to);
+        let (fates, mut ages) = (self.fates(), Vec::new());
+        for (id, fate) in fates.iter() {
+            for (_, sent, answered) in fate.acks.iter().filter(|(popped, ..)| *popped < fate.last_pop) {
+                let copies = fate.copies.iter().filter_map(|at| to_kill(*at, *at));
+                let age = copies.chain(to_kill(*sent, *answered)).min();
+                assert!(
+                    age.is_some_and(|age| age <= MAY_REPEAT_MS),
+                    "{id} came again: {fate:?}, kills {kills:?}"
+                );
+                ages.extend(age);
+            }
+        }
+        println!(
+            "{} kills, {} messages, none missing; {} came again, acknowledged at most {} ms before a kill",
+            kills.len(),
+            fates.len(),
+            ages.len(),
+            ages.iter().max().unwrap_or(&0)
+        );
+    }
+}
+
+/// Keeps the first message in flight for good, so that the consumer offset alone would repeat everything behind it. Returns
+/// how many that are: a failed attempt may have stored one too.
+fn pin(addr: &str) -> Result<i64> {
+    let mut talk = Talk::connect(addr)?;
+    let pinned = send(&mut talk, 0)? + 1;
+    let answer = talk.call(RequestCode::POP_MESSAGE, &Fields(&pop("Work", "G", "86400000", "500")), b"")?;
+    if answer.code == ResponseCode::SUCCESS { Ok(pinned) } else { Err(Error::other(answer.remark)) }
+}
+
+/// Returns the queue offset.
+fn send(talk: &mut Talk, id: u64) -> Result<i64> {
+    let queue = (id % 4).to_string();
+    let answer = talk.call(
+        RequestCode::SEND_MESSAGE_V2,
+        &Fields(&message("Work", &queue, "1", "")),
+        &id.to_be_bytes(),
+    )?;
+    if answer.code == ResponseCode::SUCCESS {
+        Ok(answer.number("queueOffset"))
+    } else {
+        Err(Error::other(answer.remark))
+    }
+}
+
+/// Says whether it was accepted.
+fn ack(talk: &mut Talk, record: &Record<'_>, popped: i64) -> Result<bool> {
+    let (queue, offset) = (record.queue_id.to_string(), record.queue_offset.to_string());
+    let made = format!("{offset} {popped} 2000 0 0 b {queue} {offset}");
+    let handle = properties::get(record.properties, "POP_CK").unwrap_or(&made);
+    let fields = [
+        ("topic", "Work"),
+        ("consumerGroup", "G"),
+        ("queueId", &queue),
+        ("offset", &offset),
+        ("extraInfo", handle),
+    ];
+    let answer = talk.call(RequestCode::ACK_MESSAGE, &Fields(&fields), b"")?;
+    match answer.code {
+        ResponseCode::SUCCESS => Ok(true),
+        ResponseCode::NO_MESSAGE => Ok(false),
+        _ => Err(Error::other(answer.remark)),
+    }
+}
+
+/// Does something again and again, on a new connection after every failure.
+fn repeat(addr: &str, stop: &AtomicBool, step: impl Fn(&mut Talk) -> Result<()>) {
+    while !stop.load(Relaxed) {
+        if let Ok(mut talk) = Talk::connect(addr) {
+            while !stop.load(Relaxed) && step(&mut talk).is_ok() {}
+        }
+        std::thread::sleep(Duration::from_millis(20));
+    }
+}

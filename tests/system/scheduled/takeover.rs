@@ -1,0 +1,154 @@
+//! Our slave replaces a Java master that is killed while it delivers: delayed messages of all levels, timers, transactions
+//! and popped messages each come once.
+
+use std::fs;
+use std::io::Write;
+use std::process::Command;
+
+use protocol::codes::RequestCode;
+use protocol::requests::NoFields;
+use rustix::fs::{Mode, OFlags};
+use tests::cluster::Cluster;
+use tests::command::{Surroundings, member};
+use tests::group::{Group, Maker, Setup};
+use tests::options::Options;
+use tests::server::Server;
+use tests::takeover::{CONFIG, JAVA, Pending, pop_once, send};
+use tests::talk::Talk;
+use tests::wait::until;
+
+use crate::scheduled::LIMIT;
+
+const POSITION: &str = "config/takeover.json";
+const NAMES: &[(&str, &str)] = &[("brokerName", "broker-a"), ("brokerClusterName", "shop")];
+
+#[test]
+fn everything_that_waits_on_a_java_master_comes_once_after_a_takeover() {
+    let config = [CONFIG, NAMES].concat();
+    let setup = Setup { master: Maker::Java, config: &config, master_config: JAVA, ..Setup::default() };
+    let group = Group::without_slaves(&setup);
+    let pending = Pending::on(&group.master.addr(), || group.slave().start_and_wait());
+    let store = group.slave().store();
+    let position = position_with(group.slave(), "Work@G");
+    // Java writes every second, so on a busy machine the two ends are never found equal.
+    let (_, sent) = until("the master's end", LIMIT, || tests::replica::bounds(&group.master.addr()).ok());
+    until("the slave to have all that was sent", LIMIT, || (group.slave().end() >= sent).then_some(()));
+    group.master.kill();
+    let end = group.slave().end();
+    assert!(group.slave().stop());
+
+    std::thread::scope(|scope| {
+        // The second knows only the log, as of a master that got far after it was last asked.
+        for position in [&position, "{}"] {
+            fs::write(store.join(POSITION), position).expect("our own folder");
+            let (cluster, pending) = (promote(&group), &pending);
+            let log = cluster.log(&cluster.broker_member(0));
+            println!("{}", log.lines().find(|line| line.contains("took over")).expect("a takeover"));
+            scope.spawn(move || judge(&cluster, pending));
+        }
+        // The third is killed again and again, each time further into what it writes.
+        fs::write(store.join(POSITION), &position).expect("our own folder");
+        let deaths = (7..20).map_while(|power| take_over(group.slave(), end + (1 << power)).err());
+        let interrupted = deaths.filter(|log| log.contains("taking over")).count();
+        println!("interrupted {interrupted} times");
+        assert!(interrupted >= 2 && !store.join(POSITION).exists());
+        judge(&promote(&group), &pending);
+    });
+}
+
+#[test]
+#[ignore = "one more Java broker; make chaos runs it"]
+fn a_takeover_is_refused_until_pops_have_moved_from_rocksdb_to_the_log() {
+    let config = [CONFIG, NAMES].concat();
+    let master_config = &[("popConsumerKVServiceInit", "true"), ("popConsumerKVServiceEnable", "true")];
+    let group = Group::without_slaves(&Setup {
+        master: Maker::Java,
+        config: &config,
+        master_config,
+        ..Setup::default()
+    });
+    let (slave, mut java) = (group.slave(), Talk::connect(&group.master.addr()).expect("the master listens"));
+    send(&mut java, "Work", 7, "");
+    until("a message to pop", LIMIT, || pop_once(&mut java, 3_600_000).1.pop());
+    let follow_until = |words| {
+        slave.start();
+        position_with(slave, words);
+        assert!(slave.stop());
+    };
+    let refusal = || take_over(slave, 1 << 40).expect_err("a refusal");
+
+    group.link().cut();
+    follow_until("settings");
+    assert!(refusal().contains("had not caught up"));
+    group.link().heal();
+    follow_until(r#"Enable":"true"#);
+    assert!(refusal().contains("has popConsumerKVServiceEnable=true"));
+    java.call(RequestCode::UPDATE_BROKER_CONFIG, &NoFields, b"popConsumerKVServiceEnable=false")
+        .expect("an answer");
+    follow_until(r#"popConsumerKVServiceEnable":"false"#);
+    group.master.kill();
+
+    let cluster = promote(&group);
+    let port = cluster.health_port(&cluster.broker_member(0));
+    until("the message to be in flight", LIMIT, || {
+        tests::http::metric(port, "gantry_broker_pop_inflight_messages", "").filter(|count| *count == 1.0)
+    });
+}
+
+fn position_with(slave: &Server, words: &str) -> String {
+    until(&format!("a position with {words}"), LIMIT, || {
+        fs::read_to_string(slave.store().join(POSITION)).ok().filter(|text| text.contains(words))
+    })
+}
+
+/// Runs a stopped slave as a master until it has taken over; returns its log if it ends before. The kernel tears the write that
+/// crosses the offset `limit`, and kills the process.
+fn take_over(slave: &Server, limit: u64) -> Result<(), String> {
+    let [old, config, log] = ["settings.properties", "master.properties", "master.log"]
+        .map(|name| slave.store().with_file_name(name));
+    let settings = fs::read_to_string(old).expect("our own folder")
+        + "brokerId=0\nbrokerRole=ASYNC_MASTER\nhaMasterAddress=\n";
+    fs::write(&config, settings).and_then(|()| fs::write(&log, "")).expect("our own folder");
+    // A store cannot be opened under the limit. With a pipe in the position's place, the broker waits for it afterwards.
+    let (position, aside) = (slave.store().join(POSITION), log.with_extension("json"));
+    fs::rename(&position, &aside).expect("our own folder");
+    assert!(Command::new("mkfifo").arg(&position).status().expect("mkfifo").success());
+    let mut master = member("broker", &config, Surroundings::Ours, &log);
+    let mut pipe = fs::File::from(until("the broker to read its position", LIMIT, || {
+        rustix::fs::open(&position, OFlags::WRONLY | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty()).ok()
+    }));
+    let limits = [format!("--pid={}", master.id()), format!("--fsize={limit}"), "--core=0".to_owned()];
+    assert!(Command::new("prlimit").args(limits).status().expect("prlimit").success());
+    fs::rename(aside, &position)
+        .and_then(|()| pipe.write_all(&fs::read(&position)?))
+        .expect("our own folder");
+    drop(pipe);
+    let is_done = || !position.exists();
+    until("the takeover to end", LIMIT, || {
+        (is_done() || !matches!(master.try_wait(), Ok(None))).then_some(())
+    });
+    let _ = master.kill();
+    let _ = master.wait();
+    if is_done() { Ok(()) } else { Err(fs::read_to_string(log).expect("our own folder")) }
+}
+
+/// Starts a cluster, with a slave of its own, on a copy of the slave's store.
+fn promote(group: &Group) -> Cluster {
+    let store = group.slave().store();
+    let (folder, archive) = (store.parent().expect("a folder"), store.with_extension("tgz"));
+    let mut tar = Command::new("tar");
+    tar.arg("czSf")
+        .arg(&archive)
+        .arg("-C")
+        .arg(folder)
+        .args(["--transform=s,^,data/shop-broker-0-0/,", "store"]);
+    assert!(tar.status().expect("tar").success());
+    let options = Options { replicas: 2, replication: "mode: Sync", config: CONFIG, ..Options::default() };
+    Cluster::on(&(options.manifest("shop") + "    groupNameTemplate: broker-{letter}\n"), &archive)
+}
+
+fn judge(cluster: &Cluster, pending: &Pending) {
+    let master = cluster.broker_member(0);
+    pending.judge(&cluster.broker(0), |name| tests::http::metric(cluster.health_port(&master), name, ""));
+    cluster.assert_logs_identical();
+}

@@ -1,0 +1,92 @@
+//! Apache's client for C++ runs for real in `tests/compat/languages`, but no binding opens its transactions. Here are the requests
+//! it makes for them, as it writes them: numbers as numbers or texts, booleans as 0 and 1, a line's end behind the header.
+
+use protocol::codes::{RequestCode, ResponseCode};
+use serde_json::json;
+use tests::ledger;
+use tests::talk::{Answer, Talk};
+
+use crate::wire::dotnet::texts;
+use crate::wire::framed;
+use crate::wire::lone_broker::LoneBroker;
+
+/// A connection of the client.
+struct Cpp {
+    talk: Talk,
+    opaque: i32,
+}
+
+impl Cpp {
+    /// Sends a request with fields in the client's own spelling; `flag` is 2 when it wants no answer.
+    fn write(&mut self, code: i32, flag: i32, fields: &str, body: &str) {
+        self.opaque += 1;
+        let header = format!(
+            r#"{{"code":{code},"extFields":{{"AccessKey":"","OnsChannel":"ALIYUN","Signature":"AnoeRcZt0ulg8kIs7ca89OKfnKk="{fields}}},"flag":{flag},"language":"CPP","opaque":{},"remark":"","version":63}}"#,
+            self.opaque
+        );
+        self.talk.write(&framed(&(header + "\n"), body.as_bytes())).expect("the broker reads");
+    }
+
+    fn answer(&mut self) -> Answer {
+        loop {
+            let (opaque, answer) = self.talk.receive().expect("the broker answers");
+            if opaque == self.opaque {
+                assert_eq!(answer.code, ResponseCode::SUCCESS, "{}", answer.remark);
+                return answer;
+            }
+        }
+    }
+
+    /// Sends a half message; returns its places in its queue and in the log.
+    fn open(&mut self, body: &str) -> [String; 2] {
+        let properties =
+            json!("PGROUP\u{1}Shop\u{2}TAGS\u{1}new\u{2}TRAN_MSG\u{1}true\u{2}WAIT\u{1}true\u{2}");
+        let fields = format!(
+            r#","batch":"0","bornTimestamp":"1700000000000","defaultTopic":"TBW102","defaultTopicQueueNums":4,"flag":0,"producerGroup":"Shop","properties":{properties},"queueId":0,"reconsumeTimes":"0","sysFlag":4,"topic":"Orders","unitMode":"0""#
+        );
+        self.write(10, 0, &fields, body);
+        let answer = self.answer();
+        let physical = i64::from_str_radix(&answer.field("msgId")[16..], 16).expect("a place in the log");
+        [answer.field("queueOffset").to_owned(), physical.to_string()]
+    }
+
+    /// Says what becomes of it, and does not wait.
+    fn end(&mut self, [offset, physical]: &[String; 2], verdict: &str, was_asked: &str) {
+        let fields = format!(
+            r#","commitLogOffset":"{physical}","commitOrRollback":"{verdict}","fromTransactionCheck":"{was_asked}","msgId":"","producerGroup":"Shop","tranStateTableOffset":"{offset}","transactionId":"""#
+        );
+        self.write(37, 2, &fields, "");
+    }
+}
+
+#[test]
+fn a_cpp_producer_ends_its_transactions_at_once_or_when_it_is_asked() {
+    let broker = LoneBroker::start(&crate::wire::ASKS_SOON, 1024);
+    let talk = Talk::connect(&broker.server.addr()).expect("the broker takes connections");
+    let mut cpp = Cpp { talk, opaque: 0 };
+    for (body, verdict) in [("paid", "8"), ("not paid", "12")] {
+        let half = cpp.open(body);
+        cpp.end(&half, verdict, "0");
+    }
+    // Only who is known can be asked.
+    let heartbeat =
+        r#"{"clientID":"7-10.0.0.9@DEFAULT","consumerDataSet":[],"producerDataSet":[{"groupName":"Shop"}]}"#;
+    cpp.write(34, 0, "", heartbeat);
+    cpp.answer();
+    let half = cpp.open("paid later");
+    let asked = loop {
+        let (code, fields) = cpp.talk.asked().expect("the broker asks");
+        if code == RequestCode::CHECK_TRANSACTION_STATE {
+            break fields;
+        }
+    };
+    let place = ["tranStateTableOffset", "commitLogOffset"].map(|name| {
+        asked.iter().find(|(key, _)| key == name).map(|(_, value)| value.clone()).unwrap_or_default()
+    });
+    assert_eq!(place, half);
+    cpp.end(&place, "8", "1");
+    let found = |offset| {
+        texts(&ledger::pull(&mut cpp.talk, "Billing", "Orders", 0, offset, 4000).expect("an answer").body)
+    };
+    assert_eq!([1, 0].map(found), [vec!["new paid later"], vec!["new paid", "new paid later"]]);
+}

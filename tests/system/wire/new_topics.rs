@@ -1,0 +1,34 @@
+//! Who has a topic made, by a request or a first message, finds it at the name server when the answer is there: consumers
+//! that begin then, those of the Go client among them, give up without a route.
+
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::requests::Fields;
+use tests::ledger::send;
+use tests::talk::Talk;
+
+use crate::wire::cluster;
+
+const TOPICS: usize = 20;
+
+#[test]
+fn a_new_topic_is_known_to_the_name_server_when_its_first_answer_is_there() {
+    let cluster = cluster("known");
+    let [mut broker, mut name_server] =
+        [cluster.broker(0), cluster.name_server(0)].map(|addr| Talk::connect(&addr).expect("a server"));
+    let mut late = Vec::new();
+    for n in 0..TOPICS {
+        let (sent, made) = (format!("Sent{n}"), format!("Made{n}"));
+        assert_eq!(send(&mut broker, &sent, 0, 1, 64).expect("an answer").code, ResponseCode::SUCCESS);
+        let fields = [("topic", &*made), ("readQueueNums", "1"), ("writeQueueNums", "1"), ("perm", "6")];
+        let answer = broker.call(RequestCode::UPDATE_AND_CREATE_TOPIC, &Fields(&fields), b"");
+        assert_eq!(answer.expect("an answer").code, ResponseCode::SUCCESS);
+        for topic in [sent, made] {
+            let route = RequestCode::GET_ROUTEINFO_BY_TOPIC;
+            let answer = name_server.call(route, &Fields(&[("topic", &topic)]), b"").expect("an answer");
+            if answer.code != ResponseCode::SUCCESS {
+                late.push(topic);
+            }
+        }
+    }
+    assert!(late.is_empty(), "unknown right after the answer: {late:?}");
+}

@@ -1,0 +1,86 @@
+//! Brokers that may have few files open: the usual limit of a shell or a container, and one that cannot be raised.
+
+use std::time::Duration;
+
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::requests::NoFields;
+use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit, setrlimit};
+use tests::ledger::Ledger;
+use tests::talk::Talk;
+use tests::wait::until;
+
+use crate::wire::lone_broker::LoneBroker;
+
+/// Files of the log that hold two messages of [`BODY`] bytes each.
+const SMALL_FILES: [(&str, &str); 2] = [("mappedFileSizeCommitLog", "131072"), ("maxMessageSize", "61440")];
+const BODY: usize = 60_000;
+/// Of shells, services and containers.
+const USUAL_LIMIT: u32 = 1024;
+
+#[test]
+fn a_broker_with_the_usual_limit_holds_thousands_of_files_and_clients() {
+    let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
+    assert!(
+        maximum.is_none_or(|most| most > 12_000),
+        "this test needs a hard limit (ulimit -Hn) above 12000"
+    );
+    // This process holds the clients.
+    setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum })
+        .expect("up to the hard limit is allowed");
+    let broker = LoneBroker::start(&SMALL_FILES, USUAL_LIMIT);
+    let (addr, ledger) = (broker.server.addr(), Ledger::default());
+    let mut talk = Talk::connect(&addr).expect("the broker takes connections");
+    while ledger.acknowledged() < 4_000 {
+        assert!(
+            ledger.send(&mut talk, "Files", 0, BODY).expect("a send is answered"),
+            "{:?}",
+            ledger.take_refused()
+        );
+    }
+    let mut clients: Vec<Talk> = (0..5_000).map(|_| Talk::connect(&addr).expect("each is taken")).collect();
+    for client in &mut clients {
+        let answer =
+            client.call(RequestCode::GET_BROKER_RUNTIME_INFO, &NoFields, b"").expect("each is served");
+        assert_eq!(answer.code, ResponseCode::SUCCESS);
+    }
+    let open = broker.server.process().expect("it runs").open_files();
+    assert!(open > 7_000, "only {open} files are open");
+    let report = ledger.judge(&addr, "Files", 4);
+    assert_eq!((report.acknowledged, report.broken), (4_000, Vec::new()));
+}
+
+#[test]
+fn where_files_are_few_clients_are_refused_in_words_and_sends_go_on() {
+    let broker = LoneBroker::start(&SMALL_FILES, USUAL_LIMIT);
+    let process = broker.server.process().expect("it runs");
+    let pid = i32::try_from(process.0).ok().and_then(Pid::from_raw);
+    prlimit(pid, Resource::Nofile, Rlimit { current: Some(256), maximum: Some(256) })
+        .expect("a lower limit is allowed");
+
+    let (addr, ledger) = (broker.server.addr(), Ledger::default());
+    let mut sender = Talk::connect(&addr).expect("the broker takes connections");
+    assert!(ledger.send(&mut sender, "Files", 0, BODY).expect("a send is answered"));
+    let mut crowd = Vec::new();
+    until("clients are refused in words", Duration::from_secs(30), || {
+        crowd.extend(Talk::connect(&addr));
+        broker.server.log().contains("clients refused: ").then_some(())
+    });
+    assert!(broker.server.log().contains("openFilesReserve"), "{}", broker.server.log());
+
+    // Each second message makes the broker's next file.
+    for _ in 0..60 {
+        assert!(
+            ledger.send(&mut sender, "Files", 0, BODY).expect("a send is answered"),
+            "{:?}",
+            ledger.take_refused()
+        );
+    }
+    drop(crowd);
+    // The broker sees them go one by one.
+    until("clients are taken again", Duration::from_secs(30), || {
+        let mut client = Talk::connect(&addr).ok()?;
+        client.call(RequestCode::GET_BROKER_RUNTIME_INFO, &NoFields, b"").ok()
+    });
+    let report = ledger.judge(&addr, "Files", 4);
+    assert_eq!((report.acknowledged, report.broken), (61, Vec::new()));
+}

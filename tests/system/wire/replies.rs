@@ -1,0 +1,82 @@
+//! Request-reply: a reply reaches the client that asked and no other, and its sender hears of success only then.
+
+use std::io::Result;
+
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::properties;
+use protocol::requests::Fields;
+use tests::replies::{reply, request, take};
+use tests::talk::Talk;
+
+use crate::wire::lone_broker::LoneBroker;
+
+const REQUESTS: &str = protocol::names::BENCHMARK_TOPIC;
+const REPLIES: &str = "DefaultCluster_REPLY_TOPIC";
+
+fn start<const N: usize>(settings: &[(&str, &str)]) -> (LoneBroker, [Talk; N]) {
+    let broker = LoneBroker::start(settings, 1024);
+    let talks = [(); N].map(|()| Talk::connect(&broker.server.addr()).expect("the broker serves"));
+    (broker, talks)
+}
+
+fn heartbeat(talk: &mut Talk, client: &str) -> Result<()> {
+    let body =
+        format!(r#"{{"clientID":"{client}","producerDataSet":[{{"groupName":"P"}}],"consumerDataSet":[]}}"#);
+    talk.call(RequestCode::HEART_BEAT, &Fields(&[]), body.as_bytes()).map(drop)
+}
+
+fn failure(replier: &mut Talk) -> Result<String> {
+    let (_, answer) = replier.receive()?;
+    assert_eq!(answer.code, ResponseCode::SYSTEM_ERROR, "{answer:?}");
+    Ok(answer.remark)
+}
+
+#[test]
+fn replies_are_stored_and_reach_a_requester_that_has_sent_no_heartbeat_yet() -> Result<()> {
+    let (_broker, [mut requester, mut replier]) = start(&[]);
+    request(&mut requester, REQUESTS, "asks")?;
+    let bodies = [1, 2, 3].map(|n| vec![n; 300_000]);
+    bodies.iter().try_for_each(|body| reply(&mut replier, REPLIES, "asks", body))?;
+    for (offset, body) in (0..).zip(bodies) {
+        let pushed = take(&mut requester, ResponseCode::SUCCESS)?;
+        assert!(pushed.body == body, "reply {offset} has another body");
+        assert_eq!(properties::get(pushed.field("properties"), "CORRELATION_ID"), Some("42"));
+        assert_eq!(pushed.field("bornHost"), replier.local_addr()?.to_string());
+        let (_, answer) = replier.receive()?;
+        assert_eq!((answer.code, answer.number("queueOffset")), (ResponseCode::SUCCESS, offset));
+    }
+    Ok(())
+}
+
+#[test]
+fn a_client_that_passes_a_request_on_does_not_get_its_reply() -> Result<()> {
+    let (_broker, [mut requester, mut known, mut unknown, mut replier]) = start(&[]);
+    heartbeat(&mut requester, "asks")?;
+    heartbeat(&mut known, "passes")?;
+    request(&mut known, REQUESTS, "asks")?;
+    request(&mut unknown, REQUESTS, "asks")?;
+    for (talk, client) in [(&mut requester, "asks"), (&mut known, "passes")] {
+        reply(&mut replier, REPLIES, client, client.as_bytes())?;
+        assert_eq!(take(talk, ResponseCode::SUCCESS)?.body, client.as_bytes());
+    }
+    Ok(())
+}
+
+#[test]
+fn a_reply_that_does_not_arrive_fails_with_the_reason() -> Result<()> {
+    let (_broker, [mut requester, mut replier]) = start(&[("maxRelayed", "1")]);
+    heartbeat(&mut requester, "asks")?;
+    reply(&mut replier, REPLIES, "asks", b"refused")?;
+    take(&mut requester, ResponseCode::SYSTEM_BUSY)?;
+    assert!(failure(&mut replier)?.starts_with("push reply message fail"));
+
+    reply(&mut replier, REPLIES, "asks", b"never answered")?;
+    reply(&mut replier, REPLIES, "asks", b"one too many")?;
+    assert!(failure(&mut replier)?.contains("maxRelayed"));
+    drop(requester);
+    assert!(failure(&mut replier)?.contains("closed its connection"));
+
+    reply(&mut replier, REPLIES, "asks", b"late")?;
+    assert_eq!(failure(&mut replier)?, "push reply message fail, channel of <asks> not found.");
+    Ok(())
+}
