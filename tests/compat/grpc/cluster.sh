@@ -1,10 +1,11 @@
 # Starts and stops what `check` and `bars` need. Sourced, not run.
-#   GANTRY_BIN  the command gantry (default: that of cargo's profile $profile)
+#   GANTRY_BIN  the command gantry (default: target/$profile/gantry in the repository)
 #   PROXY_BIN, LOAD_BIN  default: gantry-proxy and examples/load beside it
 # Everything runs in a network with nothing but loopback: ports are fixed, and Java's proxy listens on all addresses.
 set -euo pipefail
 if [ -z "${GRPC_ISOLATED:-}" ]; then
-  [ -n "${GANTRY_BIN:-}" ] || GANTRY_BIN=$(cargo metadata --no-deps --format-version 1 | sed 's/.*"target_directory":"\([^"]*\)".*/\1/')/$profile/gantry
+  : "${GANTRY_BIN:=$here/../../../target/$profile/gantry}"
+  [ -x "$GANTRY_BIN" ] || { echo "$GANTRY_BIN is missing; build it, or set GANTRY_BIN" >&2; exit 2; }
   GANTRY_BIN=$(realpath "$GANTRY_BIN") GRPC_ISOLATED=1 exec unshare --map-root-user --net "$0" "$@"
 fi
 ip link set lo up

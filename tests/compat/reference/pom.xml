@@ -1,12 +1,11 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Apache RocketMQ, for comparison and for its official Java client; see ./fetch.
+<!-- Apache RocketMQ, for comparison and for its official Java client; see ../build.
      Profile new: server, tools, benchmark programs and client 5.3.3. Profile old: client 4.9.8. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>acceptance</groupId>
   <artifactId>acceptance</artifactId>
   <version>1</version>
-  <packaging>jar</packaging>
   <properties>
     <new.version>5.3.3</new.version>
     <!-- rocketmq-example is not published at 5.3.3. The benchmark classes of 5.5.0 are the same; they run with the 5.3.3 client. -->
@@ -14,14 +13,10 @@
     <old.version>4.9.8</old.version>
     <!-- Broker and name server are not published at 4.9.8. -->
     <old.server.version>4.9.7</old.server.version>
-    <jars>${user.home}/.cache/gantry/java</jars>
-    <maven.compiler.release>8</maven.compiler.release>
-    <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
   </properties>
   <profiles>
     <profile>
       <id>new</id>
-      <activation><activeByDefault>true</activeByDefault></activation>
       <dependencies>
         <dependency><groupId>org.apache.rocketmq</groupId><artifactId>rocketmq-namesrv</artifactId><version>${new.version}</version></dependency>
         <dependency><groupId>org.apache.rocketmq</groupId><artifactId>rocketmq-broker</artifactId><version>${new.version}</version></dependency>
@@ -46,12 +41,4 @@
       </dependencies>
     </profile>
   </profiles>
-  <build>
-    <directory>${jars}/target</directory>
-    <outputDirectory>${jars}/classes</outputDirectory>
-    <plugins>
-      <plugin><artifactId>maven-compiler-plugin</artifactId><version>3.13.0</version></plugin>
-      <plugin><artifactId>maven-dependency-plugin</artifactId><version>3.8.1</version></plugin>
-    </plugins>
-  </build>
 </project>

@@ -1,21 +1,13 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The program itself uses client and tools 5.3.3 (-Pclient-5.3.3, sources src/peer and src/main). Its clients under test, src/peer,
-     are compiled for 4.9.8 as well (-Pclient-4.9.8, with src/v4). The `run` script builds both. -->
+<!-- The program (src/main) uses client and tools 5.3.3. The clients under test (src/peer) are also compiled for 4.9.8, with src/v4. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>acceptance</groupId>
   <artifactId>security</artifactId>
   <version>1</version>
-  <packaging>jar</packaging>
-  <properties>
-    <out>${project.basedir}/target</out>
-    <maven.compiler.release>11</maven.compiler.release>
-    <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
-  </properties>
   <profiles>
     <profile>
       <id>client-4.9.8</id>
-      <properties><rmq>4.9.8</rmq><more>src/v4/java</more></properties>
       <dependencies>
         <dependency><groupId>org.apache.rocketmq</groupId><artifactId>rocketmq-client</artifactId><version>4.9.8</version></dependency>
         <dependency><groupId>org.apache.rocketmq</groupId><artifactId>rocketmq-acl</artifactId><version>4.9.8</version></dependency>
@@ -23,46 +15,10 @@
     </profile>
     <profile>
       <id>client-5.3.3</id>
-      <properties><rmq>5.3.3</rmq><more>src/main/java</more></properties>
       <dependencies>
         <dependency><groupId>org.apache.rocketmq</groupId><artifactId>rocketmq-client</artifactId><version>5.3.3</version></dependency>
         <dependency><groupId>org.apache.rocketmq</groupId><artifactId>rocketmq-tools</artifactId><version>5.3.3</version></dependency>
       </dependencies>
     </profile>
   </profiles>
-  <build>
-    <sourceDirectory>src/peer/java</sourceDirectory>
-    <directory>${out}/${rmq}</directory>
-    <plugins>
-      <plugin>
-        <groupId>org.codehaus.mojo</groupId>
-        <artifactId>build-helper-maven-plugin</artifactId>
-        <version>3.4.0</version>
-        <executions>
-          <execution>
-            <phase>generate-sources</phase>
-            <goals><goal>add-source</goal></goals>
-            <configuration><sources><source>${more}</source></sources></configuration>
-          </execution>
-        </executions>
-      </plugin>
-      <plugin>
-        <groupId>org.apache.maven.plugins</groupId>
-        <artifactId>maven-compiler-plugin</artifactId>
-        <version>3.11.0</version>
-      </plugin>
-      <plugin>
-        <groupId>org.apache.maven.plugins</groupId>
-        <artifactId>maven-dependency-plugin</artifactId>
-        <version>3.6.1</version>
-        <executions>
-          <execution>
-            <phase>process-classes</phase>
-            <goals><goal>copy-dependencies</goal></goals>
-            <configuration><outputDirectory>${project.build.directory}/lib</outputDirectory><includeScope>runtime</includeScope></configuration>
-          </execution>
-        </executions>
-      </plugin>
-    </plugins>
-  </build>
 </project>

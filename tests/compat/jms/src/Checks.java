@@ -6,7 +6,7 @@ import java.util.concurrent.*;
 import java.util.stream.IntStream;
 import org.apache.qpid.jms.JmsConnectionFactory;
 
-/** Runs each public method of its subclasses as a check. main.rs provides the servers, and does what lines with a "?" ask. */
+/** Runs each public method of its subclasses as a check. jms.rs provides the servers, and does what lines with a "?" ask. */
 public class Checks {
     static final long PATIENCE_MS = 120_000;
     static final String TEXT = "größe 订单 \uD83D\uDE00 \u0000\u0001\u0002";
@@ -32,8 +32,10 @@ public class Checks {
                 }
             }
         }
-        boolean passed = !checks.isEmpty();
+        if (checks.isEmpty()) throw new IllegalArgumentException("JMS_ONLY=" + System.getenv("JMS_ONLY") + " matches no check; give a pattern for a whole method name");
+        boolean passed = true;
         for (var result : Executors.newFixedThreadPool(8).invokeAll(checks, 10 + Long.getLong("kills"), TimeUnit.MINUTES)) {
+            if (result.isCancelled()) System.out.println("FAILED: a check did not end before the deadline");
             passed &= !result.isCancelled() && result.get();
         }
         System.exit(passed ? 0 : 1);

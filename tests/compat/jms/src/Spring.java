@@ -14,8 +14,19 @@ public class Spring extends Checks {
         numbers(25).forEach(text -> template.convertAndSend(name, text));
         List<String> got = new ArrayList<>();
         while (got.size() < 25) got.add(withCount(template.receive(name)));
-        // Sorted, because a pause of a second lets prefetched messages go back to the broker.
+        // Order is not checked here: each connection may send to another queue of the topic.
         equal(numbers(25).stream().map(text -> text + "#1").toList(), got.stream().sorted().toList());
+        awaitAcknowledged();
+    }
+
+    public void aTemplateWithACachedConnectionKeepsItsOrder() throws Exception {
+        // Without prefetch, no message goes back to the broker and loses its place.
+        var factory = new CachingConnectionFactory(factory(A + "?jms.prefetchPolicy.all=0"));
+        JmsTemplate template = new JmsTemplate(factory);
+        template.setReceiveTimeout(PATIENCE_MS);
+        numbers(25).forEach(text -> template.convertAndSend(name, text));
+        for (String text : numbers(25)) equal(text + "#1", withCount(template.receive(name)));
+        factory.destroy();
         awaitAcknowledged();
     }
 

@@ -65,7 +65,10 @@ func (c *cluster) sendEveryWay() (map[string]*primitive.Message, error) {
 				return err
 			}
 		}
-		_, err := p.SendSync(context.Background(), batch...)
+		result, err := p.SendSync(context.Background(), batch...)
+		if err == nil && result.Status != primitive.SendOK {
+			err = fmt.Errorf("the batch was not accepted: %v", result)
+		}
 		return err
 	})
 	return byBody(append(append(append(sync, async...), oneWay...), batch...)), err

@@ -107,6 +107,9 @@ func (i inbox) expect(wanted map[string]*primitive.Message) error {
 
 // same says where messages differ from what was sent.
 func same(got map[string]*primitive.MessageExt, wanted map[string]*primitive.Message) error {
+	if len(got) > len(wanted) {
+		return fmt.Errorf("expected %d messages, got %v", len(wanted), bodies(got))
+	}
 	for body, sent := range wanted {
 		message := got[body]
 		if message == nil {

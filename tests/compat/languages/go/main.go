@@ -14,7 +14,7 @@ import (
 )
 
 // deadline of one check: a new consumer may wait twice for its client's next look at routes and queues.
-const deadline = 90 * time.Second
+const deadline = 180 * time.Second
 
 var checks = []struct {
 	name string

@@ -10,7 +10,7 @@ const { setImmediate } = require('node:timers/promises');
 const { Consumer, Message, Producer } = require('ali-ons');
 const { version } = require('ali-ons/package.json');
 
-const DEADLINE = 90000; // of one check, in milliseconds
+const DEADLINE = 180000; // of one check, in milliseconds
 const [nameSrv, only] = process.argv.slice(2);
 const silent = { debug() {}, info() {}, warn() {}, error() {} };
 
@@ -28,9 +28,9 @@ class Cluster {
 
   // The client sends to topics that exist, and can make them, though not by a method of a producer.
   async makeTopic(client) {
-    const { brokerDatas } = await client.getDefaultTopicRouteInfoFromNameServer('TBW102', 3000);
+    const { brokerDatas } = await client.getDefaultTopicRouteInfoFromNameServer('TBW102', 30000);
     const topic = { topicName: this.topic, readQueueNums: 4, writeQueueNums: 4, perm: 6, topicFilterType: 'SINGLE_TAG', topicSysFlag: 0, order: false };
-    for (const { brokerAddrs } of brokerDatas) await client.createTopic(brokerAddrs[0], 'TBW102', topic, 3000);
+    for (const { brokerAddrs } of brokerDatas) await client.createTopic(brokerAddrs[0], 'TBW102', topic, 30000);
     this.exists = true;
   }
 

@@ -183,7 +183,11 @@ public class Application {
                 return now;
             }
         });
-        if (name.equals("broadcast")) consumer.setMessageModel(Enum.valueOf(consumer.getMessageModel().getDeclaringClass(), "BROADCASTING"));
+        if (name.equals("broadcast")) {
+            // This class also runs with the 4.9 client, which has MessageModel in another package.
+            Class<?> model = DefaultMQPushConsumer.class.getMethod("getMessageModel").getReturnType();
+            call(consumer, "setMessageModel", model.getField("BROADCASTING").get(null));
+        }
         if (name.equals("pop")) {
             call(consumer, "setClientRebalance", false);
             call(consumer, "setPopInvisibleTime", 5_000L);

@@ -33,7 +33,7 @@ final class Mqadmin {
     }
 
     private void check(String name, Body body) {
-        registry.addAlone(group, name, 180, e -> body.run(Tool.of(e)));
+        registry.add(group, name, e -> body.run(Tool.of(e))).alone();
     }
 
     /** A command that changes nothing. */

@@ -7,7 +7,6 @@ import static acceptance.Env.take;
 import static acceptance.Env.texts;
 import static acceptance.Env.until;
 
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -81,7 +80,7 @@ final class Extended {
 
     /** For the cluster of `check secured`, where the user app may use the topic and the group Mine, and not the topic Other. */
     static void signed(Env e) throws Exception {
-        var settings = e.settings().enableSsl(true).setRequestTimeout(Duration.ofSeconds(30));
+        var settings = e.settings().enableSsl(true);
         var producers = Env.SDK.newProducerBuilder().setTopics("Mine");
         Env.refused(40100, "no credentials", () -> producers.setClientConfiguration(settings.build()).build());
         settings.setCredentialProvider(new StaticSessionCredentialsProvider("app", "wrong"));

@@ -30,20 +30,20 @@ final class Admin {
 
     static void register(Registry r) {
         String g = "acl";
-        r.admin(g, "users", Admin::users);
-        r.admin(g, "users-refusals", Admin::usersRefusals);
-        r.admin(g, "rights", Admin::rights);
-        r.admin(g, "rights-refusals", Admin::rightsRefusals);
-        r.admin(g, "rights-filters", Admin::filters);
-        r.admin(g, "mqadmin-users", Admin::mqadminUsers);
-        r.admin(g, "mqadmin-rights", Admin::mqadminRights);
-        r.admin(g, "initial-users", Admin::initialUsers);
-        r.admin(g, "super-guard", Admin::superGuard);
-        r.admin(g, "cluster-actions", Admin::clusterActions);
-        r.admin(g, "topic-actions", Admin::topicActions);
-        r.admin(g, "group-actions", Admin::groupActions);
-        r.admin(g, "unguarded-requests", Admin::unguarded);
-        r.admin(g, "between-brokers", Admin::betweenBrokers);
+        r.add(g, "users", Admin::users).once();
+        r.add(g, "users-refusals", Admin::usersRefusals).once();
+        r.add(g, "rights", Admin::rights).once();
+        r.add(g, "rights-refusals", Admin::rightsRefusals).once();
+        r.add(g, "rights-filters", Admin::filters).once();
+        r.add(g, "mqadmin-users", Admin::mqadminUsers).once();
+        r.add(g, "mqadmin-rights", Admin::mqadminRights).once();
+        r.add(g, "initial-users", Admin::initialUsers).once();
+        r.add(g, "super-guard", Admin::superGuard).once();
+        r.add(g, "cluster-actions", Admin::clusterActions).once();
+        r.add(g, "topic-actions", Admin::topicActions).once();
+        r.add(g, "group-actions", Admin::groupActions).once();
+        r.add(g, "unguarded-requests", Admin::unguarded).once();
+        r.add(g, "between-brokers", Admin::betweenBrokers).once();
     }
 
     private static String show(UserInfo u) {
@@ -244,9 +244,9 @@ final class Admin {
         DefaultMQAdminExt a = e.admin(u);
         e.allow(u, "Topic:" + t, "Get");
         e.allow(u, r, "Pub,Sub,Create,Update,Delete,List");
-        refused(NO_PERMISSION, noRight(u, r), "backlog of a group", () -> a.examineConsumeStats(b, g, t, 8000));
+        refused(NO_PERMISSION, noRight(u, r), "backlog of a group", () -> a.examineConsumeStats(b, g, t, e.setup.timeoutMs));
         e.allow(u, r, "Get");
-        a.examineConsumeStats(b, g, t, 8000);
+        a.examineConsumeStats(b, g, t, e.setup.timeoutMs);
         refused(NO_PERMISSION, noRight(u, r), "ban of a group from a topic", () -> a.updateAndGetGroupReadForbidden(b, g, t, true));
         e.allow(u, r, "Update");
         refused(NO_PERMISSION, noRight(u, "Topic:" + t), "ban from a topic of others", () -> a.updateAndGetGroupReadForbidden(b, g, t, true));
@@ -266,25 +266,25 @@ final class Admin {
         String b = e.master();
         refused(NO_PERMISSION, Users.UNSIGNED, "settings of the broker without credentials", () -> e.admin(null).getBrokerConfig(b));
         refused(NO_PERMISSION, Users.UNSIGNED, "figures of the broker without credentials", () -> e.admin(null).fetchBrokerRuntimeStats(b));
-        refused(NO_PERMISSION, Users.UNSIGNED, "list of topics without credentials", () -> e.admin(null).getAllTopicConfig(b, 8000));
+        refused(NO_PERMISSION, Users.UNSIGNED, "list of topics without credentials", () -> e.admin(null).getAllTopicConfig(b, e.setup.timeoutMs));
         User u = e.user();
         Properties p = new Properties();
         p.setProperty("fileReservedTime", "72");
         refused(NO_PERMISSION, Users.UNSIGNED, "change of settings without credentials", () -> e.admin(null).updateBrokerConfig(b, p));
         odd(e, u, "reads settings", () -> e.admin(u).getBrokerConfig(b));
         odd(e, u, "changes settings", () -> e.admin(u).updateBrokerConfig(b, p));
-        odd(e, u, "lists all topics", () -> e.admin(u).getAllTopicConfig(b, 8000));
-        odd(e, u, "lists all groups", () -> e.admin(u).getAllSubscriptionGroup(b, 8000));
+        odd(e, u, "lists all topics", () -> e.admin(u).getAllTopicConfig(b, e.setup.timeoutMs));
+        odd(e, u, "lists all groups", () -> e.admin(u).getAllSubscriptionGroup(b, e.setup.timeoutMs));
         SubscriptionGroupConfig g = new SubscriptionGroupConfig();
         g.setGroupName(e.group());
         odd(e, u, "makes a group", () -> e.admin(u).createAndUpdateSubscriptionGroupConfig(b, g));
     }
 
-    /** Accepted as in Java 5.3.3, or refused as it should be. */
+    /** Must be refused; Java 5.3.3 accepts it. */
     private static void odd(Env e, User u, String what, Env.Call c) throws Exception {
         Refused r = outcome(c);
         if (r == null) {
-            e.note("like Java 5.3.3: a user without rights " + what);
+            e.likeJava("a user without rights " + what);
         } else {
             eq(NO_PERMISSION, r.code, "somebody without rights " + what);
             ok(r.text.startsWith(u.subject() + " has no permission to access "), "remark: " + r.text);
@@ -301,9 +301,9 @@ final class Admin {
         p.send(t, "1");
         p.heartbeat(e.master(), g, t);
         p.commit(g, t, 1);
-        refused(NO_PERMISSION, Users.UNSIGNED, "list of topics without credentials", () -> e.admin(null).getAllTopicConfig(e.master(), 8000));
+        refused(NO_PERMISSION, Users.UNSIGNED, "list of topics without credentials", () -> e.admin(null).getAllTopicConfig(e.master(), e.setup.timeoutMs));
         until(100000, "topic at the slave", () -> t.equals(e.admin().examineTopicConfig(slave, t).getTopicName()));
-        until(60000, "offset at the slave", () -> e.admin().examineConsumeStats(slave, g, t, 8000).getOffsetTable().values().stream()
+        until(60000, "offset at the slave", () -> e.admin().examineConsumeStats(slave, g, t, e.setup.timeoutMs).getOffsetTable().values().stream()
             .anyMatch(o -> o.getConsumerOffset() == 1));
         User v = e.user();
         refused(NO_PERMISSION, noRight(v, "Topic:" + t), "settings at the slave without a right", () -> e.admin(v).examineTopicConfig(slave, t));
