@@ -1,26 +1,45 @@
-# The commands of a working day; each is a plain command or two. What has to be installed: tests/setup.
-.PHONY: run test check lint fix bench e2e fuzz sim chaos images dist generate
+# Each target first calls tests/setup, which installs what it needs. docs/testing.md describes the test targets.
+.PHONY: run test check lint fix bench e2e timed fuzz sim chaos images dist generate
 
-run: ## a local cluster from deploy/quickstart.yaml; Ctrl-C stops it
+GANTRY_CACHE ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/gantry
+export PATH := $(GANTRY_CACHE)/bin:$(PATH):/usr/sbin:/sbin:/usr/local/go/bin
+# Always the whole workspace: with --package, dependencies get other features and are compiled again.
+NEXTEST = $(GANTRY_CACHE)/bin/cargo-nextest nextest run --workspace
+# The filter goes through the environment, so that it may contain quotes.
+export ONLY
+
+MANIFEST = deploy/quickstart.yaml
+# Raft and its store take long to compile, so they are built only for a manifest that mentions controllers.
+FEATURES = $(shell grep -qsi '^[^#]*controller' '$(MANIFEST)' && echo controller)
+
+run: ## a local cluster; MANIFEST=FILE for another than the quickstart, ARGS=... for options of gantry up; Ctrl-C stops it
+	@test -r '$(MANIFEST)' || { echo 'MANIFEST=$(MANIFEST): cannot read this file; examples are in deploy/' >&2; exit 2; }
 	@tests/setup run
-	cargo run --profile quick --package gantry --no-default-features -- up deploy/quickstart.yaml
+	cargo run --profile quick --package gantry --no-default-features --features '$(FEATURES)' -- up '$(MANIFEST)' $(ARGS)
 
-test: ## everything CI runs
+test: ## the linters and every test that needs no Kubernetes; ONLY='package(store)' runs only the tests of a nextest filter
 	@tests/setup test
+ifdef ONLY
+	$(NEXTEST) --filterset "$$ONLY" $(ARGS)
+else
 	@$(MAKE) --no-print-directory lint
-	tests/all
+	cargo test --workspace --no-run
+	out=$$(cargo test --workspace --doc 2>&1) || { echo "$$out"; exit 1; }
+	$(NEXTEST) $(ARGS)
+endif
 
 check: ## formatting, lints, layering; never writes
 	@$(MAKE) --no-print-directory lint
-	cargo test --workspace --test layers
+	$(NEXTEST) --test repo --filterset 'test(/^layers::/)'
 
-lint: # all code: Rust, then the rest
+lint: ## the linters of all languages
 	@tests/setup check
 	cargo fmt --check
 	cargo clippy --workspace --all-targets -- -D warnings
+	cargo deny --log-level error check bans licenses sources
 	tests/lint
 
-fix: ## formats and applies what clippy can mend
+fix: ## formats, and applies clippy's suggestions
 	@tests/setup check
 	cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
 	cargo fmt
@@ -30,8 +49,16 @@ bench: ## the load generator with its report
 	cargo run --release --bin gantry -- bench all
 
 e2e: ## the scenarios on a real Kubernetes on this host; E2E=name for one, E2E_KEEP=1 leaves it up
+	@tests/kube/kube can
 	@tests/setup e2e
-	cargo test --package tests --test e2e
+	cargo test --workspace --no-run
+	cargo test --workspace --test e2e
+
+timed: ## the tests with upper bounds on time, one at a time; needs a quiet machine
+	@tests/setup test
+	cargo build --release --package gateway
+	TIMED=1 GANTRY_GATEWAY=$(abspath $(or $(CARGO_TARGET_DIR),target))/release/gantry-gateway \
+	  $(NEXTEST) --profile timed --run-ignored all --filterset "$${ONLY:-all()}"
 
 sim: ## the simulation of failover with many seeds; SIM_SEEDS=N for another number, SIM_SEED=N replays one
 	SIM_SEEDS=$${SIM_SEEDS:-20000} cargo test --workspace --test sim nothing_acknowledged -- --nocapture
@@ -39,25 +66,23 @@ sim: ## the simulation of failover with many seeds; SIM_SEEDS=N for another numb
 fuzz: ## ten minutes of every decoder
 	FUZZ_SECONDS=600 cargo test --workspace --test fuzz -- --nocapture
 
-chaos: ## the rings `wire`, `crash`, `replication`, `waiting`, `failover`, `migrate`, both models and the kills of `e2e`, long: ten times the frames, the kills and the faults
+CHAOS = $(NEXTEST) --profile chaos --run-ignored all --filterset
+chaos: ## the fault tests and the models with many more faults and seeds, then the kills of e2e on release images; takes hours
+	@tests/setup test
 	WIRE_FRAMES=100000 CRASH_KILLS=200 REPLICATION_KILLS=30 SLAVE_FAULTS=10 MESSAGES=200000 CUTS=10 WAITING_KILLS=20 POP_KILLS=20 \
-	  cargo test --workspace --test wire --test crash --test replication --test waiting -- --nocapture
-	cargo test --workspace --test waiting -- --ignored takeover
+	  $(CHAOS) 'binary(system) & test(/^(wire|crash|replication|scheduled)::/)'
 	FAILOVER_KILLS=50 FAILOVER_ROUNDS=5 FAILOVER_SWITCHOVERS=100 FAILOVER_TABLES=200 FAILOVER_FAULTS=150 FAILOVER_RATE=5000 \
-	  FAILOVER_MESSAGES=3500 FAILOVER_USERS=200 cargo test --workspace --test failover -- --nocapture --test-threads 1
-	FEATURES_SEEDS=10000 LOST_MASTERS=20 cargo test --package broker --test features --test lost_master -- --nocapture
-	MIGRATE_FROM=5.3,4.9 MIGRATE_RATE=2000 MIGRATE_ROUTE_SECONDS=6 cargo test --workspace --test migrate -- --nocapture --include-ignored --test-threads 1
-	cargo test --workspace --no-run
+	  FAILOVER_MESSAGES=3500 FAILOVER_USERS=200 $(CHAOS) 'binary(system) & test(/^failover::/)'
+	FEATURES_SEEDS=10000 LOST_MASTERS=20 POP_SEEDS=3000 $(CHAOS) 'binary_id(broker::it) & test(/^(features|lost_master|pop)::/)'
+	tests/compat/build reference-server-4.9
+	MIGRATE_FROM=5.3,4.9 MIGRATE_RATE=2000 MIGRATE_ROUTE_SECONDS=6 $(CHAOS) 'binary(system) & test(/^migrate::/)'
 	tests/compat/grpc/check gantry
-	tests/compat/grpc/check failovers 50
-	SECURITY_GROUPS=all cargo test --workspace --test security -- --nocapture
-	MQTT_KILLS=50 MQTT_PACKETS=20000 cargo test --workspace --test mqtt -- --nocapture faults
-	JMS_KILLS=50 JMS_FRAMES=10000 cargo test --workspace --test jms -- --nocapture
-	STORE_SEEDS=3000 LIVES_SEEDS=120 cargo test --package store --package replication --test model --test pair --test lives
-	POP_SEEDS=3000 cargo test --package broker --test pop
-	MODEL_SEEDS=2000 FIELDS=all cargo test --package planner --test model --test fields -- --nocapture
-	@tests/setup e2e
-	E2E=kills,migrate E2E_ROUNDS=6 cargo test --package tests --test e2e
+	GRPC_FAILOVERS=50 SECURITY_GROUPS=all JMS_KILLS=50 JMS_FRAMES=10000 $(CHAOS) 'binary(compat) & test(/^(grpc|security|jms)::/)'
+	MQTT_KILLS=50 MQTT_PACKETS=20000 $(CHAOS) 'binary(system) & test(/^mqtt::faults::/)'
+	STORE_SEEDS=3000 LIVES_SEEDS=120 $(CHAOS) '(binary_id(store::it) | binary_id(replication::it)) & test(/^(model|pair|lives)::/)'
+	MODEL_SEEDS=2000 FIELDS=all $(CHAOS) 'binary_id(planner::it) & test(/^(model|fields)::/)'
+	@tests/setup images
+	E2E=kills,migrate E2E_ROUNDS=6 E2E_IMAGES=release $(MAKE) --no-print-directory e2e
 
 images: ## one image per component, as archives in target/images
 	@tests/setup images
@@ -68,6 +93,7 @@ dist: ## packages in target/dist: the command as a tarball and for Debian, the c
 	deploy/packages
 
 generate: ## the definitions of the kinds and their references; the page on troubleshooting; charts and deploy/kubernetes
+	@tests/setup generate
 	@mkdir -p target
 	cargo run --quiet --package manifest --example definition > target/definition.yaml
 	mv target/definition.yaml manifest/crds/rocketmqclusters.yaml

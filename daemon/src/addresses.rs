@@ -90,17 +90,14 @@ mod tests {
 
     use super::*;
 
-    /// Whether this host has IPv6 at all.
-    async fn has_ipv6() -> bool {
-        TcpListener::bind("[::1]:0").await.is_ok()
-    }
+    const NEEDS_IPV6: &str = "this test needs the loopback address ::1";
 
     #[tokio::test]
     async fn every_address_is_of_both_families() {
         let listener = listen("0.0.0.0:0".parse().unwrap()).await.unwrap();
         let port = listener.local_addr().unwrap().port();
         TcpStream::connect(("127.0.0.1", port)).await.unwrap();
-        assert_eq!(TcpStream::connect(("::1", port)).await.is_ok(), has_ipv6().await);
+        TcpStream::connect(("::1", port)).await.expect(NEEDS_IPV6);
         let taken = listen(SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), port)).await.unwrap_err();
         assert_eq!(taken.kind(), io::ErrorKind::AddrInUse);
     }
@@ -114,8 +111,6 @@ mod tests {
     #[tokio::test]
     async fn the_own_address_is_of_the_family_of_the_other_end() {
         assert_eq!(reaching("127.0.0.1:9876").await.unwrap(), IpAddr::from([127, 0, 0, 1]));
-        if has_ipv6().await {
-            assert_eq!(reaching("[::1]:9876").await.unwrap(), IpAddr::V6(Ipv6Addr::LOCALHOST));
-        }
+        assert_eq!(reaching("[::1]:9876").await.expect(NEEDS_IPV6), IpAddr::V6(Ipv6Addr::LOCALHOST));
     }
 }

@@ -65,7 +65,6 @@ mod world;
 pub use board::MemberFailed;
 pub use cluster::Cluster;
 pub use event::{Event, Ready};
-pub use free_ports::free_offset;
 pub use options::LocalOptions;
 pub use port_holder::PortHolder;
 pub use start_error::{PortInUse, StartError};

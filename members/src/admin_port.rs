@@ -298,7 +298,7 @@ mod tests {
             let (address, _requests) = server(answer).await;
             assert_eq!(ports.status(at(address)).await, Answer::Unknown, "{name}");
         }
-        let nobody = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
+        let nobody = testkit::ports::reserve();
         assert_eq!(ports.status(at(nobody)).await, Answer::Unknown, "nobody listens");
     }
 
@@ -328,7 +328,7 @@ mod tests {
             refused,
             format!("push settings to {bad}: refused: 400 Bad Request: brokerPermission is 5, not 6, 4 or 0")
         );
-        let nobody = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
+        let nobody = testkit::ports::reserve();
         let error = ports.push(at(nobody), String::new()).await.unwrap_err();
         assert!(matches!(error, TellError::NoAnswer { .. }), "{error}");
     }

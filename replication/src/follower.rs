@@ -312,8 +312,9 @@ mod tests {
     use tokio::io::{DuplexStream, duplex};
     use tokio::task::JoinHandle;
 
-    use crate::support::{Site, StoreLog, until};
+    use crate::support::{Site, StoreLog};
     use crate::wire::{FrameHead, REPORT, encode_head};
+    use testkit::wait::asynchronous::until;
 
     /// A follower with one connection, of which the test is the master.
     struct Rig {
@@ -502,13 +503,13 @@ mod tests {
         site.store.append_log(0, first, &mut |_, _| {}).unwrap();
         // The first report waits for the flush.
         let mut rig = rig(site, true, ROOM);
-        until("it to connect", || rig.following.state(now()).end == 4096).await;
+        until("it to connect", async || rig.following.state(now()).end == 4096).await;
         rig.site.store.look_after_space(i64::MAX / 2);
         assert!(rig.site.store.is_empty_log());
         rig.site.store.flush_now();
         assert_eq!(rig.report().await, 4096);
         rig.send(4096, second).await;
-        until("the append", || rig.log.end() == bytes.len() as u64).await;
+        until("the append", async || rig.log.end() == bytes.len() as u64).await;
         assert_eq!(rig.site.store.begin(), 4096);
     }
 
@@ -521,7 +522,7 @@ mod tests {
         let mut rig = rig(Site::new(64 << 10), false, 1000);
         for (i, record) in bytes.chunks(102).enumerate() {
             rig.send(i as u64 * 102, record).await;
-            until("the record", || rig.site.store.written() == (i as u64 + 1) * 102).await;
+            until("the record", async || rig.site.store.written() == (i as u64 + 1) * 102).await;
         }
         let mut reports = vec![rig.report().await];
         while *reports.last().unwrap() < end {
@@ -546,7 +547,7 @@ mod tests {
         rig.site.store.flush_now();
         assert_eq!(rig.report().await, 102);
         rig.send(102, &bytes[102..214]).await;
-        until("the append", || rig.log.end() == 214).await;
+        until("the append", async || rig.log.end() == 214).await;
         assert_eq!(rig.report().await, 102, "five seconds later");
         rig.site.store.flush_now();
         let begun = now();

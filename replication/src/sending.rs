@@ -313,8 +313,9 @@ mod tests {
     use tokio::task::JoinHandle;
 
     use crate::leader::LeaderConfig;
-    use crate::support::{Site, until};
+    use crate::support::Site;
     use crate::wire::{HEAD, encode_report};
+    use testkit::wait::asynchronous::until;
 
     /// A leader with one connection, of which the test holds the other end.
     struct Rig {
@@ -467,8 +468,10 @@ mod tests {
                 rig.report(*report).await;
                 // Taken before the next one comes: of many the last counts.
                 let acked = (*report).max(400);
-                until("the report", || rig.leader.followers().first().is_some_and(|f| f.acked == acked))
-                    .await;
+                until("the report", async || {
+                    rig.leader.followers().first().is_some_and(|f| f.acked == acked)
+                })
+                .await;
             }
             rig.report(*last).await;
             assert_eq!(rig.connection.await.unwrap().to_string(), want);
@@ -487,7 +490,7 @@ mod tests {
         assert_eq!(rig.frame().await, (0, rig.site.log()));
         assert_eq!(rig.leader.followers()[0].acked, 0);
         rig.peer.write_all(&[&encode_report(93)[7..], &encode_report(end)].concat()).await.unwrap();
-        until("the last report", || rig.leader.followers()[0].acked == end).await;
+        until("the last report", async || rig.leader.followers()[0].acked == end).await;
     }
 
     #[tokio::test(start_paused = true)]
@@ -497,11 +500,12 @@ mod tests {
         let mut rig = rig(site, LeaderConfig::default(), 100);
         rig.report(0).await;
         // Of the log 100 bytes fit the pipe; nobody reads them.
-        until("a frame to be stuck", || rig.leader.followers().first().is_some_and(|f| f.sent == end)).await;
+        until("a frame to be stuck", async || rig.leader.followers().first().is_some_and(|f| f.sent == end))
+            .await;
         for acked in [1, 500, 70_000] {
             tokio::time::sleep(Duration::from_secs(15)).await;
             rig.report(acked).await;
-            until("the report", || rig.leader.followers()[0].acked == acked).await;
+            until("the report", async || rig.leader.followers()[0].acked == acked).await;
         }
         let status = rig.leader.followers().remove(0);
         assert_eq!(
@@ -538,7 +542,7 @@ mod tests {
         site.append([100; 100]);
         let mut rig = rig(site, LeaderConfig::default(), 100);
         rig.report(0).await;
-        until("a frame to be stuck", || !rig.leader.followers().is_empty()).await;
+        until("a frame to be stuck", async || !rig.leader.followers().is_empty()).await;
         rig.site.store.start_over(1 << 20).unwrap();
         rig.frame().await;
         let ended = rig.connection.await.unwrap();
@@ -611,7 +615,7 @@ mod tests {
             assert_eq!(rig.frame().await, (next, vec![]));
             assert_eq!((now() - begun).as_secs(), 5 * beat);
             rig.report(beat).await;
-            until("the report", || rig.leader.followers()[0].acked == beat).await;
+            until("the report", async || rig.leader.followers()[0].acked == beat).await;
         }
         let (at, body) = rig.frame().await;
         assert_eq!((at, body.len()), (next, 64 << 10));
@@ -625,7 +629,7 @@ mod tests {
         rig.report(0).await;
         rig.frame().await;
         rig.frame().await;
-        until("the next frame to be held", || rig.leader.followers()[0].sent > 128 << 10).await;
+        until("the next frame to be held", async || rig.leader.followers()[0].sent > 128 << 10).await;
         rig.leader.set_catch_up_bytes_per_second(None);
         let mut next = 0;
         while next < rig.site.store.written() {

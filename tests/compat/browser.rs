@@ -1,14 +1,31 @@
-//! The console in a real browser, against `gantry up`, Apache's broker and a scripted cluster. The checks are the Node
-//! programs beside this file; `BROWSER_ONLY` chooses one suite of `tests/compat/browser/run`.
+//! The console in a real browser. The checks are the Node programs in `browser/`.
 
-use std::process::Command;
-
-use tests::ports::Slot;
+use testkit::ports::Slot;
+use tests::command::{gantry, script};
 
 #[test]
 fn the_console_does_the_daily_tasks_in_a_browser() {
+    check("gantry");
+}
+
+#[test]
+fn the_console_shows_a_scripted_cluster() {
+    check("scripted");
+}
+
+#[test]
+fn the_console_enforces_the_permissions_of_its_users() {
+    check("users");
+}
+
+#[test]
+fn the_console_manages_apaches_broker() {
+    check("apache");
+}
+
+fn check(suite: &str) {
     let slot = Slot::take();
-    let mut run = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/compat/browser/run"));
-    run.env("GANTRY_BIN", tests::command::gantry()).env("PORT_OFFSET", slot.offset.to_string());
-    assert!(run.args(std::env::var("BROWSER_ONLY")).status().expect("the script runs").success());
+    let mut run = script("compat/browser/run");
+    run.arg(suite).env("GANTRY_BIN", gantry()).env("PORT_OFFSET", slot.offset.to_string());
+    assert!(run.status().unwrap().success());
 }

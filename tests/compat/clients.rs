@@ -1,83 +1,66 @@
-//! The official Java clients, three generations and unmodified, against `gantry up`: one master alone, and the examples
-//! with slaves. The checks are the Java program beside this file; they print a line each, and this target fails when
-//! one of them does.
+//! The official Java clients, three generations and unmodified, against `gantry up`. The checks are the Java program in
+//! `clients/`.
 //!
-//! `CLIENTS_GROUP` and `CLIENTS_ONLY` choose checks, `CLIENTS_CLUSTER` one of the clusters, `CLIENTS_VERSION` one client
-//! (or `both`, `all`). `KILL_MASTER_EVERY=20` kills a master every 20 s meanwhile.
+//! `CLIENTS_GROUP` and `CLIENTS_VERSION` replace a test's groups of checks and its client; `CLIENTS_ONLY` selects checks by name.
+//! `KILL_MASTER_EVERY=20` kills a master every 20 s meanwhile.
 
-use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode};
+use std::env::var;
 
 use tests::acceptance;
+use tests::command::script;
 
-/// Clusters, groups of checks, and the clients they meet. Slaves are news to all clients; which of the two modes is none
-/// to most. The checks of `mqadmin` change their cluster, so they come last.
-const RUNS: &[(&str, &str, &str)] = &[
-    ("one-master", "core,features", "4.9.8"),
-    ("one-master", "core,features,new", "5.5.0"),
-    ("2m-2s-sync", "core", "4.9.8"),
-    ("2m-2s-sync", "core,features", "5.3.3"),
-    ("2m-2s-sync", "admin,mqadmin", "5.5.0"),
-    ("2m-2s-async", "core", "5.3.3"),
-    ("failover", "core,admin,mqadmin,mqadmin-controller", "5.3.3"),
-];
+/// How long clients wait for a response. On a busy machine their own start counts towards it.
+const TIMEOUT_MS: &str = "30000";
 
-/// How long clients wait for an answer: their own start, on a busy machine, counts towards it.
-const PATIENCE_MS: &str = "30000";
-
-/// What the checks of transactions ask of brokers: producers are soon asked about open ones.
+/// Brokers check open transactions soon.
 const SETTINGS: &[(&str, &str)] = &[("transactionCheckInterval", "10000"), ("transactionTimeOut", "3000")];
 
-fn main() -> ExitCode {
-    if std::env::args().any(|argument| argument == "--list") {
-        return ExitCode::SUCCESS;
-    }
-    // The build needs no cluster; one that waits for downloads would only be in the way.
-    let build = Command::new(here().join("run")).args(["--build", "--client", "all"]).status();
-    if !build.is_ok_and(|status| status.success()) {
-        return ExitCode::FAILURE;
-    }
-    let chosen = std::env::var("CLIENTS_CLUSTER").ok();
-    let mut clusters: Vec<&str> = RUNS.iter().map(|(cluster, ..)| *cluster).collect();
-    clusters.dedup();
-    clusters.retain(|name| chosen.as_deref().is_none_or(|chosen| chosen == *name));
-    match clusters.into_iter().filter(|name| !pass(name)).count() {
-        0 => ExitCode::SUCCESS,
-        _ => ExitCode::FAILURE,
-    }
+#[test]
+fn one_master_serves_4_9() {
+    check("one-master", "core,features", "4.9.8");
 }
 
-/// Runs the checks against a cluster and says whether all went well.
-fn pass(name: &str) -> bool {
-    acceptance::passes_on(name, SETTINGS, |cluster| {
-        let (name_server, inner) = (&cluster.name_server(0), cluster.inner_user());
-        let mut passed = true;
-        for (_, group, clients) in chosen_runs(name) {
-            println!("{name}, {group}:");
-            let only = std::env::var("CLIENTS_ONLY").into_iter().flat_map(|name| ["--only".into(), name]);
-            let checks = Command::new(here().join("run"))
-                .args(["--namesrv", name_server, "--client", &clients, "--group", &group])
-                .args(["--patience", PATIENCE_MS])
-                .env("CLIENTS_USER", format!("{}:{}", inner.user, inner.secret.expose()))
-                .args(only)
-                .status();
-            passed &= checks.is_ok_and(|status| status.success());
-        }
-        passed
-    })
+#[test]
+fn one_master_serves_5_5() {
+    check("one-master", "core,features,new", "5.5.0");
 }
 
-/// The runs against a cluster; one alone, if group or client are chosen.
-fn chosen_runs(cluster: &str) -> Vec<(String, String, String)> {
-    let (group, client) = (std::env::var("CLIENTS_GROUP"), std::env::var("CLIENTS_VERSION"));
-    if group.is_err() && client.is_err() {
-        let runs = RUNS.iter().filter(|(of, ..)| *of == cluster);
-        return runs.map(|(of, group, client)| ((*of).into(), (*group).into(), (*client).into())).collect();
-    }
-    let (group, client) = (group.unwrap_or_else(|_| "core".into()), client.unwrap_or_else(|_| "both".into()));
-    vec![(cluster.into(), group, client)]
+#[test]
+fn sync_replication_serves_4_9() {
+    check("2m-2s-sync", "core", "4.9.8");
 }
 
-fn here() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("compat/clients")
+#[test]
+fn sync_replication_serves_5_3() {
+    check("2m-2s-sync", "core,features", "5.3.3");
+}
+
+#[test]
+fn sync_replication_serves_the_admin_tools_of_5_5() {
+    check("2m-2s-sync", "admin,mqadmin", "5.5.0");
+}
+
+#[test]
+fn async_replication_serves_5_3() {
+    check("2m-2s-async", "core", "5.3.3");
+}
+
+#[test]
+fn failover_serves_5_3_and_its_admin_tools() {
+    check("failover", "core,admin,mqadmin,mqadmin-controller", "5.3.3");
+}
+
+/// The groups `mqadmin` and `mqadmin-controller` change their cluster, so they must be the last of `groups`.
+fn check(cluster: &str, groups: &str, client: &str) {
+    let groups = var("CLIENTS_GROUP").unwrap_or_else(|_| groups.to_owned());
+    let client = var("CLIENTS_VERSION").unwrap_or_else(|_| client.to_owned());
+    assert!(acceptance::passes_on(cluster, SETTINGS, |cluster| {
+        let inner = cluster.inner_user();
+        let mut run = script("compat/clients/run");
+        run.args(["--namesrv", &cluster.name_server(0), "--client", &client, "--group", &groups])
+            .args(["--patience", TIMEOUT_MS])
+            .args(var("CLIENTS_ONLY").into_iter().flat_map(|names| ["--only".to_owned(), names]))
+            .env("CLIENTS_USER", format!("{}:{}", inner.user, inner.secret.expose()));
+        run.status().unwrap().success()
+    }));
 }

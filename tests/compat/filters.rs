@@ -9,9 +9,9 @@ use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdin, ChildStdout, Stdio};
 
 use broker::reads::filter::Program;
+use testkit::random::Random;
+use testkit::setting::setting;
 use tests::java;
-use tests::random::Random;
-use tests::setting::setting;
 
 const KEPT: &str = include_str!("../../broker/src/reads/filter/judged.tsv");
 

@@ -6,7 +6,6 @@ mod frames;
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 use protocol::bodies::route::TopicRouteData;
 use protocol::codes::{RequestCode, ResponseCode};
@@ -14,14 +13,14 @@ use protocol::json::JsonBody;
 use protocol::requests::Fields;
 use rustix::process::Signal;
 use serde_json::json;
+use testkit::setting::setting;
+use testkit::wait::DEADLINE;
+use testkit::wait::until;
 use tests::cluster::Cluster;
+use tests::command::{output, script};
 use tests::gateway::Gateway;
-use tests::setting::setting;
 use tests::talk::{Answer, Talk};
-use tests::wait::until;
 use tls::testing::Authority;
-
-const PATIENCE: Duration = Duration::from_secs(120);
 
 struct Rig {
     /// Never fails over, so checks can count deliveries.
@@ -33,8 +32,7 @@ struct Rig {
 
 #[test]
 fn jms_clients_work_unmodified() {
-    let built = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/compat/jms/classpath")).output().unwrap();
-    assert!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr));
+    let classpath = output(&mut script("compat/jms/classpath"));
     let (steady, failing) = (cluster(2, 1, "Async"), cluster(1, 3, "Controller"));
     create_topic(&failing, "Ledger");
 
@@ -77,7 +75,7 @@ fn jms_clients_work_unmodified() {
         .arg(format!("-Dauthority={}", file("ca.crt", &authority.pem())))
         .arg(format!("-Dkills={}", setting("JMS_KILLS", 2)))
         .arg(format!("-Duser.home={}", folder.path().display()))
-        .args(["-cp", String::from_utf8_lossy(&built.stdout).trim(), "Checks"])
+        .args(["-cp", classpath.trim(), "Checks"])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()
@@ -146,12 +144,10 @@ impl Rig {
             ["revoke", name] => self.change_user(RequestCode::DELETE_ACL, name, json!({})),
             ["ready"] => {
                 return (0..3)
-                    .all(|member| tests::http::is_ready(failing.health_port(&failing.member(0, member))))
+                    .all(|member| testkit::http::is_ready(failing.health_port(&failing.member(0, member))))
                     .to_string();
             }
-            ["kill", "master"] => {
-                until("a master", PATIENCE, || failing.routed_master(0)).signal(Signal::KILL)
-            }
+            ["kill", "master"] => until("a master", || failing.routed_master(0)).signal(Signal::KILL),
             ["kill", "gateway"] => {
                 self.victim.kill();
                 self.victim.start_and_wait();
@@ -200,24 +196,22 @@ spec:
 fn ask(cluster: &Cluster, code: RequestCode, fields: &[(&str, &str)], body: &str) -> Vec<Answer> {
     let one = |group| {
         let talk = Talk::connect(&cluster.broker(group))?.signing(Some(cluster.inner_user()));
-        talk.waiting(PATIENCE)?.call(code, &Fields(fields), body.as_bytes())
+        talk.waiting(DEADLINE)?.call(code, &Fields(fields), body.as_bytes())
     };
     (0..cluster.shape().0).map(|group| one(group).unwrap()).collect()
 }
 
 fn create_topic(cluster: &Cluster, name: &str) {
     let fields = [("topic", name), ("readQueueNums", "2"), ("writeQueueNums", "2"), ("perm", "6")];
-    until("a topic to be created", PATIENCE, || {
+    until("a topic to be created", || {
         let answers = ask(cluster, RequestCode::UPDATE_AND_CREATE_TOPIC, &fields, "");
         answers.iter().all(|answer| answer.code == ResponseCode::SUCCESS).then_some(())
     });
-    until("its route", PATIENCE, || {
-        (routed_groups(cluster, name) == cluster.shape().0 as usize).then_some(())
-    });
+    until("its route", || (routed_groups(cluster, name) == cluster.shape().0 as usize).then_some(()));
 }
 
 fn routed_groups(cluster: &Cluster, topic: &str) -> usize {
-    let mut talk = Talk::connect(&cluster.name_server(0)).unwrap().waiting(PATIENCE).unwrap();
+    let mut talk = Talk::connect(&cluster.name_server(0)).unwrap().waiting(DEADLINE).unwrap();
     let answer = talk.call(RequestCode::GET_ROUTEINFO_BY_TOPIC, &Fields(&[("topic", topic)]), b"").unwrap();
     TopicRouteData::decode(&answer.body).map_or(0, |route| route.queue_datas.len())
 }
@@ -227,9 +221,7 @@ fn await_empty(gateway: &Gateway) {
     for gauge in
         ["gantry_gateway_connections", "gantry_gateway_subscriptions", "gantry_gateway_buffered_bytes"]
     {
-        until(&format!("{gauge} to be 0"), PATIENCE, || {
-            (gateway.metric(gauge, "") == Some(0.0)).then_some(())
-        });
+        until(&format!("{gauge} to be 0"), || (gateway.metric(gauge, "") == Some(0.0)).then_some(()));
     }
     assert!(!gateway.log().contains("panicked"), "{}", gateway.log());
 }

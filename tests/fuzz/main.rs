@@ -1,7 +1,7 @@
 //! Every public decoder against random and broken bytes: none may panic, hang, or claim memory it was only
-//! promised. Seeded and bounded in time.
+//! promised. Seeded, with a fixed number of cases per target.
 //!
-//! `FUZZ_SECONDS` (default 5) is shared by all targets; `FUZZ_SEED` starts another series; `FUZZ_TARGET` names one
+//! `FUZZ_SECONDS` adds that much time, shared by all targets; `FUZZ_SEED` starts another series; `FUZZ_TARGET` names one
 //! target; `FUZZ_CASE` runs one case of it, as a failure prints it.
 
 mod store;
@@ -13,27 +13,31 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use targets::{Target, targets};
+use testkit::random::Random;
+use testkit::timed::bound;
 use tests::mutate::mutate;
-use tests::random::Random;
 
 /// No input is longer than 256 KiB, so a decoder that asks for this much believed a length it had not checked.
 const ADDRESS_SPACE: u64 = 512 << 20;
 /// No input takes an honest decoder this long, even on a busy machine and without optimisation.
 const SLOWEST: Duration = Duration::from_secs(10);
 
-fn main() {
-    let seconds: f64 = setting("FUZZ_SECONDS").unwrap_or(5.0);
+/// Broken inputs per target, after its valid ones.
+const CASES: u64 = 1_000;
+
+#[test]
+fn no_decoder_panics_hangs_or_trusts_a_length() {
+    let seconds: f64 = setting("FUZZ_SECONDS").unwrap_or(0.0);
     let seed: u64 = setting("FUZZ_SEED").unwrap_or(1);
     let only: Option<String> = setting("FUZZ_TARGET");
     let case: Option<u64> = setting("FUZZ_CASE");
     limit_address_space();
-    std::panic::set_hook(Box::new(|panic| *last_panic() = panic.to_string()));
-
     let targets: Vec<Target> =
         targets().into_iter().filter(|t| only.as_ref().is_none_or(|name| name == t.name)).collect();
     assert!(!targets.is_empty(), "no target is called {only:?}");
     let share = Duration::from_secs_f64(seconds / targets.len() as f64);
     let mut failed = 0;
+    std::panic::set_hook(Box::new(|panic| *last_panic() = panic.to_string()));
     for target in &targets {
         // Before it runs: an aborted allocation ends the process, and this line says where.
         eprint!("fuzz {:<28}", target.name);
@@ -45,18 +49,18 @@ fn main() {
             }
         }
     }
-    println!("fuzz: {} passed, {failed} failed", targets.len() - failed);
-    std::process::exit(i32::from(failed > 0));
+    drop(std::panic::take_hook());
+    assert_eq!(failed, 0, "targets failed");
 }
 
-/// Runs one target for its share of the time, or one case of it.
+/// Runs one target for its cases and its share of the time, or one case of it.
 fn run(target: &Target, seed: u64, share: Duration, only: Option<u64>) -> Result<u64, String> {
     if let Some(index) = only {
         return one(target, seed, index).map(|()| 1);
     }
     let end = Instant::now() + share;
     let mut index = 0;
-    while Instant::now() < end || index < target.seeds.len() as u64 {
+    while Instant::now() < end || index < target.seeds.len() as u64 + CASES {
         one(target, seed, index)?;
         index += 1;
     }
@@ -70,11 +74,11 @@ fn one(target: &Target, seed: u64, index: u64) -> Result<(), String> {
     let outcome = catch_unwind(AssertUnwindSafe(|| (target.run)(&input)));
     let reason = match outcome {
         Err(_) => last_panic().clone(),
-        Ok(()) if started.elapsed() > SLOWEST => format!("took {:?}", started.elapsed()),
+        Ok(()) if started.elapsed() > bound(SLOWEST) => format!("took {:?}", started.elapsed()),
         Ok(()) => return Ok(()),
     };
     Err(format!(
-        "{reason}\n  input of {} bytes: {}\n  replay: FUZZ_SEED={seed} FUZZ_TARGET={} FUZZ_CASE={index} cargo test --workspace --test fuzz",
+        "{reason}\n  input of {} bytes: {}\n  replay: FUZZ_SEED={seed} FUZZ_TARGET={} FUZZ_CASE={index} make test ONLY='binary(fuzz)'",
         input.len(),
         input
             .iter()

@@ -8,8 +8,8 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json;
 use protocol::requests::Fields;
 use serde_json::Value;
+use testkit::http;
 use tests::cluster::Cluster;
-use tests::http;
 use tests::ledger::{bound, pull};
 use tests::talk::Talk;
 

@@ -3,27 +3,29 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::process::Command;
-use std::time::Duration;
 
 use serde_json::Value;
+use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::command::gantry;
-use tests::wait::until_ok;
 
-const LIMIT: Duration = Duration::from_secs(120);
-
-/// Has member 0 of the only group lead, as in a fixed mode, and waits until consumers get all of its log.
+/// Has member 0 of each group lead, as in a fixed mode, and waits until consumers get all of its log.
 pub fn of(cluster: &Cluster) -> BTreeSet<String> {
     let shown = ask(cluster, &["controllers"]);
     // Controllers that had forgotten the group would elect a master too.
     assert_ne!(shown["lastFailover"]["cause"], "Rebuilt");
-    ask(cluster, &["switchover", "0", "--to", "0"]);
+    let (groups, replicas) = cluster.shape();
+    for group in 0..groups {
+        ask(cluster, &["switchover", &group.to_string(), "--to", "0"]);
+    }
     // What is acknowledged in this epoch confirms all that came before.
     ask(cluster, &["topic", "create", "Today"]);
     let mut lines = BTreeSet::from([format!("controllers {}", shown["controllers"]["identity"])]);
     let controllers = shown["controllers"]["members"].as_array().unwrap().iter();
     lines.extend(controllers.map(|member| format!("controller {} {}", member["pod"], member["nodeId"])));
-    for member in (0..cluster.shape().1).map(|ordinal| cluster.member(0, ordinal)) {
+    for member in
+        (0..groups).flat_map(|group| (0..replicas).map(move |ordinal| cluster.member(group, ordinal)))
+    {
         // It is written anew in each epoch, from what was read.
         let file = fs::read(cluster.data().join(&member).join("store/epochs.json")).unwrap();
         let kept: Value = serde_json::from_slice(&file).unwrap();
@@ -37,7 +39,7 @@ pub fn of(cluster: &Cluster) -> BTreeSet<String> {
 
 /// Repeats a command until it succeeds.
 fn ask(cluster: &Cluster, words: &[&str]) -> Value {
-    until_ok(&words.join(" "), LIMIT, || {
+    until(&words.join(" "), || {
         let mut command = Command::new(gantry());
         let said =
             command.args(words).args(["--output", "json", "-n", &cluster.name_server(0)]).output().unwrap();

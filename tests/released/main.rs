@@ -6,15 +6,17 @@
 //! | File | Holds |
 //! |---|---|
 //! | `cluster.yaml`, `clean.tgz`, `killed.tgz` | a manifest, and the folder `data` of its `gantry up`: stopped, and killed |
+//! | `clock` | the wall clock that the cluster is started with, in seconds after 1970: soon after the archives were written |
 //! | `words.txt` | commands and options, fields and their choices, settings, values of charts |
 //! | `clean.txt`, `killed.txt` | what is in the data, and the requests and metrics that the members have |
 //!
-//! **To add one**, make the folder with `cluster.yaml` and the two archives, and run this test: it writes the texts that are
+//! **To add one**, make the folder with `cluster.yaml`, `clock` and the two archives, and run this test: it writes the texts that are
 //! missing, and fails once so that somebody reads them. Take out what another folder has already, and what that run added.
 #![allow(clippy::unwrap_used)]
 
 mod data;
 mod elections;
+mod scheduled;
 mod words;
 
 use std::collections::BTreeSet;
@@ -22,6 +24,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use tests::cluster::Cluster;
+
+const STATES: [&str; 2] = ["clean", "killed"];
 
 /// The folders of released versions.
 fn released() -> Vec<PathBuf> {
@@ -56,15 +60,31 @@ fn what_could_be_said_to_a_released_version_is_still_understood() {
 fn what_a_released_version_stored_is_read_byte_for_byte() {
     let mut lost = Vec::new();
     for folder in released() {
-        let manifest = fs::read_to_string(folder.join("cluster.yaml")).unwrap();
-        for state in ["clean", "killed"] {
-            let mut cluster = Cluster::on(&manifest, &folder.join(state).with_extension("tgz"));
-            let is_elected = manifest.contains("mode: Controller");
-            let mut today = if is_elected { elections::of(&cluster) } else { BTreeSet::new() };
+        for state in STATES {
+            let clock_s = fs::read_to_string(folder.join("clock")).unwrap().trim().parse().unwrap();
+            let (mut cluster, mut today) = start(&folder, state, clock_s);
+            let expected = folder.join(state).with_extension("txt");
+            today.extend(scheduled::of(&cluster, &fs::read_to_string(&expected).unwrap_or_default()));
             today.extend(data::of(&cluster));
-            lost.extend(gone(&folder.join(state).with_extension("txt"), &today));
-            assert!(cluster.stop(), "{}", cluster.printed().join("\n"));
+            lost.extend(gone(&expected, &today));
+            assert!(
+                cluster.stop(),
+                "{}",
+                cluster.printed().join(
+                    "
+"
+                )
+            );
         }
     }
     assert_eq!(lost, Vec::<String>::new());
+}
+
+/// Starts a cluster on one of the archives. Returns it with the state of its controllers, if it has any.
+fn start(folder: &Path, state: &str, clock_s: i64) -> (Cluster, BTreeSet<String>) {
+    let manifest = fs::read_to_string(folder.join("cluster.yaml")).unwrap();
+    let cluster = Cluster::on(&manifest, &folder.join(state).with_extension("tgz"), Some(clock_s));
+    let is_elected = manifest.contains("mode: Controller");
+    let elections = if is_elected { elections::of(&cluster) } else { BTreeSet::new() };
+    (cluster, elections)
 }

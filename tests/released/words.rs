@@ -13,8 +13,9 @@ use tests::command::program;
 /// Returns every word that is understood today.
 pub fn of_today() -> BTreeSet<String> {
     let mut words = BTreeSet::new();
-    for name in ["gantry", "gantry-broker", "gantry-namesrv"] {
-        commands(&program(name), &[name], &mut words);
+    for suffix in ["", "-broker", "-namesrv", "-controller", "-proxy", "-gateway", "-operator"] {
+        let name = format!("gantry{suffix}");
+        commands(&program(&name), &[&name], &mut words);
     }
     let kind = &manifest::crd::definition()["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
     fields("field ", kind, kind, &mut words);

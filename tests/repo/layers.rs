@@ -40,6 +40,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             "bench",
         ],
     ),
+    ("testkit", &[]),
     ("tests", &["*"]),
 ];
 
@@ -96,6 +97,9 @@ const IMPURE_WORDS: &[&str] = &[
     "async fn",
 ];
 
+/// Every crate may use it, in its tests only.
+const TESTKIT: &str = "testkit";
+
 /// The one crate that may hold `unsafe`.
 const UNSAFE_HOME: &str = "store";
 
@@ -104,11 +108,19 @@ fn every_crate_has_its_line_in_the_table_and_its_folder_at_the_root() {
     let known: BTreeSet<&str> = ARROWS.iter().map(|(name, _)| *name).collect();
     for member in workspace() {
         assert!(known.contains(member.name.as_str()), "{} has no line in ARROWS", member.name);
-        assert_eq!(member.folder, root().join(&member.name), "{} lives elsewhere", member.name);
+        let parent = if member.name == TESTKIT { root().join("crates") } else { root() };
+        assert_eq!(member.folder, parent.join(&member.name), "{} lives elsewhere", member.name);
         // `cargo install --git URL gantry` finds the command by its package.
         let package = if member.name == "cli" { "gantry" } else { &member.name };
         assert_eq!(member.package, package, "the package in {} has another name", member.name);
     }
+}
+
+/// `test = false` on a crate's only target would drop its unit tests without a word.
+#[test]
+fn the_unit_tests_of_every_crate_are_built() {
+    let dropped = workspace().into_iter().filter(|member| !member.has_unit_tests).map(|member| member.name);
+    assert_eq!(Vec::from_iter(dropped), Vec::<String>::new());
 }
 
 #[test]
@@ -122,9 +134,10 @@ fn an_arrow_from_server_to_server_or_up_is_found() {
         invented("broker", &["protocol", "access", "namesrv"]),
         invented("protocol", &["store", "serde"]),
         invented("namesrv", &["protocol"]),
-        invented("store", &[]),
+        invented("store", &["testkit"]),
+        invented("testkit", &[]),
     ];
-    assert_eq!(wrong_arrows(&members), ["broker -> namesrv", "protocol -> store"]);
+    assert_eq!(wrong_arrows(&members), ["broker -> namesrv", "protocol -> store", "store -> testkit"]);
 }
 
 #[test]
@@ -217,7 +230,8 @@ fn wrong_arrows(members: &[Member]) -> Vec<String> {
     for member in members {
         let to = allowed.get(member.name.as_str()).copied().unwrap_or_default();
         for dependency in member.dependencies.iter().filter(|name| ours.contains(name.as_str())) {
-            if !to.contains(&"*") && !to.contains(&dependency.as_str()) {
+            let is_for_tests = dependency == TESTKIT && !member.shipped_dependencies.contains(dependency);
+            if !is_for_tests && !to.contains(&"*") && !to.contains(&dependency.as_str()) {
                 wrong.push(format!("{} -> {dependency}", member.name));
             }
         }
@@ -247,6 +261,8 @@ struct Member {
     dependencies: BTreeSet<String>,
     /// Without those of tests.
     shipped_dependencies: BTreeSet<String>,
+    /// Whether its library, or its program where it has no library, is built as a test.
+    has_unit_tests: bool,
 }
 
 /// The members of the workspace as their `Cargo.toml` files declare them.
@@ -272,6 +288,8 @@ fn member(package: &serde_json::Value) -> Member {
             .map(|dependency| dependency["name"].as_str().unwrap().to_string())
             .collect()
     };
+    let target =
+        |kind: &str| package["targets"].as_array().unwrap().iter().find(|target| target["kind"][0] == kind);
     let folder = Path::new(package["manifest_path"].as_str().unwrap()).parent().unwrap();
     Member {
         name: folder.file_name().unwrap().to_str().unwrap().to_string(),
@@ -279,6 +297,7 @@ fn member(package: &serde_json::Value) -> Member {
         folder: folder.to_path_buf(),
         dependencies: names(false),
         shipped_dependencies: names(true),
+        has_unit_tests: target("lib").or(target("bin")).unwrap()["test"] == true,
     }
 }
 
@@ -291,6 +310,7 @@ fn invented(name: &str, dependencies: &[&str]) -> Member {
         folder: PathBuf::new(),
         dependencies,
         shipped_dependencies,
+        has_unit_tests: true,
     }
 }
 

@@ -7,7 +7,7 @@ use protocol::bodies::failover::{AlterSet, Assignment, HandOver, Heartbeat, Memb
 use replication::epochs::History;
 use replication::wire::Hello;
 use store::Term;
-use tests::random::Random;
+use testkit::random::Random;
 
 /// The address of the controllers; members have their numbers.
 pub const CONTROLLERS: MemberId = 9;

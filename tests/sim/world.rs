@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use controller::state::Elect;
 use protocol::bodies::failover::{MemberId, Policy};
-use tests::random::Random;
+use testkit::random::Random;
 
 use crate::controllers::Controllers;
 use crate::faults::{self, FAULTS, Fault};

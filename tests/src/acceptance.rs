@@ -8,11 +8,11 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 use rustix::process::Signal;
+use testkit::setting::setting;
+use testkit::wait::until;
 
 use crate::cluster::Cluster;
 use crate::options::Options;
-use crate::setting::setting;
-use crate::wait::until;
 
 /// Starts a cluster, has it checked with the address of its name server, and says whether all went well, the stop
 /// included. `name` is `one-master` or that of an example; topics are made by sending.
@@ -50,10 +50,10 @@ fn while_masters_die(cluster: &Cluster, every: Duration, check: impl FnOnce() ->
         scope.spawn(move || {
             let mut kills = 0;
             while over.recv_timeout(every) == Err(RecvTimeoutError::Timeout) {
-                until("group 0 to have a master", Duration::from_secs(60), || cluster.routed_master(0))
-                    .signal(Signal::KILL);
+                until("group 0 to have a master", || cluster.routed_master(0)).signal(Signal::KILL);
                 kills += 1;
             }
+            assert!(kills > 0, "the checks ended before the first kill: lower KILL_MASTER_EVERY");
             println!("the master of group 0 was killed {kills} times");
         });
         check()

@@ -16,20 +16,17 @@ use protocol::requests::Fields;
 use protocol::signature::Credentials;
 use rustix::process::Signal;
 use tempfile::TempDir;
+use testkit::http;
+use testkit::ports::Slot;
+use testkit::wait::DEADLINE;
+use testkit::wait::until;
 
-use crate::command;
-use crate::http;
+use crate::command::{self, Surroundings};
 use crate::options::Options;
-use crate::ports::Slot;
 use crate::process::Process;
 use crate::replica::{Replica, assert_identical};
 use crate::talk::Talk;
-use crate::wait::until;
-
-/// How long a start may take; a debug build on a busy machine is slow, a broken one does not get better.
-const START: Duration = Duration::from_secs(60);
-/// How long a clean stop may take.
-const STOP: Duration = Duration::from_secs(40);
+use crate::waiting::now_ms;
 
 /// A running `gantry up`.
 pub struct Cluster {
@@ -68,15 +65,21 @@ impl Cluster {
         Cluster::launch(manifest, None, None, arguments)
     }
 
-    /// Starts the cluster of a manifest on what an archive of its folder `data` holds.
+    /// Starts the cluster of a manifest on an archive of its data directory. `clock_s` sets its wall clock, in
+    /// seconds after 1970.
     ///
     /// # Panics
     /// When it does not start; with what it printed.
-    pub fn on(manifest: &str, archive: &Path) -> Cluster {
-        Cluster::launch(manifest, None, Some(archive), &[])
+    pub fn on(manifest: &str, archive: &Path, clock_s: Option<i64>) -> Cluster {
+        Cluster::launch(manifest, None, Some((archive, clock_s)), &[])
     }
 
-    fn launch(text: &str, small_disk: Option<u32>, archive: Option<&Path>, arguments: &[String]) -> Cluster {
+    fn launch(
+        text: &str,
+        small_disk: Option<u32>,
+        archive: Option<(&Path, Option<i64>)>,
+        arguments: &[String],
+    ) -> Cluster {
         let effective = manifest::resolve(&manifest::load(text).expect("a valid manifest"));
         let members = planner::names::members(&effective);
         let folder = tempfile::Builder::new().prefix("gantry-test-").tempdir().expect("a temporary folder");
@@ -84,12 +87,21 @@ impl Cluster {
         fs::write(&manifest, text).expect("a file in our own folder");
         let data = folder.path().join("data");
         fs::create_dir(&data).expect("a folder in our own folder");
-        if let Some(archive) = archive {
-            let unpacked = Command::new("tar").arg("xzf").arg(archive).arg("-C").arg(folder.path()).status();
+        let clock = folder.path().join("clock");
+        let mut surroundings =
+            small_disk.map_or(Surroundings::Ours, |size| Surroundings::SmallDisk(&data, size));
+        if let Some((archive, _)) = archive {
+            let mut tar = Command::new("tar");
+            let unpacked =
+                tar.arg("xzf").arg(archive).arg("--strip-components=1").arg("-C").arg(&data).status();
             assert!(unpacked.is_ok_and(|status| status.success()), "tar unpacks {}", archive.display());
         }
+        if let Some((_, Some(clock_s))) = archive {
+            fs::write(&clock, format!("{:+}", clock_s - now_ms() / 1_000)).expect("a file in our own folder");
+            surroundings = Surroundings::OwnClock(&clock);
+        }
         let slot = Slot::take();
-        let gantry = command::up_with(&manifest, &data, slot.offset, small_disk, arguments);
+        let gantry = command::up(&manifest, &data, slot.offset, surroundings, arguments);
         let (small_disk, replicas) = (small_disk.is_some(), effective.brokers.replicas_per_group);
         let (name, arguments, printed) = (effective.name, arguments.to_vec(), Arc::default());
         let mut cluster =
@@ -105,7 +117,7 @@ impl Cluster {
     /// When it does not become ready.
     pub fn start_again(&mut self) {
         let (manifest, data) = (self.folder.path().join("cluster.yaml"), self.folder.path().join("data"));
-        self.gantry = command::up_with(&manifest, &data, self.slot.offset, None, &self.arguments);
+        self.gantry = command::up(&manifest, &data, self.slot.offset, Surroundings::Ours, &self.arguments);
         self.listen();
         self.wait_all_ready();
     }
@@ -203,7 +215,7 @@ impl Cluster {
     pub fn kill(&self, member: &str) {
         let process = self.process(member).unwrap_or_else(|| panic!("{member} does not run"));
         process.signal(Signal::KILL);
-        until("a killed process to end", START, || (!process.runs()).then_some(()));
+        until("a killed process to end", || (!process.runs()).then_some(()));
     }
 
     /// Returns the members of a group.
@@ -227,7 +239,7 @@ impl Cluster {
     /// Waits until a member's health port says ready and its port takes connections.
     pub fn wait_ready(&self, member: &str) {
         let (remoting, health) = self.ports(member);
-        until(&format!("{member} to be ready"), START, || {
+        until(&format!("{member} to be ready"), || {
             assert!(self.gantry().runs(), "gantry up ended:\n{}", self.printed().join("\n"));
             (http::is_ready(health) && Talk::connect(&format!("127.0.0.1:{remoting}")).is_ok()).then_some(())
         });
@@ -267,7 +279,7 @@ impl Cluster {
     /// Stops the cluster as a user does, and returns whether it ended by itself with success.
     pub fn stop(&mut self) -> bool {
         self.gantry().signal(Signal::TERM);
-        until("gantry up to stop", STOP, || self.gantry.try_wait().ok().flatten()).success()
+        until("gantry up to stop", || self.gantry.try_wait().ok().flatten()).success()
     }
 
     fn ports(&self, member: &str) -> (u16, u16) {
@@ -309,7 +321,7 @@ impl Drop for Cluster {
     fn drop(&mut self) {
         let members = self.gantry().children();
         self.gantry().signal(if std::thread::panicking() { Signal::KILL } else { Signal::TERM });
-        let end = std::time::Instant::now() + STOP;
+        let end = std::time::Instant::now() + DEADLINE;
         while matches!(self.gantry.try_wait(), Ok(None)) && std::time::Instant::now() < end {
             std::thread::sleep(Duration::from_millis(10));
         }

@@ -5,59 +5,50 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::OnceLock;
 
-/// Returns the command `gantry`, built once for all tests of a process. `GANTRY_BIN` names another.
+/// Returns the command `gantry` of this build, or the one that `GANTRY_BIN` names.
 pub fn gantry() -> &'static Path {
-    static BUILT: OnceLock<PathBuf> = OnceLock::new();
-    BUILT.get_or_init(|| std::env::var_os("GANTRY_BIN").map_or_else(|| program("gantry"), PathBuf::from))
+    static PATH: OnceLock<PathBuf> = OnceLock::new();
+    PATH.get_or_init(|| std::env::var_os("GANTRY_BIN").map_or_else(|| program("gantry"), PathBuf::from))
 }
 
-/// Builds one of our programs in the profile of this test, and returns its path.
-///
-/// It is built by way of a test of its own crate: what `cargo test` has compiled fits then. For `cargo build` alone the
-/// crates that it uses have other features, and most of them would be compiled once more.
+/// Returns the path of one of our programs, from the build that this test is part of.
 ///
 /// # Panics
-/// When it does not build.
+/// When it has not been built.
 pub fn program(name: &str) -> PathBuf {
-    let its_test = match name {
-        "gantry" => "first_minute",
-        "gantry-broker" => "pulls",
-        "gantry-namesrv" => "full_log",
-        _ => panic!("no test is known that has {name} built"),
-    };
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("this crate lies in the workspace");
-    let mut build = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    build.args(["test", "--quiet", "--workspace", "--no-run", "--test", its_test]).current_dir(root);
-    // `cargo test` says of which crate this test is. The build script of `ring` looks at that, and all that is built on `ring`
-    // would be compiled once more.
-    for (name, _) in std::env::vars_os() {
-        if ["CARGO_PKG_", "CARGO_MANIFEST_"].iter().any(|start| name.to_string_lossy().starts_with(start)) {
-            build.env_remove(name);
-        }
-    }
-    if !cfg!(debug_assertions) {
-        build.arg("--release");
-    }
-    assert!(build.status().expect("cargo runs").success(), "{name} does not build");
     let test = std::env::current_exe().expect("this test has a path");
-    test.ancestors().nth(2).expect("tests lie in <profile>/deps").join(name)
+    let path = test.ancestors().nth(2).expect("tests are in <profile>/deps").join(name);
+    assert!(path.is_file(), "{} does not exist: run tests with make test, which builds it", path.display());
+    path
 }
 
-/// Starts `gantry up`; with `small_disk`, the data lies on a disk of its own with so many MiB.
-pub fn up(manifest: &Path, data: &Path, offset: u16, small_disk: Option<u32>) -> Child {
-    up_with(manifest, data, offset, small_disk, &[])
+/// Returns a command for a script, given by its path below `tests/`.
+pub fn script(path: &str) -> Command {
+    Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join(path))
 }
 
-/// As [`up`], with further arguments.
-pub fn up_with(
+/// Runs a command to its end and returns its standard output.
+///
+/// # Panics
+/// When it fails; with all that it printed.
+#[track_caller]
+pub fn output(command: &mut Command) -> String {
+    let output = command.output().unwrap_or_else(|error| panic!("{command:?} does not start: {error}"));
+    let [out, errors] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+    assert!(output.status.success(), "{command:?} failed:\n{out}{errors}");
+    out.into_owned()
+}
+
+/// Starts `gantry up`.
+pub fn up(
     manifest: &Path,
     data: &Path,
     offset: u16,
-    small_disk: Option<u32>,
+    surroundings: Surroundings<'_>,
     arguments: &[String],
 ) -> Child {
-    let mut command = start_on(small_disk.map(|size| (data, size)));
-    command
+    surroundings
+        .command()
         .args(["up".as_ref(), manifest.as_os_str(), "--data".as_ref(), data.as_os_str()])
         .args(["--port-offset", &offset.to_string()])
         .args(arguments)
@@ -81,19 +72,25 @@ pub enum Surroundings<'a> {
     OwnClock(&'a Path),
 }
 
+impl Surroundings<'_> {
+    fn command(self) -> Command {
+        match self {
+            Surroundings::Ours => Command::new(gantry()),
+            Surroundings::SmallDisk(folder, size) => on_small_disk(folder, size),
+            Surroundings::OwnClock(file) => with_clock(file),
+            Surroundings::FewFiles(files) => {
+                let mut command = Command::new("sh");
+                command.args(["-c", &format!("ulimit -S -n {files} && exec \"$@\""), "sh"]).arg(gantry());
+                command
+            }
+        }
+    }
+}
+
 /// Starts one member, `namesrv`, `broker` or `controller`, with a file of settings; it ends when its standard input does. What it
 /// writes is appended to `log`.
 pub fn member(role: &str, config: &Path, surroundings: Surroundings<'_>, log: &Path) -> Child {
-    let mut command = match surroundings {
-        Surroundings::Ours => start_on(None),
-        Surroundings::SmallDisk(folder, size) => start_on(Some((folder, size))),
-        Surroundings::OwnClock(file) => with_clock(file),
-        Surroundings::FewFiles(files) => {
-            let mut command = Command::new("sh");
-            command.args(["-c", &format!("ulimit -S -n {files} && exec \"$@\""), "sh"]).arg(gantry());
-            command
-        }
-    };
+    let mut command = surroundings.command();
     command.args(["member", role, "--config"]).arg(config);
     spawn_with_log(&mut command, log)
 }
@@ -113,9 +110,8 @@ pub fn spawn_with_log(command: &mut Command, log: &Path) -> Child {
     command.stdin(Stdio::piped()).stdout(copy).stderr(log).spawn().expect("the program starts")
 }
 
-/// Returns `gantry`, where needed on a disk in memory that is mounted for it alone and goes with it.
-fn start_on(small_disk: Option<(&Path, u32)>) -> Command {
-    let Some((folder, size)) = small_disk else { return Command::new(gantry()) };
+/// Returns `gantry` on a disk in memory that is mounted for it alone and goes with it.
+fn on_small_disk(folder: &Path, size: u32) -> Command {
     let mut command = Command::new("unshare");
     if !rustix::process::getuid().is_root() {
         command.args(["--user", "--map-root-user"]);
@@ -129,7 +125,7 @@ fn start_on(small_disk: Option<(&Path, u32)>) -> Command {
 /// of the reach of signals.
 fn with_clock(file: &Path) -> Command {
     let asked = Command::new("faketime").args(["-m", "-f", "+0", "printenv", "LD_PRELOAD"]).output();
-    let library = asked.expect("faketime, which tests/setup asks for").stdout;
+    let library = asked.expect("faketime, which tests/setup installs").stdout;
     let mut command = Command::new(gantry());
     command.env("LD_PRELOAD", String::from_utf8_lossy(&library).trim()).env("FAKETIME_TIMESTAMP_FILE", file);
     command.envs([("FAKETIME_NO_CACHE", "1"), ("FAKETIME_DONT_FAKE_MONOTONIC", "1"), ("NO_FAKE_STAT", "1")]);

@@ -3,8 +3,8 @@
 use std::ops::Deref;
 
 use tempfile::TempDir;
+use testkit::ports::Slot;
 
-use crate::ports::Slot;
 use crate::server::{Program, Server};
 
 /// A gateway and its ports on loopback. As a [`Server`] it is killed, restarted and asked for metrics.

@@ -2,23 +2,20 @@
 //! processes. Every slave reaches its master through relays, both for the log and for requests.
 
 use std::path::Path;
-use std::time::Duration;
 
 use tempfile::TempDir;
+use testkit::ports::Slot;
+use testkit::wait::until;
 
-use crate::ports::Slot;
 use crate::relay::{Relay, Way};
 use crate::replica::{Replica, assert_identical, wait_until_equal};
 use crate::server::{Program, Server};
-use crate::wait::until;
 
 /// The broker's name, which is the group's.
 pub const NAME: &str = "pair";
 /// The master registers with this address; relays stand at its ports there. (A Java slave goes where the name server
 /// says; one with `haMasterAddress` goes nowhere, because its HA client is not there yet when that is read.)
 const RELAYED: &str = "127.0.1.1";
-/// How long anything that happens by itself may take.
-const LIMIT: Duration = Duration::from_secs(60);
 
 /// Whose program a member runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -163,7 +160,7 @@ impl Group {
             let what = format!("{} to be linked to its master", slave.server.name);
             let before = slave.link.forwarded(Way::There);
             // A report after now: the connection is alive.
-            until(&what, LIMIT, || (slave.link.forwarded(Way::There) > before).then_some(()));
+            until(&what, || (slave.link.forwarded(Way::There) > before).then_some(()));
         }
         wait_until_equal(&self.replicas());
     }

@@ -7,9 +7,14 @@ use std::time::{Duration, Instant};
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
+use testkit::timed::bound;
+use testkit::wait::until;
 
 use crate::ledger::{messages, pull, send};
 use crate::talk::Talk;
+
+/// The longest that one round may take while other clients misbehave.
+const SERVED_WITHIN: Duration = Duration::from_secs(3);
 
 /// A client in the background; it sends, reads back and asks for the route, over and over.
 pub struct Healthy {
@@ -25,7 +30,7 @@ impl Healthy {
         let shared = (stop.clone(), rounds.clone());
         let thread = std::thread::spawn(move || run(&name_server, &broker, &shared.0, &shared.1));
         let healthy = Healthy { stop, rounds, thread };
-        crate::wait::until("the healthy client to be served", Duration::from_secs(30), || {
+        until("the healthy client to be served", || {
             (healthy.rounds() > 0 || healthy.thread.is_finished()).then_some(())
         });
         healthy
@@ -36,13 +41,14 @@ impl Healthy {
         self.rounds.load(Ordering::Relaxed)
     }
 
-    /// Stops it and returns the longest that one round took.
+    /// Stops it.
     ///
     /// # Panics
-    /// When it was not served: a connection lost, no answer in time, or a wrong one.
-    pub fn finish(self) -> Duration {
+    /// When it was not served: a lost connection, a late response, or a wrong one.
+    pub fn finish(self) {
         self.stop.store(true, Ordering::Relaxed);
-        self.thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        let longest = self.thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        assert!(longest < bound(SERVED_WITHIN), "a healthy client waited {longest:?}");
     }
 }
 

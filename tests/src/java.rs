@@ -1,11 +1,10 @@
 //! Apache RocketMQ's own broker as a process: where its jars are, and how it is started; programs that use its jars.
 
-use std::fs::File;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Child, Command};
 use std::sync::OnceLock;
 
-use crate::command::spawn_with_log;
+use crate::command::{output, script, spawn_with_log};
 
 /// A line of its output says that it serves.
 pub const SERVES: &str = "boot success";
@@ -18,7 +17,7 @@ pub fn broker(home: &Path, config: &Path, log: &Path) -> Child {
     let watched = "exec 3<&0; (cat <&3 >/dev/null; grep -qsF \"$0\" /proc/$$/cmdline && kill -9 $$) 2>/dev/null & \
                    exec 3<&-; exec \"$@\" </dev/null";
     let mut command = Command::new("sh");
-    command.args(["-c", watched]).arg(home).arg("java").arg("-cp").arg(format!("{}/lib/*", jars().display()));
+    command.args(["-c", watched]).arg(home).arg("java").arg("-cp").arg(format!("{}/lib/*", jars()));
     command.args([
         format!("-Drocketmq.home.dir={home_text}"),
         format!("-Duser.home={home_text}"),
@@ -41,36 +40,21 @@ pub fn broker(home: &Path, config: &Path, log: &Path) -> Child {
     spawn_with_log(&mut command, log)
 }
 
-/// Prepares a program of `tests/compat/reference` that needs no broker, from its source: compiled ones may be older.
+/// Prepares a program of `tests/compat/reference`.
 pub fn program(name: &str) -> Command {
     program_with(name, "lib", &[])
 }
 
-/// The same with the jars of another folder, and with flags for the JVM.
+/// The same with the jars of another directory, and with flags for the JVM.
 pub fn program_with(name: &str, lib: &str, flags: &[String]) -> Command {
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("compat/reference/src/main/java/{name}.java"));
     let mut command = Command::new("java");
     command.args(flags).args(["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp"]);
-    command.arg(format!("{}/{lib}/*", jars().display())).arg(source);
+    command.arg(format!("{jars}/classes:{jars}/{lib}/*", jars = jars())).arg(name);
     command
 }
 
-/// Returns the folder with the jars; `tests/compat/reference/fetch` gets them once.
-pub(crate) fn jars() -> &'static Path {
-    static JARS: OnceLock<PathBuf> = OnceLock::new();
-    JARS.get_or_init(|| {
-        let home = || PathBuf::from(std::env::var_os("HOME").expect("a home")).join(".cache/gantry");
-        let cache = std::env::var_os("GANTRY_CACHE").map_or_else(home, PathBuf::from);
-        let jars = cache.join("java");
-        std::fs::create_dir_all(&jars).expect("a folder in the cache");
-        // Another test process may be about to fetch them too.
-        let lock = File::create(jars.join("fetch.lock")).expect("a file in the cache");
-        lock.lock().expect("a lock in the cache");
-        if !jars.join("lib").is_dir() {
-            let fetch = Path::new(env!("CARGO_MANIFEST_DIR")).join("compat/reference/fetch");
-            let fetched = Command::new(&fetch).status();
-            assert!(fetched.is_ok_and(|status| status.success()), "{} failed", fetch.display());
-        }
-        jars
-    })
+/// Returns the directory with Apache's jars and our classes, which `tests/setup` builds.
+fn jars() -> &'static str {
+    static JARS: OnceLock<String> = OnceLock::new();
+    JARS.get_or_init(|| output(script("compat/build").args(["--path", "reference"])).trim().to_owned())
 }

@@ -89,7 +89,7 @@ impl Ledger {
         late.values().filter(|(found, _)| *found == code).count()
     }
 
-    /// Returns how many sends were not answered within [`crate::talk::PATIENCE`] although their connection was open.
+    /// Returns how many sends were not answered within [`crate::talk::timeout`] although their connection was open.
     pub fn unanswered(&self) -> u64 {
         self.unanswered.load(Ordering::Relaxed)
     }

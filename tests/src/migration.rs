@@ -10,10 +10,10 @@ use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use crate::setting::setting;
-use crate::wait::until_ok;
 use application::Application;
 pub use old_cluster::{OldCluster, SETTINGS};
+use testkit::setting::setting;
+use testkit::wait::until_within;
 
 /// How long anything may take on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(400);
@@ -113,20 +113,18 @@ impl<'a> Migration<'a> {
     fn all_is_consumed(&mut self) {
         self.tell("mark");
         for application in &mut self.applications {
-            until_ok(
-                "every group to get every message",
-                PATIENCE,
-                || match &application.tell("report")["missing"] {
+            until_within("every group to get every message", PATIENCE, || {
+                match &application.tell("report")["missing"] {
                     missing if missing == "" => Ok(()),
                     missing => Err(format!("missing: {missing}")),
-                },
-            );
+                }
+            });
         }
     }
 
     fn grows(&mut self, key: &str) {
         let before = self.counts(key);
-        until_ok(&format!("more messages of `{key}`"), PATIENCE, || {
+        until_within(&format!("more messages of `{key}`"), PATIENCE, || {
             let now = self.counts(key);
             now.iter()
                 .zip(&before)

@@ -1,6 +1,6 @@
 //! Breaks good bytes: what bad networks, old clients and attackers send. Knows bytes, not what they mean.
 
-use crate::random::Random;
+use testkit::random::Random;
 
 /// No mutation makes its input longer than this.
 pub const MAX_LENGTH: usize = 256 * 1024;

@@ -88,16 +88,15 @@ impl Process {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wait::until;
     use std::process::Command;
-    use std::time::Duration;
+    use testkit::wait::until;
 
     #[test]
     fn a_child_is_found_killed_and_gone() {
         let mut child = Command::new("sleep").arg("60").spawn().unwrap();
         let process = Process(child.id());
         // A process that has just been made has no command line for a moment.
-        until("the child to be among the children", Duration::from_secs(10), || {
+        until("the child to be among the children", || {
             let children = Process(std::process::id()).children();
             children.iter().any(|(p, command)| *p == process && command.contains("sleep")).then_some(())
         });

@@ -8,11 +8,11 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use crate::wait::until;
+use testkit::wait::DEADLINE;
+use testkit::wait::until;
 
 /// Bytes forwarded at once.
 const CHUNK: usize = 64 * 1024;
-const LIMIT: Duration = Duration::from_secs(10);
 
 /// A direction, seen from whoever connects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,7 +93,7 @@ impl Relay {
         open.iter().for_each(Pair::close);
         self.link.changed.notify_all();
         self.wake_acceptor();
-        until("a cut link to refuse connections", LIMIT, || (!self.link.lock().listening).then_some(()));
+        until("a cut link to refuse connections", || (!self.link.lock().listening).then_some(()));
     }
 
     /// Closes every connection; new ones are accepted.
@@ -120,7 +120,7 @@ impl Relay {
             (state.down, state.stalled) = (false, [false; 2]);
         }
         self.link.changed.notify_all();
-        until("a healed link to take connections", LIMIT, || self.link.lock().listening.then_some(()));
+        until("a healed link to take connections", || self.link.lock().listening.then_some(()));
     }
 
     /// Returns how many bytes went one way so far.
@@ -200,7 +200,7 @@ impl Link {
 
     /// Connects to the server and forwards until either side closes.
     fn open(self: Arc<Self>, from: TcpStream) {
-        let Ok(to) = TcpStream::connect_timeout(&self.target, LIMIT) else { return };
+        let Ok(to) = TcpStream::connect_timeout(&self.target, DEADLINE) else { return };
         let (Ok(pair), Ok(pumps)) = (ends(&from, &to), ends(&from, &to)) else { return };
         let id = {
             let mut state = self.lock();
@@ -264,6 +264,8 @@ fn ends(from: &TcpStream, to: &TcpStream) -> io::Result<[TcpStream; 2]> {
 
 #[cfg(test)]
 mod tests {
+    use testkit::ports::reserve;
+
     use super::*;
 
     /// A server that sends back what it gets.
@@ -281,7 +283,7 @@ mod tests {
 
     fn connect(relay: &Relay) -> TcpStream {
         let stream = TcpStream::connect(relay.addr()).unwrap();
-        stream.set_read_timeout(Some(Duration::from_millis(200))).unwrap();
+        stream.set_read_timeout(Some(testkit::wait::DEADLINE)).unwrap();
         stream
     }
 
@@ -295,7 +297,7 @@ mod tests {
 
     #[test]
     fn a_cut_link_closes_what_is_open_and_refuses_until_it_is_healed() {
-        let relay = Relay::start("127.0.0.1:0", &echo());
+        let relay = Relay::start(&reserve().to_string(), &echo());
         let mut stream = connect(&relay);
         assert_eq!(ask(&mut stream, 1), Some(1));
         for _ in 0..3 {
@@ -311,25 +313,26 @@ mod tests {
     #[test]
     fn a_link_stalled_one_way_keeps_the_other_and_gives_what_it_held_back_when_healed() {
         for way in [Way::There, Way::Back] {
-            let relay = Relay::start("127.0.0.1:0", &echo());
+            let relay = Relay::start(&reserve().to_string(), &echo());
             let mut stream = connect(&relay);
             assert_eq!(ask(&mut stream, 1), Some(1));
             relay.stall(way);
+            stream.set_read_timeout(Some(Duration::from_millis(200))).unwrap();
             assert_eq!(ask(&mut stream, 2), None);
             assert_eq!(relay.connections(), 1);
-            let there = relay.forwarded(Way::There);
-            assert_eq!(there, if way == Way::There { 1 } else { 2 });
+            let expected = if way == Way::There { 1 } else { 2 };
+            until("the bytes that may pass", || relay.forwarded(Way::There) == expected);
             relay.heal();
             let mut answer = [0];
-            until("what was held back", LIMIT, || stream.read_exact(&mut answer).ok());
+            until("what was held back", || stream.read_exact(&mut answer).ok());
             assert_eq!(answer, [2]);
         }
     }
 
     #[test]
     fn a_closed_server_is_a_closed_connection() {
-        let gone = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
-        let relay = Relay::start("127.0.0.1:0", &gone);
+        let gone = reserve().to_string();
+        let relay = Relay::start(&reserve().to_string(), &gone);
         assert_eq!(ask(&mut connect(&relay), 1), None);
     }
 }

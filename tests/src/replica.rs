@@ -4,19 +4,15 @@
 use std::collections::BTreeMap;
 use std::io::{Error, Result};
 use std::path::PathBuf;
-use std::time::Duration;
 
 use protocol::bodies::kv_table::KvTable;
 use protocol::codes::RequestCode;
 use protocol::json::JsonBody;
 use protocol::requests::Fields;
+use testkit::wait::until;
 
 use crate::logs::{Log, compare};
 use crate::talk::Talk;
-use crate::wait::until_ok;
-
-/// How long slaves may take to catch up once nothing is sent any more.
-const CATCH_UP: Duration = Duration::from_secs(120);
 
 /// A member that runs, and where its log lies.
 #[derive(Clone, Debug)]
@@ -68,7 +64,7 @@ pub fn runtime_info(addr: &str) -> Result<BTreeMap<String, String>> {
 /// When they do not get there, with where each one is.
 pub fn wait_until_equal(replicas: &[Replica]) -> Vec<Log> {
     let mut before = Vec::new();
-    until_ok("all members have the same log", CATCH_UP, || {
+    until("all members have the same log", || {
         let logs: Vec<Log> =
             replicas.iter().map(Replica::log).collect::<Result<_>>().map_err(|e| e.to_string())?;
         let now: Vec<u64> = logs.iter().map(|log| log.end).collect();

@@ -8,18 +8,18 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
+use testkit::http;
+use testkit::wait::DEADLINE;
+use testkit::wait::{until, until_within};
 
 use crate::command::Surroundings;
 use crate::process::Process;
 use crate::replica::{Replica, bounds};
 use crate::talk::Talk;
-use crate::wait::until;
-use crate::{command, http, java};
+use crate::{command, java};
 
 /// How long a start may take; a debug build on a busy machine is slow, a broken one does not get better.
 const START: Duration = Duration::from_secs(180);
-/// How long a clean stop may take.
-const STOP: Duration = Duration::from_secs(40);
 
 /// What runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -117,7 +117,7 @@ impl Server {
     /// # Panics
     /// When it ends, or takes too long.
     pub fn wait_ready(&self) {
-        until(&format!("{} to be ready", self.name), START, || {
+        until_within(&format!("{} to be ready", self.name), START, || {
             assert!(self.process().is_some_and(Process::runs), "{} ended:\n{}", self.name, self.last_words());
             let ready = match self.program {
                 Program::JavaBroker => self.log().matches(java::SERVES).count() == self.lock().starts,
@@ -146,7 +146,7 @@ impl Server {
     pub fn stop(&self) -> bool {
         let Some(mut child) = self.lock().child.take() else { return false };
         Process(child.id()).signal(Signal::TERM);
-        until(&format!("{} to stop", self.name), STOP, || child.try_wait().ok().flatten()).success()
+        until(&format!("{} to stop", self.name), || child.try_wait().ok().flatten()).success()
     }
 
     /// Stops its time, as a machine that hangs would.
@@ -253,7 +253,7 @@ impl Drop for Server {
         } else if let (Some(process), false) = (self.process(), self.program == Program::JavaBroker) {
             self.resume();
             process.signal(Signal::TERM);
-            let end = Instant::now() + STOP;
+            let end = Instant::now() + DEADLINE;
             while process.runs() && Instant::now() < end {
                 std::thread::sleep(Duration::from_millis(10));
             }

@@ -1,6 +1,6 @@
 //! How large the messages of a load are.
 
-use crate::random::Random;
+use testkit::random::Random;
 
 /// Sizes of bodies; the same message has the same size in every run.
 #[derive(Clone, Copy, Debug)]

@@ -2,16 +2,15 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
-use std::time::Duration;
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::{Decoded, decode};
 use protocol::names::HALF_TOPIC;
 use protocol::requests::Fields;
+use testkit::wait::until;
 
 use crate::ledger::bound;
 use crate::talk::{Answer, Talk};
-use crate::wait::{until, until_ok};
 use crate::waiting::{StopAtEnd, end, is_committed, keep_answering, now_ms, physical, pop, put, read};
 
 /// Settings of both brokers.
@@ -26,7 +25,6 @@ pub const CONFIG: &[(&str, &str)] = &[
 pub const JAVA: &[(&str, &str)] = &[("timerRollWindowSlot", "4"), ("reviveQueueNum", "1")];
 const HALF: &str = "TRAN_MSG\x01true\x02PGROUP\x01Paying\x02";
 const HOUR_MS: i64 = 3_600_000;
-const LIMIT: Duration = Duration::from_secs(120);
 
 /// What was sent to the Java master of the group `broker-a`.
 pub struct Pending {
@@ -40,8 +38,8 @@ impl Pending {
         let mut java = Talk::connect(master).expect("the master listens");
         let pending = Pending { due: send_what_waits(&mut java), held: pop_some(&mut java) };
         follow();
-        until("Java to revive a message", LIMIT, || (retries(&mut java) > 0).then_some(()));
-        until("Java to store its open half messages again", LIMIT, || {
+        until("Java to revive a message", || (retries(&mut java) > 0).then_some(()));
+        until("Java to store its open half messages again", || {
             bound(&mut java, RequestCode::GET_MAX_OFFSET, HALF_TOPIC, 0).ok().filter(|halves| *halves > 20)
         });
         // Java lists verdicts seconds later.
@@ -56,7 +54,7 @@ impl Pending {
     pub fn judge(&self, addr: &str, read_metric: impl Fn(&str) -> Option<f64>) {
         let (Pending { due, held }, stop) = (self, AtomicBool::new(false));
         let waits = |metric: &str, wanted: f64| {
-            until_ok(metric, LIMIT, || {
+            until(metric, || {
                 let found = read_metric(metric).unwrap_or(0.0);
                 if found == wanted { Ok(()) } else { Err(format!("{found}, not {wanted}")) }
             });
@@ -64,14 +62,14 @@ impl Pending {
         std::thread::scope(|scope| {
             let _stop = StopAtEnd(&stop);
             scope.spawn(|| keep_answering(addr, &stop));
-            until("the last open transaction to be committed", LIMIT, || {
+            until("the last open transaction to be committed", || {
                 read(&mut Talk::connect(addr).ok()?, "Late").ok()?.remove(&210)
             });
             waits("gantry_broker_open_transactions", 0.0);
         });
         let mut talk = Talk::connect(addr).expect("the master listens");
         waits("gantry_broker_timer_messages", 1.0);
-        let came = until_ok("all messages", LIMIT, || {
+        let came = until("all messages", || {
             let came = read(&mut talk, "Late").map_err(|e| e.to_string())?;
             due.keys()
                 .find(|id| !came.contains_key(id))
@@ -118,7 +116,7 @@ fn pop_some(java: &mut Talk) -> Popped {
     let [first, _, _, held] =
         [(0, HOUR_MS), (1, 2_000), (2, 25_000), (3, HOUR_MS)].map(|(id, invisible_ms)| {
             send(java, "Work", id, "");
-            until("a message to pop", LIMIT, || {
+            until("a message to pop", || {
                 let (time, ids) = pop_once(java, invisible_ms);
                 ids.contains(&id).then_some(Popped { offset: id, time, invisible_ms })
             })

@@ -11,9 +11,12 @@ use protocol::header::{ExtFields, FLAG_RESPONSE, Serialization};
 use protocol::requests::{EncodeExt, NoFields};
 use protocol::signature::{self, Credentials};
 use rustix::net::{self, AddressFamily, SocketFlags, SocketType};
+use testkit::timed::bound;
 
-/// How long one answer may take before the server counts as not serving.
-pub const PATIENCE: Duration = Duration::from_secs(5);
+/// Returns how long one response may take before the server counts as not serving.
+pub fn timeout() -> Duration {
+    bound(Duration::from_secs(5))
+}
 
 /// The super user of tests with access control. Servers without it ignore signatures.
 pub fn tester() -> Credentials {
@@ -62,7 +65,7 @@ impl Talk {
     /// Connects to `host:port`.
     pub fn connect(addr: &str) -> io::Result<Talk> {
         let addr = addr.parse().map_err(|_| io::Error::new(ErrorKind::InvalidInput, addr.to_string()))?;
-        Talk::over(TcpStream::connect_timeout(&addr, PATIENCE)?)
+        Talk::over(TcpStream::connect_timeout(&addr, timeout())?)
     }
 
     /// Connects from another loopback address than 127.0.0.1.
@@ -85,8 +88,8 @@ impl Talk {
 
     fn over(stream: TcpStream) -> io::Result<Talk> {
         stream.set_nodelay(true)?;
-        stream.set_read_timeout(Some(PATIENCE))?;
-        stream.set_write_timeout(Some(PATIENCE))?;
+        stream.set_read_timeout(Some(timeout()))?;
+        stream.set_write_timeout(Some(timeout()))?;
         Ok(Talk { stream, buffer: Vec::new(), opaque: 0, user: None, serialization: Serialization::Json })
     }
 
@@ -182,7 +185,7 @@ impl Talk {
                 Err(_) => break true,
             }
         };
-        self.stream.set_read_timeout(Some(PATIENCE))?;
+        self.stream.set_read_timeout(Some(timeout()))?;
         Ok(closed)
     }
 

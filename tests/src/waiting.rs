@@ -192,20 +192,31 @@ fn through_crashes(addr: &str, stop: &AtomicBool, mut next: impl FnMut(&mut Talk
 pub fn keep_answering(addr: &str, stop: &AtomicBool) {
     const BEAT: &[u8] =
         br#"{"clientID":"p","producerDataSet":[{"groupName":"Paying"}],"consumerDataSet":[]}"#;
-    let mut is_known = false;
-    through_crashes(addr, stop, |talk| {
-        if !std::mem::replace(&mut is_known, true) {
-            talk.call(RequestCode::HEART_BEAT, &Fields(&[]), BEAT).inspect_err(|_| is_known = false)?;
+    while !stop.load(Ordering::Relaxed) {
+        let serve = || -> Result<()> {
+            let mut talk = Talk::connect(addr)?;
+            talk.call(RequestCode::HEART_BEAT, &Fields(&[]), BEAT)?;
+            // Short, so that `stop` is seen soon.
+            let mut talk = talk.waiting(Duration::from_millis(200))?;
+            while !stop.load(Ordering::Relaxed) {
+                let (code, fields) = match talk.asked() {
+                    Err(error) if error.kind() == std::io::ErrorKind::WouldBlock => continue,
+                    request => request?,
+                };
+                let field = |name: &str| {
+                    fields.iter().find(|(key, _)| key == name).map_or("", |(_, value)| value.as_str())
+                };
+                if code == RequestCode::CHECK_TRANSACTION_STATE {
+                    let id = u64::from_str_radix(field("msgId"), 16).expect("the id of a message of ours");
+                    end(&mut talk, field("tranStateTableOffset"), field("commitLogOffset"), id)?;
+                }
+            }
+            Ok(())
+        };
+        if serve().is_err() {
+            std::thread::sleep(Duration::from_millis(5));
         }
-        let (code, fields) = talk.asked().inspect_err(|_| is_known = false)?;
-        let field =
-            |name: &str| fields.iter().find(|(key, _)| key == name).map_or("", |(_, value)| value.as_str());
-        if code == RequestCode::CHECK_TRANSACTION_STATE {
-            let id = u64::from_str_radix(field("msgId"), 16).expect("the id of a message of ours");
-            end(talk, field("tranStateTableOffset"), field("commitLogOffset"), id)?;
-        }
-        Ok(())
-    });
+    }
 }
 
 /// Says what becomes of a half message, as official clients do: nobody hears whether it worked.

@@ -7,8 +7,3 @@ mod messages;
 mod restarts;
 mod two_masters;
 mod user;
-
-use std::time::Duration;
-
-/// How long anything that happens by itself may take.
-const LIMIT: Duration = Duration::from_secs(60);

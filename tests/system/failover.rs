@@ -13,7 +13,6 @@
 //! | `FAILOVER_FAULTS`, `FAILOVER_SEED` | 3, 1 | faults in each random mix, and its seed |
 //! | `FAILOVER_RATE` | 300 | messages offered per second |
 //! | `FAILOVER_MESSAGES` | 30 | messages acknowledged between two faults, at least |
-//! | `FAILOVER_TIMED` | 0 | 1: pauses must meet their targets, which takes a quiet machine |
 //!
 //! The rig: `group` and `quorum` are the processes, `traffic` their clients, `fault` and `damage` what is done to them, `run`
 //! all of it together.
@@ -34,9 +33,5 @@ mod slaves;
 mod state;
 mod traffic;
 
-use std::time::Duration;
-
 const TOPIC: &str = "Ledger";
 const QUEUES: i32 = 4;
-/// How long anything that happens by itself may take. A slave that fails again and again is kept out for up to a minute.
-const LIMIT: Duration = Duration::from_secs(120);

@@ -9,11 +9,11 @@ use std::process::Command;
 use std::time::Duration;
 
 use rustix::process::Signal;
+use testkit::wait::until_within;
 use tests::cluster::Cluster;
 use tests::command::gantry;
 use tests::migration::{Migration, OldCluster, SETTINGS};
 use tests::options::Options;
-use tests::wait::until;
 
 const PATIENCE: Duration = Duration::from_secs(180);
 const SMALL: (&str, &str) = ("mappedFileSizeCommitLog", "64MiB");
@@ -40,9 +40,9 @@ fn a_killed_broker_leaves_the_old_name_server_and_returns(old: &OldCluster, new:
     // Else it would be back before anybody has looked.
     new.gantry().signal(Signal::STOP);
     new.process(&new.broker_member(0)).unwrap().signal(Signal::KILL);
-    until("the name server to drop it", PATIENCE, || (!is_known()).then_some(()));
+    until_within("the name server to drop it", PATIENCE, || (!is_known()).then_some(()));
     new.gantry().signal(Signal::CONT);
-    until("it to register again", PATIENCE, || is_known().then_some(()));
+    until_within("it to register again", PATIENCE, || is_known().then_some(()));
 }
 
 #[test]
@@ -59,7 +59,9 @@ fn definitions_are_copied_from_an_export() {
         String::from_utf8(output.stdout).unwrap()
     };
     said(&["migrate", "copy", "--definitions", file.to_str().unwrap()]);
-    until("the topic to be listed", PATIENCE, || said(&["topic", "list"]).contains("orders").then_some(()));
+    until_within("the topic to be listed", PATIENCE, || {
+        said(&["topic", "list"]).contains("orders").then_some(())
+    });
     assert!(said(&["group", "list"]).contains("billing"));
 }
 

@@ -11,12 +11,12 @@ mod rig;
 mod rights;
 mod sessions;
 
-use std::process::Command;
+use tests::command::script;
 
 #[test]
 fn mosquitto_paho_and_rocketmq_clients_exchange_text_and_bytes() {
     let rig = rig::Rig::start(&[]);
-    let mut run = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/system/mqtt/run"));
+    let mut run = script("system/mqtt/run");
     assert!(run.args([rig.gateway.mqtt.to_string(), rig.cluster.name_server(0)]).status().unwrap().success());
     assert_eq!(rig.metric("refusals_total", ""), 0.0);
 }

@@ -25,19 +25,20 @@ use tests::sizes::Sizes;
 
 const TOPIC: &str = "Ledger";
 const QUEUES: u32 = 4;
-/// How long anything that happens by itself may take.
-const LIMIT: Duration = Duration::from_secs(60);
 
-/// Small segments, so that faults also meet the change from one to the next; timeouts short enough to wait for.
+/// Small segments, so that faults also meet the change from one to the next. The timeouts are so long that a slow
+/// machine does not reach them; a test that waits for one shortens it.
 const CONFIG: &[(&str, &str)] = &[
     ("mappedFileSizeCommitLog", "4194304"),
     ("maxMessageSize", "1048576"),
     ("tailCacheBytes", "4194304"),
-    ("slaveTimeout", "1000"),
+    ("slaveTimeout", "60000"),
     ("haSendHeartbeatInterval", "200"),
-    ("haHousekeepingInterval", "2000"),
+    ("haHousekeepingInterval", "60000"),
 ];
-/// `slaveTimeout` above.
+const SHORT_SLAVE_TIMEOUT: (&str, &str) = ("slaveTimeout", "1000");
+const SHORT_HOUSEKEEPING: (&str, &str) = ("haHousekeepingInterval", "2000");
+/// The value of [`SHORT_SLAVE_TIMEOUT`].
 const SLAVE_TIMEOUT: Duration = Duration::from_secs(1);
 /// What an answer may take beyond what it has to wait for, on a busy machine without optimisation.
 const SLOWNESS: Duration = Duration::from_secs(2);

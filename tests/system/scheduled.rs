@@ -10,8 +10,3 @@ mod parked_pops;
 mod pop_kills;
 mod takeover;
 mod timers;
-
-use std::time::Duration;
-
-/// How long anything that happens by itself may take.
-const LIMIT: Duration = Duration::from_secs(60);

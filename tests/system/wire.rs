@@ -8,32 +8,28 @@ mod budget;
 mod cpp;
 mod dotnet;
 mod half_frames;
-mod lone_broker;
 mod new_topics;
-mod open_files;
 mod replies;
-
-use std::time::Duration;
 
 use protocol::frame::{self, Decoded};
 use tests::cluster::Cluster;
 use tests::options::Options;
 use tests::process::Process;
 
-/// A round of the healthy client may take this long while others misbehave, on a busy machine without optimisation.
-const SERVED_WITHIN: Duration = Duration::from_secs(3);
-
 /// A broker that asks about open transactions at once, and does not give them up while a slow test answers.
 const ASKS_SOON: [(&str, &str); 3] =
     [("transactionTimeOut", "1"), ("transactionCheckInterval", "50"), ("transactionCheckMax", "1000")];
 
-/// The settings that bound memory, small, so that a test can go over each of them.
-const BOUNDS: [(&str, &str); 3] =
-    [("maxBufferedBytes", "33554432"), ("maxConnections", "2000"), ("frameTimeoutMillis", "3000")];
-
+/// Starts a cluster whose bounds on memory are small, so that a test can exceed each of them.
 fn cluster(name: &str) -> Cluster {
-    let config = [&BOUNDS[..], &[("mappedFileSizeCommitLog", "67108864")]].concat();
-    Cluster::start(name, &Options { config: &config, name_server_config: &BOUNDS, ..Options::default() })
+    cluster_with_frame_timeout(name, "3000")
+}
+
+fn cluster_with_frame_timeout(name: &str, millis: &str) -> Cluster {
+    let bounds =
+        [("maxBufferedBytes", "33554432"), ("maxConnections", "2000"), ("frameTimeoutMillis", millis)];
+    let config = [&bounds[..], &[("mappedFileSizeCommitLog", "67108864")]].concat();
+    Cluster::start(name, &Options { config: &config, name_server_config: &bounds, ..Options::default() })
 }
 
 /// Puts a frame around a header as a client wrote it.

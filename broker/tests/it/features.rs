@@ -28,9 +28,8 @@
 //! delivery; retention before the flush; a copy for a deleted topic; a recall after the delivery; a run kept behind a cut.
 //! [`timers`] has the stories that lives are too short for.
 //!
-//! `FEATURES_SEEDS=10000 cargo test -p broker --test features` runs more lives, `FEATURES_SEED=7` just one, with its story.
+//! `FEATURES_SEEDS=10000 make test ONLY='test(/^features::/)'` runs more lives, `FEATURES_SEED=7` just one, with its story.
 
-pub mod chance;
 mod held;
 mod judge;
 mod life;

@@ -78,7 +78,7 @@ async fn permission_is_taken_and_given_while_the_broker_runs() {
     let mut wire = broker.connect().await;
     assert_eq!(wire.put("T", "one", "").await.code, ResponseCode::SUCCESS);
     let mut consumer = broker.connect().await;
-    let waiting = consumer.send(RequestCode::PULL_MESSAGE, &pull_fields("T", "1", "*", "15000"), b"").await;
+    let waiting = consumer.send(RequestCode::PULL_MESSAGE, &pull_fields("T", "1", "*", "600000"), b"").await;
     for (permission, sends, pulls) in [("4", false, true), ("0", false, false), ("6", true, true)] {
         let revision = broker.status().await.config_revision + 1;
         let pushed = broker.push(&format!("brokerPermission={permission}\nconfigRevision={revision}")).await;

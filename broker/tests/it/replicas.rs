@@ -1,7 +1,5 @@
 //! Synchronous double write: what a producer is told, and when, with slaves that the test plays itself.
 
-use std::time::{Duration, Instant};
-
 use protocol::codes::{RequestCode, ResponseCode};
 
 use crate::support::follower::Follower;
@@ -86,11 +84,14 @@ async fn slaves_that_have_been_missing_for_long_are_waited_for_no_more() {
     let mut wire = broker.connect().await;
     let first = wire.put("T", "x", "").await;
     assert_eq!(first.code, ResponseCode::FLUSH_SLAVE_TIMEOUT, "it waited for one to come");
-    let begun = Instant::now();
     for _ in 0..3 {
-        assert_eq!(wire.put("T", "x", "").await.code, ResponseCode::FLUSH_SLAVE_TIMEOUT);
+        // A send that waited would be overtaken by the request behind it.
+        let sent = send(&broker, &mut wire).await;
+        wire.send(RequestCode::PULL_MESSAGE, &pull_fields("T", "0", "*", "0"), b"").await;
+        let (first, _pulled) = (wire.answer().await, wire.answer().await);
+        assert_eq!((first.opaque, first.code), (sent, ResponseCode::FLUSH_SLAVE_TIMEOUT));
     }
-    assert!(begun.elapsed() < Duration::from_secs(3), "at once: {:?}", begun.elapsed());
+    wire.set("slaveTimeout=60000").await;
     // With a slave there, it is waited for again.
     let mut slave = Follower::connect(broker.ha, broker.store.written()).await;
     slave.acknowledge(&broker.broker, broker.store.written()).await;

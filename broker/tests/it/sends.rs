@@ -143,7 +143,8 @@ async fn a_one_way_send_is_stored_or_refused_in_silence() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn pipelined_sends_are_answered_once_each_and_keep_their_order() {
     let dir = tempfile::tempdir().unwrap();
-    let broker = Running::start(dir.path(), &[("flushDiskType", "SYNC_FLUSH")]).await;
+    let broker =
+        Running::start(dir.path(), &[("flushDiskType", "SYNC_FLUSH"), ("syncFlushTimeout", "60000")]).await;
     let mut wire = broker.connect().await;
     let mut asked = Vec::new();
     for i in 0..500 {

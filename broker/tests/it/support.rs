@@ -21,26 +21,22 @@ use protocol::requests::Fields;
 use remoting::Limits;
 use store::Store;
 use store::disk::memory::MemoryDisk;
+use testkit::wait::asynchronous::{until_within, within};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 
-/// How long anything may take before a test gives up.
+/// Shorter than the 60 s that these tests allow long polls, flushes and slaves, so that no test passes by waiting for those.
 pub const DEADLINE: Duration = Duration::from_secs(20);
 
 /// Awaits with the deadline.
 pub async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(DEADLINE, future).await.unwrap_or_else(|_| panic!("not in time: {what}"))
+    within(what, DEADLINE, future).await
 }
 
 /// Waits until a condition holds.
 pub async fn until(what: &str, condition: impl Fn() -> bool) {
-    soon(what, async {
-        while !condition() {
-            tokio::task::yield_now().await;
-        }
-    })
-    .await
+    until_within(what, DEADLINE, async || condition()).await;
 }
 
 /// A broker as its program runs it.

@@ -15,8 +15,8 @@ use remoting::{Limits, Peer};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
-use crate::support::member::Member;
 use crate::support::follower::Follower;
+use crate::support::member::Member;
 use crate::support::*;
 
 /// What both members are set to: nothing is acknowledged that only one of them has.

@@ -6,16 +6,15 @@ mod documents;
 mod secured;
 
 use std::collections::BTreeSet;
-use std::time::Instant;
 
 use client::Connections;
 use client::consumer::{Consumer, ConsumerOptions, Start};
 use client::routes::Routes;
 use rustix::process::{Signal, test_kill_process};
 use serde_json::{Value, json};
+use testkit::wait::{DEADLINE, until};
 
 use crate::place::{Place, Up, gantry, outcome, pid};
-use crate::place;
 
 /// A group that is to be read only refuses messages at once: nobody waits for senders with an old route.
 const AT_ONCE: &str = ", config: { writeGraceMillis: \"0\" }";
@@ -43,15 +42,12 @@ impl Place {
 
     /// Waits until producers are led to a group.
     fn wait_until_written_to(&self, group: &str) {
-        let started = Instant::now();
         let written_to = async || {
             let routes = Routes::new(Connections::default(), &self.name_server());
             let route = routes.refresh("orders").await.unwrap();
             route.write.iter().any(|queue| queue.broker_name == group)
         };
-        while !block_on(written_to()) {
-            assert!(started.elapsed() < place::DEADLINE, "producers are not led to {group}");
-        }
+        until(&format!("producers to be led to {group}"), || block_on(written_to()));
     }
 
     /// Reads so many messages for the group `readers` and notes that it has.
@@ -69,7 +65,7 @@ impl Place {
             consumer.commit().await.unwrap();
             bodies
         };
-        block_on(async { tokio::time::timeout(place::DEADLINE, reading).await.unwrap() })
+        block_on(async { tokio::time::timeout(DEADLINE, reading).await.unwrap() })
     }
 }
 
@@ -92,7 +88,7 @@ fn runs(event: &Value) -> bool {
 
 #[test]
 fn a_group_comes_with_the_topics_of_the_others_and_goes_when_its_messages_are_read() {
-    let place = Place::with_ports_of(&manifest(2, 1, AT_ONCE), &manifest(1, 1, AT_ONCE));
+    let place = Place::new(&manifest(1, 1, AT_ONCE));
     let mut up = Up::start(place.command());
     up.event("cluster_ready");
     assert_eq!(place.gantry(&["topic", "create", "orders", "--queues", "4"]).0, Some(0));
@@ -123,7 +119,7 @@ fn a_group_comes_with_the_topics_of_the_others_and_goes_when_its_messages_are_re
 
 #[test]
 fn what_running_brokers_take_over_holds_without_a_restart() {
-    let place = Place::with_ports_of(&manifest(1, 1, ""), &manifest(1, 1, ""));
+    let place = Place::new(&manifest(1, 1, ""));
     let mut up = Up::start(place.command());
     up.event("cluster_ready");
     let produce = ["produce", "orders", "--body", "x"];
@@ -139,7 +135,7 @@ fn what_running_brokers_take_over_holds_without_a_restart() {
 
 #[test]
 fn what_needs_a_restart_restarts_the_slave_first() {
-    let place = Place::with_ports_of(&manifest(1, 2, ""), &manifest(1, 2, ""));
+    let place = Place::new(&manifest(1, 2, ""));
     let mut up = Up::start(place.command());
     up.event("cluster_ready");
     assert_eq!(place.gantry(&["topic", "create", "orders"]).0, Some(0));
@@ -156,7 +152,7 @@ fn what_needs_a_restart_restarts_the_slave_first() {
 
 #[test]
 fn an_edit_that_cannot_be_followed_is_told_and_the_cluster_goes_on() {
-    let place = Place::with_ports_of(&manifest(1, 1, ""), &manifest(1, 1, ""));
+    let place = Place::new(&manifest(1, 1, ""));
     let mut up = Up::start(place.command());
     let events = up.events_until("cluster_ready");
     let cases = [
@@ -184,7 +180,7 @@ fn an_edit_that_cannot_be_followed_is_told_and_the_cluster_goes_on() {
 
 #[test]
 fn the_next_run_goes_on_from_what_the_data_folder_holds() {
-    let place = Place::with_ports_of(&manifest(2, 1, AT_ONCE), &manifest(2, 1, AT_ONCE));
+    let place = Place::new(&manifest(2, 1, AT_ONCE));
     let mut up = Up::start(place.command());
     up.event("cluster_ready");
     assert_eq!(place.gantry(&["topic", "create", "orders", "--queues", "4"]).0, Some(0));

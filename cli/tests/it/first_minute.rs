@@ -6,19 +6,21 @@ use std::process::{Child, Command, Stdio};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use testkit::ports::Slot;
 
 /// The quickstart cluster on ports of its own; killed when a test fails.
 struct Quickstart {
     up: Child,
     address: String,
     _data: TempDir,
+    _slot: Slot,
 }
 
 impl Quickstart {
     fn start() -> Quickstart {
         let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/quickstart.yaml");
-        let effective = manifest::resolve(&manifest::load(&std::fs::read_to_string(file).unwrap()).unwrap());
-        let offset = local::free_offset(&effective).unwrap();
+        let slot = Slot::take();
+        let offset = slot.offset;
         let data = tempfile::tempdir().unwrap();
         let mut up = Command::new(env!("CARGO_BIN_EXE_gantry"))
             .args(["up", file, "--output", "json", "--port-offset", &offset.to_string(), "--data"])
@@ -31,7 +33,7 @@ impl Quickstart {
         assert!(ready.is_some(), "gantry up ended before the cluster was ready");
         // Keeps the pipe empty, as a terminal would.
         std::thread::spawn(move || lines.count());
-        Quickstart { up, address: format!("127.0.0.1:{}", 9876 + offset), _data: data }
+        Quickstart { up, address: format!("127.0.0.1:{}", 9876 + offset), _data: data, _slot: slot }
     }
 
     fn command(&self, arguments: &[&str]) -> Command {

@@ -4,13 +4,12 @@ use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Output, Stdio};
 use std::sync::mpsc::{Receiver, channel};
-use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
-
-pub const DEADLINE: Duration = Duration::from_secs(60);
+use testkit::ports::Slot;
+use testkit::wait::{DEADLINE, until};
 
 pub fn gantry() -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_gantry"));
@@ -31,18 +30,13 @@ pub fn manifest(name_servers: u32) -> String {
 pub struct Place {
     folder: TempDir,
     pub offset: u16,
+    _slot: Slot,
 }
 
 impl Place {
     pub fn new(text: &str) -> Place {
-        Place::with_ports_of(&manifest(2), text)
-    }
-
-    /// Where the ports of a larger cluster are free too.
-    pub fn with_ports_of(larger: &str, text: &str) -> Place {
-        let effective = manifest::resolve(&manifest::load(larger).unwrap());
-        let place =
-            Place { folder: tempfile::tempdir().unwrap(), offset: local::free_offset(&effective).unwrap() };
+        let slot = Slot::take();
+        let place = Place { folder: tempfile::tempdir().unwrap(), offset: slot.offset, _slot: slot };
         place.edit(text);
         place
     }
@@ -80,8 +74,8 @@ impl Place {
 
 /// Runs the quickstart that is built into a command: a message goes in and comes out, and the folder stays empty.
 pub fn serves_in_an_empty_folder(program: &Path) {
-    let quickstart = manifest::load(include_str!("../../../deploy/quickstart.yaml")).unwrap();
-    let offset = local::free_offset(&manifest::resolve(&quickstart)).unwrap();
+    let slot = Slot::take();
+    let offset = slot.offset;
     let folder = tempfile::tempdir().unwrap();
     let command = |arguments: &[&str]| {
         let mut command = Command::new(program);
@@ -159,9 +153,5 @@ pub fn pid(raw: u64) -> Pid {
 }
 
 pub fn wait_until_gone(pid: Pid) {
-    let started = Instant::now();
-    while test_kill_process(pid).is_ok() {
-        assert!(started.elapsed() < DEADLINE, "process {pid:?} is still there");
-        std::thread::yield_now();
-    }
+    until(&format!("process {pid:?} to end"), || test_kill_process(pid).is_err());
 }

@@ -1,5 +1,5 @@
 //! `gantry plan` without a Kubernetes: what it says of a day's edits, as committed text and JSON. After a change that is
-//! meant: `GOLDEN=write cargo test -p gantry --test plan`, then read the difference.
+//! meant: `GOLDEN=write make test ONLY='package(gantry) & test(/^plan::/)'`, then read the difference.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -191,7 +191,11 @@ fn what_is_said_of_each_edit_is_committed() {
             stale.extend(compare(&format!("{name}.json"), &pretty));
         }
     }
-    assert_eq!(stale, Vec::<String>::new(), "run: GOLDEN=write cargo test -p gantry --test plan");
+    assert_eq!(
+        stale,
+        Vec::<String>::new(),
+        "run: GOLDEN=write make test ONLY='package(gantry) & test(/^plan::/)'"
+    );
 }
 
 #[test]
@@ -201,7 +205,7 @@ fn a_new_cluster_is_all_objects() {
     let output = files.plan(&["new.yaml"]);
     assert_eq!(output.status.code(), Some(2));
     let stale = compare("new.txt", &said(&output));
-    assert_eq!(stale, None, "run: GOLDEN=write cargo test -p gantry --test plan");
+    assert_eq!(stale, None, "run: GOLDEN=write make test ONLY='package(gantry) & test(/^plan::/)'");
 }
 
 /// As it is applied and taken back.

@@ -1,7 +1,6 @@
 //! `gantry status` where not all is well: name servers that know brokers which do not answer.
 
 use std::io::{BufRead, BufReader};
-use std::net::TcpListener;
 use std::process::{Child, Command, Output, Stdio};
 
 use client::{Client, ClientOptions, Connections};
@@ -9,6 +8,7 @@ use protocol::bodies::register_broker::RegisterBrokerBody;
 use protocol::requests::RegisterBroker;
 use serde_json::Value;
 use tempfile::TempDir;
+use testkit::ports::Slot;
 use tokio::runtime::Runtime;
 
 /// A name server without brokers; killed at the end.
@@ -18,6 +18,7 @@ struct NameServer {
     /// A registration lasts as long as its connection.
     registered: Vec<(Runtime, Client)>,
     _folder: TempDir,
+    _slot: Slot,
 }
 
 impl NameServer {
@@ -30,8 +31,8 @@ impl NameServer {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("cluster.yaml");
         std::fs::write(&file, &text).unwrap();
-        let effective = manifest::resolve(&manifest::load(&text).unwrap());
-        let offset = local::free_offset(&effective).unwrap();
+        let slot = Slot::take();
+        let offset = slot.offset;
         let mut up = Command::new(env!("CARGO_BIN_EXE_gantry"))
             .arg("up")
             .arg(file)
@@ -44,12 +45,12 @@ impl NameServer {
         assert!(lines.any(|line| line.unwrap().contains("cluster_ready")));
         std::thread::spawn(move || lines.count());
         let address = format!("127.0.0.1:{}", 9876 + offset);
-        NameServer { up, address, registered: Vec::new(), _folder: folder }
+        NameServer { up, address, registered: Vec::new(), _folder: folder, _slot: slot }
     }
 
     /// Registers a broker at an address at which nobody listens, and returns the address.
     fn register(&mut self, group: &str, id: i64) -> String {
-        let addr = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
+        let addr = testkit::ports::reserve().to_string();
         let header = RegisterBroker {
             broker_name: group.into(),
             broker_addr: addr.as_str().into(),

@@ -4,12 +4,12 @@ mod group_commands;
 mod with_controllers;
 
 use std::collections::BTreeMap;
-use std::time::Instant;
 
 use rustix::process::{Signal, kill_process};
 use serde_json::Value;
+use testkit::wait::until;
 
-use crate::place::{DEADLINE, Place, Up, gantry, pid, wait_until_gone};
+use crate::place::{Place, Up, gantry, pid, wait_until_gone};
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/2m-2s-sync.yaml");
 const A: &str = "two-slaves-sync-broker-0";
@@ -32,7 +32,7 @@ struct Left {
 impl Cluster {
     fn start() -> Cluster {
         let text = std::fs::read_to_string(FILE).unwrap();
-        let place = Place::with_ports_of(&text, &text);
+        let place = Place::new(&text);
         let mut up = Up::start(place.command());
         let mut cluster = {
             let events = up.events_until("cluster_ready");
@@ -90,14 +90,10 @@ impl Cluster {
     }
 
     fn wait_until(&self, what: &str, is_so: impl Fn(&Left) -> bool) {
-        let started = Instant::now();
-        loop {
+        until(what, || {
             let left = self.run("status");
-            if is_so(&left) {
-                return;
-            }
-            assert!(started.elapsed() < DEADLINE, "{what}: {}{}", left.said, left.notes);
-        }
+            if is_so(&left) { Ok(()) } else { Err(format!("{}{}", left.said, left.notes)) }
+        });
     }
 }
 

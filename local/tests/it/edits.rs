@@ -3,17 +3,11 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use local::{Cluster, Event, free_offset};
+use local::Event;
 use manifest::Validated;
 
-use crate::stage::{Stage, brokers, read};
 use crate::stage;
-
-/// Not a test of its own: the process of a member.
-#[test]
-fn stand_in_member() {
-    stage::stand_in_member();
-}
+use crate::stage::{Stage, brokers, read};
 
 /// Groups go at once and need no topics of each other: stand-ins have none.
 fn manifest(groups: u32, replicas: u32, more: &str) -> Validated {
@@ -24,14 +18,6 @@ fn manifest(groups: u32, replicas: u32, more: &str) -> Validated {
 }
 
 impl Stage {
-    /// Starts a cluster where the ports of that larger one are free.
-    async fn start(&mut self, manifest: &Validated, larger: &Validated) -> Cluster {
-        self.options.port_offset = free_offset(&manifest::resolve(larger)).unwrap();
-        let cluster = self.launch(manifest).unwrap();
-        tokio::time::timeout(stage::DEADLINE, cluster.ready()).await.unwrap().unwrap();
-        cluster
-    }
-
     async fn hear_that_all_is_as_wanted(&mut self) -> Vec<String> {
         self.hear(|event| matches!(event, Event::AsWanted)).await
     }
@@ -45,7 +31,7 @@ impl Stage {
 async fn what_running_members_take_over_is_in_their_live_files_and_nobody_restarts() {
     let mut stage = Stage::new("");
     let before = manifest(1, 2, "");
-    let cluster = stage.start(&before, &before).await;
+    let cluster = stage.launch_ready(&before).await;
     let brokers = ["dev-broker-0-0", "dev-broker-0-1"];
     let pids = brokers.map(|member| cluster.pid(member).unwrap());
     cluster.edit(manifest(1, 2, ", flush: { interval: 7ms }"));
@@ -61,7 +47,7 @@ async fn what_running_members_take_over_is_in_their_live_files_and_nobody_restar
 async fn what_needs_a_restart_restarts_slaves_first() {
     let mut stage = Stage::new("");
     let before = manifest(1, 2, "");
-    let cluster = stage.start(&before, &before).await;
+    let cluster = stage.launch_ready(&before).await;
     stage.hear(|event| matches!(event, Event::Ready(ready) if ready.member == "dev-broker-0-1")).await;
     cluster.edit(manifest(1, 2, ", config: { maxMessageSize: 8MiB }"));
     let story = stage.hear_that_all_is_as_wanted().await;
@@ -77,7 +63,7 @@ async fn what_needs_a_restart_restarts_slaves_first() {
 async fn a_refused_edit_leaves_the_cluster_as_it_is_and_the_next_one_is_followed() {
     let mut stage = Stage::new("");
     let before = manifest(1, 1, "");
-    let cluster = stage.start(&before, &before).await;
+    let cluster = stage.launch_ready(&before).await;
     let pid = cluster.pid("dev-broker-0-0");
     cluster.edit(stage::brokers("groups: 1, replicasPerGroup: 1, storage: { size: 512Mi }"));
     stage.hear(|event| matches!(event, Event::EditRefused { .. })).await;
@@ -100,7 +86,7 @@ async fn a_refused_edit_leaves_the_cluster_as_it_is_and_the_next_one_is_followed
 async fn groups_come_and_go_while_the_cluster_runs() {
     let mut stage = Stage::new("");
     let (one, two) = (manifest(1, 1, ""), manifest(2, 1, ""));
-    let cluster = stage.start(&one, &two).await;
+    let cluster = stage.launch_ready(&one).await;
     cluster.edit(two.clone());
     stage.hear_that_all_is_as_wanted().await;
     assert!(cluster.pid("dev-broker-1-0").is_some());
@@ -116,8 +102,8 @@ async fn groups_come_and_go_while_the_cluster_runs() {
 async fn a_second_run_is_planned_against_what_the_first_one_left() {
     let mut stage = Stage::new("");
     let (one, two) = (manifest(1, 1, ""), manifest(2, 1, ""));
-    stage.start(&two, &two).await.stop().await;
-    let cluster = stage.start(&one, &two).await;
+    stage.launch_ready(&two).await.stop().await;
+    let cluster = stage.launch_ready(&one).await;
     let story = stage.hear_that_all_is_as_wanted().await;
     // It does not go before it served what it has: it starts, drains and goes.
     assert!(story.contains(&"dev-broker-1-0 ready".to_owned()), "{story:?}");
@@ -131,7 +117,7 @@ async fn a_second_run_is_planned_against_what_the_first_one_left() {
 async fn a_member_that_an_edit_broke_ends_nothing_and_the_edit_can_be_taken_back() {
     let mut stage = Stage::new("if grep -q ^maxMessageSize=8MiB $4; then echo too large; exit 2; fi");
     let before = manifest(1, 2, "");
-    let cluster = stage.start(&before, &before).await;
+    let cluster = stage.launch_ready(&before).await;
     cluster.edit(manifest(1, 2, ", config: { maxMessageSize: 8MiB }"));
     stage.hear(|event| matches!(event, Event::Note(note) if note.contains("it last said: too large"))).await;
     assert!(cluster.pid("dev-broker-0-0").is_some());

@@ -7,16 +7,16 @@ use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use local::restart::RestartPolicy;
-use local::{Cluster, Event, LocalOptions, StartError, free_offset};
+use local::{Cluster, Event, LocalOptions, StartError};
 use manifest::Validated;
 use rustix::process::{Pid, test_kill_process};
 use serde_json::{Value, json};
 use tempfile::TempDir;
-
-pub const DEADLINE: Duration = Duration::from_secs(30);
+use testkit::ports::Slot;
+use testkit::wait::{DEADLINE, until};
 
 /// Which settings file the stand-in member reads.
 const CONFIG: &str = "STAND_IN_CONFIG";
@@ -26,9 +26,11 @@ const LIVE: &str = "STAND_IN_LIVE";
 pub const NOT_READY: &str = "STAND_IN_NOT_READY";
 
 /// The process of a member: ready as soon as it listens, until its input ends. A broker's admin port says that it runs
-/// with what its live file says now. Returns in a process that is none.
-pub fn stand_in_member() {
-    let Ok(config) = std::env::var(CONFIG) else { return };
+/// with what its live file says now.
+#[test]
+#[ignore = "not a test: the entry point of the processes that other tests start"]
+fn stand_in_member() {
+    let config = std::env::var(CONFIG).unwrap();
     let settings = read(Path::new(&config));
     let port = |key: &str| settings.get(key).map(|text| text.parse::<u16>().unwrap());
     let health = TcpListener::bind(("127.0.0.1", port("healthPort").unwrap())).unwrap();
@@ -90,7 +92,7 @@ fn command(folder: &Path, before: &str) -> PathBuf {
     let path = folder.join("stand-in");
     let this = std::env::current_exe().unwrap();
     let script = format!(
-        "#!/bin/sh\n{before}\n{CONFIG}=\"$4\" {LIVE}=\"$6\" exec {} --exact stand_in_member --nocapture\n",
+        "#!/bin/sh\n{before}\n{CONFIG}=\"$4\" {LIVE}=\"$6\" exec {} --ignored --exact stage::stand_in_member --nocapture\n",
         this.display()
     );
     std::fs::write(&path, script).unwrap();
@@ -118,12 +120,15 @@ pub struct Stage {
     told: Arc<tokio::sync::Notify>,
     /// How many events were heard.
     heard: usize,
+    _slot: Slot,
 }
 
 impl Stage {
     pub fn new(before: &str) -> Stage {
         let folder = tempfile::tempdir().unwrap();
         let mut options = LocalOptions::new(command(folder.path(), before));
+        let slot = Slot::take();
+        options.port_offset = slot.offset;
         options.data = Some(folder.path().join("data"));
         options.restart = RestartPolicy {
             first_delay: Duration::from_millis(1),
@@ -131,7 +136,7 @@ impl Stage {
             healthy_after: Duration::ZERO,
             give_up_after: 3,
         };
-        Stage { folder, options, events: Arc::default(), told: Arc::default(), heard: 0 }
+        Stage { folder, options, events: Arc::default(), told: Arc::default(), heard: 0, _slot: slot }
     }
 
     pub fn launch(&self, manifest: &Validated) -> Result<Cluster, StartError> {
@@ -142,17 +147,11 @@ impl Stage {
         })
     }
 
-    /// Launches at free ports and waits until everyone is ready.
-    pub async fn launch_ready(&mut self, manifest: &Validated) -> Cluster {
-        let cluster = self.launch_somewhere(manifest);
+    /// Launches and waits until everyone is ready.
+    pub async fn launch_ready(&self, manifest: &Validated) -> Cluster {
+        let cluster = self.launch(manifest).unwrap();
         tokio::time::timeout(DEADLINE, cluster.ready()).await.unwrap().unwrap();
         cluster
-    }
-
-    /// Launches at free ports.
-    pub fn launch_somewhere(&mut self, manifest: &Validated) -> Cluster {
-        self.options.port_offset = free_offset(&manifest::resolve(manifest)).unwrap();
-        self.launch(manifest).unwrap()
     }
 
     pub async fn wait_for(&self, wanted: impl Fn(&Event) -> bool) -> Event {
@@ -207,9 +206,5 @@ pub fn pid(raw: u32) -> Pid {
 }
 
 pub fn wait_until_gone(raw: u32) {
-    let started = Instant::now();
-    while test_kill_process(pid(raw)).is_ok() {
-        assert!(started.elapsed() < DEADLINE, "process {raw} is still there");
-        std::thread::yield_now();
-    }
+    until(&format!("process {raw} to end"), || test_kill_process(pid(raw)).is_err());
 }

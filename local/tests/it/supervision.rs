@@ -3,21 +3,15 @@
 use std::net::TcpListener;
 use std::time::Duration;
 
-use local::{Event, StartError, free_offset};
+use local::{Event, StartError};
 use rustix::process::{Signal, kill_process};
+use testkit::wait::DEADLINE;
 
-use crate::stage::{DEADLINE, NOT_READY, Stage, brokers, one_of_each, pid, wait_until_gone};
-use crate::stage;
-
-/// Not a test of its own: the process of a member.
-#[test]
-fn stand_in_member() {
-    stage::stand_in_member();
-}
+use crate::stage::{NOT_READY, Stage, brokers, one_of_each, pid, wait_until_gone};
 
 #[tokio::test]
 async fn name_servers_start_first_and_stop_last() {
-    let mut stage = Stage::new("");
+    let stage = Stage::new("");
     let cluster = stage.launch_ready(&one_of_each()).await;
     let port = 9876 + stage.options.port_offset;
     assert_eq!(cluster.name_server_address(), format!("127.0.0.1:{port}"));
@@ -33,7 +27,7 @@ async fn name_servers_start_first_and_stop_last() {
 
 #[tokio::test]
 async fn masters_stop_before_the_slaves_that_follow_them() {
-    let mut stage = Stage::new("");
+    let stage = Stage::new("");
     let cluster =
         stage.launch_ready(&brokers("groups: 2, replicasPerGroup: 2, storage: { size: 1Gi }")).await;
     cluster.stop().await;
@@ -49,8 +43,8 @@ async fn masters_stop_before_the_slaves_that_follow_them() {
 async fn a_slave_that_catches_up_is_left_alone_and_holds_up_nobody() {
     let before = format!("if grep -qs ^brokerRole=SLAVE \"$6\"; then export {NOT_READY}='5 GiB behind'; fi");
     let mut stage = Stage::new(&before);
-    stage.options.told_after = Duration::from_secs(2);
-    stage.options.ready_within = Duration::from_secs(4);
+    stage.options.told_after = Duration::from_secs(5);
+    stage.options.ready_within = Duration::from_secs(15);
     let cluster =
         stage.launch_ready(&brokers("groups: 1, replicasPerGroup: 2, storage: { size: 1Gi }")).await;
     assert!(cluster.pid("dev-broker-0-1").is_some());
@@ -61,14 +55,14 @@ async fn a_slave_that_catches_up_is_left_alone_and_holds_up_nobody() {
         .unwrap()
         .iter()
         .filter_map(|event| match event {
-            Event::Note(note) => Some(note.clone()),
+            Event::Note(note) if note.starts_with("dev-broker-0-1 ") => Some(note.clone()),
             _ => None,
         })
         .collect();
     assert!(notes[0].starts_with("dev-broker-0-1 is not ready yet: "), "{notes:?}");
     assert_eq!(
         notes[1..],
-        ["dev-broker-0-1 is not ready after 4s: 5 GiB behind; the cluster goes on without it"]
+        ["dev-broker-0-1 is not ready after 15s: 5 GiB behind; the cluster goes on without it"]
     );
     assert_eq!(stage.story().iter().filter(|line| line.contains("died")).count(), 0);
 }
@@ -77,16 +71,16 @@ async fn a_slave_that_catches_up_is_left_alone_and_holds_up_nobody() {
 async fn a_master_that_does_not_get_ready_in_time_counts_as_dead_although_it_lives() {
     let before = format!("if [ $2 = broker ]; then export {NOT_READY}=recovering; fi");
     let mut stage = Stage::new(&before);
-    stage.options.ready_within = Duration::from_secs(1);
-    let cluster = stage.launch_somewhere(&one_of_each());
+    stage.options.ready_within = Duration::from_secs(10);
+    let cluster = stage.launch(&one_of_each()).unwrap();
     let failed = tokio::time::timeout(DEADLINE, cluster.ready()).await.unwrap().unwrap_err();
-    assert_eq!(failed.how, "not ready after 1s: recovering");
+    assert_eq!(failed.how, "not ready after 10s: recovering");
     cluster.stop().await;
 }
 
 #[tokio::test]
 async fn a_member_that_does_not_stop_cleanly_is_told_apart() {
-    let mut stage = Stage::new("");
+    let stage = Stage::new("");
     let cluster = stage.launch_ready(&brokers("groups: 0, storage: { size: 1Gi }")).await;
     cluster.stop().await;
     // The stand-in does not know what to do about SIGTERM.
@@ -97,7 +91,7 @@ async fn a_member_that_does_not_stop_cleanly_is_told_apart() {
 
 #[tokio::test]
 async fn a_member_that_is_killed_is_reported_and_started_again() {
-    let mut stage = Stage::new("");
+    let stage = Stage::new("");
     let cluster = stage.launch_ready(&one_of_each()).await;
     let before = cluster.pid("dev-broker-0-0").unwrap();
     kill_process(pid(before), Signal::KILL).unwrap();
@@ -112,8 +106,8 @@ async fn a_member_that_is_killed_is_reported_and_started_again() {
 
 #[tokio::test]
 async fn a_member_that_keeps_dying_is_given_up_with_its_last_words() {
-    let mut stage = Stage::new("if [ $2 = broker ]; then echo no space; exit 1; fi");
-    let cluster = stage.launch_somewhere(&one_of_each());
+    let stage = Stage::new("if [ $2 = broker ]; then echo no space; exit 1; fi");
+    let cluster = stage.launch(&one_of_each()).unwrap();
     let failed = tokio::time::timeout(DEADLINE, cluster.ready()).await.unwrap().unwrap_err();
     assert_eq!(
         (failed.member.as_str(), failed.how.as_str(), failed.last_words.as_deref()),
@@ -127,8 +121,8 @@ async fn a_member_that_keeps_dying_is_given_up_with_its_last_words() {
 
 #[tokio::test]
 async fn a_member_whose_settings_cannot_be_used_is_given_up_at_once() {
-    let mut stage = Stage::new("echo listenPort=x; exit 2");
-    let cluster = stage.launch_somewhere(&one_of_each());
+    let stage = Stage::new("echo listenPort=x; exit 2");
+    let cluster = stage.launch(&one_of_each()).unwrap();
     let failed = tokio::time::timeout(DEADLINE, cluster.failed()).await.unwrap();
     assert_eq!(
         failed.to_string().split("; its log").next(),
@@ -142,7 +136,7 @@ async fn a_member_whose_settings_cannot_be_used_is_given_up_at_once() {
 async fn a_command_that_is_not_there_is_named() {
     let mut stage = Stage::new("");
     stage.options.gantry_bin = stage.folder.path().join("nothing");
-    let cluster = stage.launch_somewhere(&one_of_each());
+    let cluster = stage.launch(&one_of_each()).unwrap();
     let failed = tokio::time::timeout(DEADLINE, cluster.failed()).await.unwrap();
     assert!(
         failed.how.starts_with("start ") && failed.how.contains("nothing: No such file"),
@@ -156,7 +150,7 @@ async fn a_command_that_is_not_there_is_named() {
 async fn a_member_that_does_not_get_ready_in_time_counts_as_dead() {
     let mut stage = Stage::new("if [ $2 = namesrv ]; then exec sleep 1000; fi");
     stage.options.ready_within = Duration::from_millis(50);
-    let cluster = stage.launch_somewhere(&one_of_each());
+    let cluster = stage.launch(&one_of_each()).unwrap();
     let failed = tokio::time::timeout(DEADLINE, cluster.failed()).await.unwrap();
     assert!(failed.how.starts_with("not ready after 50ms: health port "), "{}", failed.how);
     cluster.stop().await;
@@ -176,7 +170,7 @@ async fn a_member_that_does_not_stop_is_killed_after_its_time() {
 
 #[tokio::test]
 async fn members_end_when_the_cluster_is_forgotten() {
-    let mut stage = Stage::new("");
+    let stage = Stage::new("");
     let cluster = stage.launch_ready(&one_of_each()).await;
     let pids = ["dev-namesrv-0", "dev-broker-0-0"].map(|member| cluster.pid(member).unwrap());
     drop(cluster);
@@ -188,8 +182,7 @@ async fn members_end_when_the_cluster_is_forgotten() {
 
 #[test]
 fn a_port_in_use_is_named_before_anything_starts() {
-    let mut stage = Stage::new("");
-    stage.options.port_offset = free_offset(&manifest::resolve(&one_of_each())).unwrap();
+    let stage = Stage::new("");
     let port = 10909 + stage.options.port_offset;
     let _taken = TcpListener::bind(("127.0.0.1", port)).unwrap();
     let error = stage.launch(&one_of_each()).err().unwrap().to_string();
@@ -200,7 +193,7 @@ fn a_port_in_use_is_named_before_anything_starts() {
 
 #[tokio::test]
 async fn two_clusters_on_one_data_folder_are_refused() {
-    let mut stage = Stage::new("");
+    let stage = Stage::new("");
     let cluster = stage.launch_ready(&one_of_each()).await;
     assert!(matches!(stage.launch(&one_of_each()), Err(StartError::DataInUse { .. })));
     cluster.stop().await;
@@ -216,7 +209,7 @@ async fn another_version_than_our_own_is_refused() {
 
 #[tokio::test]
 async fn a_volume_that_goes_with_the_member_is_empty_at_the_start_and_gone_at_the_end() {
-    let mut stage = Stage::new("");
+    let stage = Stage::new("");
     let store = stage.folder.path().join("data/dev-broker-0-0/ephemeral-store");
     std::fs::create_dir_all(&store).unwrap();
     std::fs::write(store.join("old"), "").unwrap();
@@ -230,9 +223,9 @@ async fn a_volume_that_goes_with_the_member_is_empty_at_the_start_and_gone_at_th
 
 #[tokio::test]
 async fn a_disk_smaller_than_the_manifest_asks_for_is_noted() {
-    let mut stage = Stage::new("exit 2");
+    let stage = Stage::new("exit 2");
     let cluster =
-        stage.launch_somewhere(&brokers("groups: 2, replicasPerGroup: 1, storage: { size: 4000Pi }"));
+        stage.launch(&brokers("groups: 2, replicasPerGroup: 1, storage: { size: 4000Pi }")).unwrap();
     cluster.stop().await;
     let note = stage.events.lock().unwrap().first().cloned();
     let Some(Event::Note(note)) = note else { panic!("{note:?}") };

@@ -20,11 +20,13 @@ use protocol::header::Serialization;
 use protocol::json::JsonBody;
 use protocol::requests::{BrokerIdentity, EncodeExt, Fields, NoFields, ROUTES_COME_IN, RegisterBroker};
 use remoting::{Client, ClientOptions, Response};
+use testkit::wait::asynchronous::until_within;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 
-const CALL: Duration = Duration::from_secs(10);
+/// Shorter than the server's own timeouts, so that no test passes by waiting for those.
+const CALL: Duration = Duration::from_secs(20);
 
 struct Server {
     addr: SocketAddr,
@@ -77,11 +79,7 @@ impl Server {
     }
 
     async fn get(&self, path: &str) -> String {
-        let mut stream = TcpStream::connect(self.http).await.unwrap();
-        stream.write_all(format!("GET {path} HTTP/1.1\r\nhost: x\r\n\r\n").as_bytes()).await.unwrap();
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await.unwrap();
-        answer
+        testkit::http::get_async(self.http.port(), path).await.unwrap()
     }
 }
 
@@ -97,14 +95,8 @@ fn refusal(response: &Response) -> (i32, &str) {
     (response.code.0, response.remark.as_deref().unwrap_or_default())
 }
 
-/// Waits for `condition` with a deadline.
-async fn until<F: Future<Output = bool>>(mut condition: impl FnMut() -> F) {
-    let wait = async {
-        while !condition().await {
-            tokio::task::yield_now().await;
-        }
-    };
-    tokio::time::timeout(CALL, wait).await.expect("the condition holds in time");
+async fn until(condition: impl AsyncFnMut() -> bool) {
+    until_within("the condition holds", CALL, condition).await;
 }
 
 fn broker(name: &'static str, id: i64, addr: &'static str) -> RegisterBroker<'static> {

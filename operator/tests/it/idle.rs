@@ -12,7 +12,9 @@ use std::process::{Child, Command};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use tokio::net::{TcpListener, TcpStream};
+use testkit::ports::Slot;
+use testkit::timed::is_timed;
+use tokio::net::TcpListener;
 
 use crate::idle::api_server::Shared;
 
@@ -27,7 +29,7 @@ const WINDOW: Duration = Duration::from_secs(30);
 /// Requests of that time: fewer than one a second.
 const MOST_REQUESTS: u64 = WINDOW.as_secs() - 1;
 
-/// Names another program to measure, such as the one of an image: `GANTRY_OPERATOR=... cargo test -p operator --test idle`.
+/// Names another program to measure, such as the one of an image: `GANTRY_OPERATOR=... make test ONLY='test(/^idle::/)'`.
 const PROGRAM: &str = "GANTRY_OPERATOR";
 
 /// What an operator may take: in seconds, what ninety-nine of a hundred looks take at most, and resident memory in MiB.
@@ -80,7 +82,12 @@ async fn a_hundred_settled_clusters_cost_no_write_few_requests_and_little_memory
     assert!(total <= MOST_REQUESTS, "{total} requests: {asked:?}");
     assert!(looks.count() >= CLUSTERS as u64, "each was looked at: {}", looks.count());
     let limits = limits();
-    assert!(p99 <= limits.p99, "p99 of a look is more than {} s: {:?}", limits.p99, looks.buckets);
+    assert!(
+        p99 <= limits.p99 || !is_timed(),
+        "p99 of a look is more than {} s: {:?}",
+        limits.p99,
+        looks.buckets
+    );
     let memory = if limits.code > 0 { own + limits.code } else { resident };
     assert!(memory <= limits.memory, "{memory} MiB");
     operator.assert_quiet();
@@ -116,8 +123,7 @@ async fn settle(store: &Shared, operator: &Operator) -> Instant {
         if now != writes {
             (writes, since) = (now, Instant::now());
         }
-        if since.elapsed() > QUIET {
-            assert_eq!(unready(store), "0 not ready", "{}", operator.log());
+        if since.elapsed() > QUIET && unready(store) == "0 not ready" {
             return since;
         }
     }
@@ -157,7 +163,7 @@ fn difference(after: &Requests, before: &Requests) -> Requests {
 /// The operator as a process of its own.
 struct Operator {
     process: Child,
-    metrics: String,
+    slot: Slot,
     log: std::path::PathBuf,
 }
 
@@ -171,7 +177,8 @@ impl Operator {
         });
         let (kubeconfig, log) = (folder.join("kubeconfig"), folder.join("log"));
         fs::write(&kubeconfig, config.to_string()).unwrap();
-        let [metrics, health] = [free_address().await, free_address().await];
+        let slot = Slot::take();
+        let [metrics, health] = [9876, 9776].map(|port| format!("127.0.0.1:{}", port + slot.offset));
         let own = || env!("CARGO_BIN_EXE_gantry-operator").into();
         let process = Command::new(std::env::var_os(PROGRAM).unwrap_or_else(own))
             .args([
@@ -188,7 +195,7 @@ impl Operator {
             .stderr(fs::File::create(&log).unwrap())
             .spawn()
             .unwrap();
-        Operator { process, metrics, log }
+        Operator { process, slot, log }
     }
 
     fn log(&self) -> String {
@@ -220,13 +227,7 @@ impl Operator {
     }
 
     async fn looks(&self) -> Looks {
-        use tokio::io::{AsyncReadExt, AsyncWriteExt};
-        let mut stream = TcpStream::connect(&self.metrics).await.unwrap();
-        let request = format!("GET /metrics HTTP/1.1\r\nhost: {}\r\nconnection: close\r\n\r\n", self.metrics);
-        stream.write_all(request.as_bytes()).await.unwrap();
-        let mut text = String::new();
-        stream.read_to_string(&mut text).await.unwrap();
-        Looks::read(&text)
+        Looks::read(&testkit::http::get_async(9876 + self.slot.offset, "/metrics").await.unwrap())
     }
 }
 
@@ -235,10 +236,6 @@ impl Drop for Operator {
         self.process.kill().unwrap();
         self.process.wait().unwrap();
     }
-}
-
-async fn free_address() -> String {
-    TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap().to_string()
 }
 
 /// How many looks took at most how long.

@@ -1,7 +1,6 @@
 //! Every field of the manifest and what a change of it does: nothing but settings that running members take over, a
 //! restart of one role or of all, other objects only, volumes, numbers of pods, or nothing at all.
 
-
 use std::collections::{BTreeMap, BTreeSet};
 
 use manifest::Validated;
@@ -10,10 +9,9 @@ use planner::labels::{ATTRIBUTES_ASKED, INTENT_HASH, NAME_SERVERS_SINCE, PERMISS
 use planner::object::{Kind, Object};
 use serde_json::{Value, json};
 
-use Effect::{Fixed, Later, Live, Nothing, Objects, Pods, Restart, Volumes};
 use crate::model::kubernetes::World;
 use crate::model::operator::settle;
-use crate::model::random::Random;
+use Effect::{Fixed, Later, Live, Nothing, Objects, Pods, Restart, Volumes};
 
 use crate::world::{known_addresses, new_cluster, now};
 

@@ -1,16 +1,15 @@
 //! The objects of each example, as committed YAML. After a change that is meant:
-//! `GOLDEN=write cargo test -p planner --test golden`, then read the difference.
+//! `GOLDEN=write make test ONLY='package(planner) & test(/^golden::/)'`, then read the difference.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use planner::object::{Kind, Object};
 use serde_json::{Value, json};
 
-use crate::world::{find, known_addresses, now};
 use crate::world;
+use crate::world::{find, known_addresses, now};
 
 #[test]
 fn the_objects_of_every_example_are_the_committed_ones() {
@@ -31,7 +30,11 @@ fn the_objects_of_every_example_are_the_committed_ones() {
     }
     let there = fs::read_dir(folder.join("tests/golden")).unwrap().map(|entry| entry.unwrap().path());
     stale.extend(there.filter(|path| !seen.contains(path)).map(|path| path.display().to_string()));
-    assert_eq!(stale, Vec::<String>::new(), "run: GOLDEN=write cargo test -p planner --test golden");
+    assert_eq!(
+        stale,
+        Vec::<String>::new(),
+        "run: GOLDEN=write make test ONLY='package(planner) & test(/^golden::/)'"
+    );
 }
 
 #[test]
@@ -96,17 +99,17 @@ fn alerts_fire_when_somebody_is_needed_and_not_otherwise() {
 fn try_alerts(manifest: &str, cluster: &str, cases: &str) {
     let (folder, scratch) =
         (Path::new(env!("CARGO_MANIFEST_DIR")), Path::new(env!("CARGO_TARGET_TMPDIR")).join("alerts"));
-    if Command::new("promtool").arg("--version").output().is_err() {
-        return println!("the alerts were not tried: there is no promtool");
-    }
     let secured = "\nspec:\n  tls: {}\n  acl: { enabled: true, superUserSecretRef: { name: admin } }\n";
     let objects = objects(&fs::read_to_string(folder.join(manifest)).unwrap().replace("\nspec:\n", secured));
     fs::create_dir_all(&scratch).unwrap();
     let rules = &find(&objects, Kind::PrometheusRule, cluster).json["spec"];
     fs::write(scratch.join("alerts.json"), rules.to_string()).unwrap();
     fs::copy(folder.join(cases), scratch.join("alerts.yaml")).unwrap();
-    let tried =
-        Command::new("promtool").args(["test", "rules"]).arg(scratch.join("alerts.yaml")).output().unwrap();
+    let tried = testkit::tools::tool("promtool")
+        .args(["test", "rules"])
+        .arg(scratch.join("alerts.yaml"))
+        .output()
+        .unwrap();
     assert!(tried.status.success(), "{}", String::from_utf8_lossy(&tried.stderr));
 }
 

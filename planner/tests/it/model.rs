@@ -2,7 +2,7 @@
 //! write, shows it old views, refuses writes, answers late or not at all, kills pods and loses children. First it breaks
 //! things and safety is checked at every write; then it stops and must end up as the manifest says.
 //!
-//! A schedule that fails joins `seeds.txt`. `MODEL_SEEDS=1000 cargo test -p planner --test model` runs more schedules,
+//! A schedule that fails joins `seeds.txt`. `MODEL_SEEDS=1000 make test ONLY='package(planner) & test(/^model::/)'` runs more schedules,
 //! `MODEL_SEED=7` just one, with its log.
 
 mod access;
@@ -38,7 +38,7 @@ fn whatever_goes_wrong_nothing_is_lost_and_all_ends_as_the_manifest_says() {
             let why = schedule(*seed, verbose.is_some()).err();
             failures.extend(why.map(|why| {
                 format!(
-                    "{why}\nseed {seed}: MODEL_SEED={seed} cargo test -p planner --test model -- --nocapture"
+                    "{why}\nseed {seed}: MODEL_SEED={seed} make test ONLY='package(planner) & test(/^model::/)' ARGS=--no-capture"
                 )
             }));
         }
@@ -59,7 +59,7 @@ fn known_seeds() -> impl Iterator<Item = u64> {
 }
 
 fn schedule(seed: u64, verbose: bool) -> Result<(), String> {
-    let mut random = Random(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1);
+    let mut random = Random::new(seed);
     let mut user = User::new(&mut random);
     let mut world = World::new(user.manifest(), verbose);
     for _ in 0..120 {

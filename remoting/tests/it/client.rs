@@ -130,9 +130,7 @@ async fn more_than_the_queue_holds_is_refused_at_once() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nobody_listening_is_told_with_the_address() {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let addr = listener.local_addr().unwrap().to_string();
-    drop(listener);
+    let addr = testkit::ports::reserve().to_string();
     let error = Client::connect(&addr, ClientOptions::default()).await.err().unwrap();
     assert!(error.to_string().contains(&addr), "{error}");
 }

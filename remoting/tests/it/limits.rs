@@ -149,7 +149,6 @@ async fn a_silent_peer_is_closed_after_the_idle_time() {
     let server =
         Server::start(Limits { idle_timeout: Duration::from_millis(100), ..Limits::default() }).await;
     let mut wire = server.connect().await;
-    wire.echo(1).await;
     assert_eq!(wire.answer().await, None);
     assert_eq!(server.stats.expelled.load(SeqCst), 1);
 }

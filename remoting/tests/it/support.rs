@@ -10,6 +10,7 @@ use protocol::frame::{self, CommandHead, Decoded, FrameView};
 use protocol::header::Serialization;
 use protocol::requests::NoFields;
 use remoting::{Limits, Mailbox, Peer, Service, Session, Stats, serve_tls};
+use testkit::wait::asynchronous::{until_within, within};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
@@ -32,22 +33,17 @@ pub const CLOSE: i32 = 7;
 /// Like [`PARK`], from a peer that follows `GO_AWAY`.
 pub const FOLLOW: i32 = 8;
 
-/// How long anything may take before a test gives up.
+/// Shorter than the server's frame and idle timeouts, so that no test passes by waiting for those.
 pub const DEADLINE: Duration = Duration::from_secs(20);
 
 /// Awaits with the deadline.
 pub async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(DEADLINE, future).await.unwrap_or_else(|_| panic!("not in time: {what}"))
+    within(what, DEADLINE, future).await
 }
 
 /// Waits until a condition holds.
 pub async fn until(what: &str, condition: impl Fn() -> bool) {
-    soon(what, async {
-        while !condition() {
-            tokio::task::yield_now().await;
-        }
-    })
-    .await
+    until_within(what, DEADLINE, async || condition()).await;
 }
 
 /// What the sessions of a server let a test see.

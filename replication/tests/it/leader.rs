@@ -8,13 +8,15 @@ use std::time::{Duration, Instant};
 
 use replication::wire::{self, Decoded, HEAD};
 use replication::{Leader, LeaderConfig};
+use testkit::wait::DEADLINE;
+use testkit::wait::asynchronous::until;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use crate::support::{DEADLINE, Site, until};
+use crate::support::Site;
 
 struct Serving {
     site: Site,
@@ -38,7 +40,7 @@ impl Serving {
         let count = self.leader.followers().len();
         let mut stream = TcpStream::connect(self.addr).await.unwrap();
         send_report(&mut stream, report).await;
-        until("the follower to be known", || self.leader.followers().len() > count).await;
+        until("the follower to be known", async || self.leader.followers().len() > count).await;
         stream
     }
 
@@ -89,11 +91,11 @@ async fn as_many_members_as_required_confirm() {
                 followers.push(serving.follower(0).await);
             }
             assert_eq!(serving.site.append([8; 10]), 1000);
-            until("all to be sent", || serving.leader.followers().iter().all(|f| f.sent == 1000)).await;
+            until("all to be sent", async || serving.leader.followers().iter().all(|f| f.sent == 1000)).await;
             for (follower, ack) in followers.iter_mut().zip(acks) {
                 send_report(follower, *ack).await;
             }
-            until("the reports", || {
+            until("the reports", async || {
                 let mut acked: Vec<_> = serving.leader.followers().iter().map(|f| f.acked).collect();
                 let mut wanted = acks.to_vec();
                 acked.sort();
@@ -117,7 +119,7 @@ async fn what_is_confirmed_stays_so_when_followers_leave() {
     send_report(&mut first, 900).await;
     wait_for(&mut replicated, 900).await;
     drop(first);
-    until("it to be gone", || serving.leader.followers().is_empty()).await;
+    until("it to be gone", async || serving.leader.followers().is_empty()).await;
     let mut second = serving.follower(200).await;
     assert_eq!(*replicated.borrow_and_update(), 900);
     send_report(&mut second, 950).await;
@@ -127,10 +129,10 @@ async fn what_is_confirmed_stays_so_when_followers_leave() {
     let _third = serving.follower(400).await;
     // It might be the second one, come again, until that has something it was sent since.
     send_report(&mut second, 1000).await;
-    until("the report", || serving.leader.followers()[0].acked == 1000).await;
+    until("the report", async || serving.leader.followers()[0].acked == 1000).await;
     assert_eq!((*replicated.borrow_and_update(), serving.leader.confirmed_by(2)), (0, 1000));
     assert_eq!(serving.site.append([8]), 1100);
-    until("it to be sent", || serving.leader.followers()[0].sent == 1100).await;
+    until("it to be sent", async || serving.leader.followers()[0].sent == 1100).await;
     send_report(&mut second, 1100).await;
     wait_for(&mut replicated, 400).await;
     assert_eq!([1, 2, 4].map(|members| serving.leader.confirmed_by(members)), [1100, 1100, 0]);
@@ -150,12 +152,12 @@ async fn it_is_known_since_when_followers_are_missing() {
     assert_eq!(serving.leader.missing_since(), None);
     let before = Instant::now();
     drop(second);
-    until("one to be missing", || serving.leader.missing_since().is_some()).await;
+    until("one to be missing", async || serving.leader.missing_since().is_some()).await;
     assert!(serving.leader.missing_since().unwrap() >= before);
     serving.leader.set_required_acks(2);
     assert_eq!(serving.leader.missing_since(), None);
     drop(first);
-    until("one to be missing", || serving.leader.missing_since().is_some()).await;
+    until("one to be missing", async || serving.leader.missing_since().is_some()).await;
     serving.leader.set_required_acks(1);
     assert_eq!(serving.leader.missing_since(), None);
 }
@@ -199,7 +201,7 @@ async fn more_followers_than_allowed_are_refused_and_one_that_leaves_makes_room(
     let mut third = TcpStream::connect(serving.addr).await.unwrap();
     assert!(matches!(third.read(&mut [0; 1]).await, Ok(0) | Err(_)), "closed without a byte");
     drop(first);
-    until("one to be gone", || serving.leader.followers().len() == 1).await;
+    until("one to be gone", async || serving.leader.followers().len() == 1).await;
     serving.follower(0).await;
 }
 
@@ -258,7 +260,7 @@ async fn only_what_is_odd_about_followers_is_warned_of() {
     ended(u64::MAX).await;
     drop(TcpStream::connect(serving.addr).await.unwrap());
     drop(serving.follower(100).await);
-    until("it to be gone", || serving.leader.followers().is_empty()).await;
+    until("it to be gone", async || serving.leader.followers().is_empty()).await;
     serving.stop.send_replace(true);
     timeout(DEADLINE, serving.task).await.unwrap().unwrap();
     let text = lines.text();

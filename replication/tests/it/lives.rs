@@ -17,12 +17,15 @@ use store::disk::Disk;
 use store::disk::memory::MemoryDisk;
 use store::retention::RetentionPolicy;
 use store::{Store, StoreConfig};
+use testkit::random::Random;
+use testkit::wait::DEADLINE;
+use testkit::wait::asynchronous::until;
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use crate::support::{Chance, DEADLINE, StoreLog, append, until};
+use crate::support::{StoreLog, append};
 
 const SEEDS: u64 = 12;
 const STEPS: usize = 150;
@@ -31,10 +34,10 @@ const SEGMENT: u64 = 16 << 10;
 const RESERVED_MS: i64 = 1 << 50;
 const EXPIRED: i64 = 1 << 51;
 
-fn open(disk: &MemoryDisk, chance: &mut Chance) -> Arc<Store> {
+fn open(disk: &MemoryDisk, random: &mut Random) -> Arc<Store> {
     let config = StoreConfig {
         segment_bytes: SEGMENT,
-        cache_bytes: (chance.below(2) << 20) as usize,
+        cache_bytes: (random.below(2) << 20) as usize,
         flush_interval: Duration::from_millis(5),
         retention: RetentionPolicy {
             reserved_ms: RESERVED_MS,
@@ -62,10 +65,10 @@ struct Follower {
 }
 
 impl Follower {
-    fn new(chance: &mut Chance) -> Follower {
+    fn new(random: &mut Random) -> Follower {
         let disk = MemoryDisk::new(1 << 30);
-        let store = Some(open(&disk, chance));
-        let flushed_acks = chance.below(2) == 0;
+        let store = Some(open(&disk, random));
+        let flushed_acks = random.below(2) == 0;
         Follower { disk, store, connection: None, lingering: None, flushed_acks, had: 0, durable: 0 }
     }
 
@@ -117,7 +120,7 @@ impl Follower {
             let mut stream = TcpStream::connect(addr).await.unwrap();
             stream.write_all(&encode_report(end)).await.unwrap();
             let own = stream.local_addr().unwrap();
-            until("the leader to know", || leader.followers().iter().any(|f| f.addr == own)).await;
+            until("the leader to know", async || leader.followers().iter().any(|f| f.addr == own)).await;
             self.lingering = Some(stream);
         }
     }
@@ -132,19 +135,19 @@ impl Follower {
     }
 
     /// Ends it in some way and begins again.
-    async fn restart(&mut self, chance: &mut Chance) {
+    async fn restart(&mut self, random: &mut Random) {
         self.disconnect().await;
-        let way = chance.below(3);
+        let way = random.below(3);
         if way == 0 {
             self.store().close();
         }
         self.store = None;
         let lock = Path::new("/s/lock");
-        until("its threads to let go of the store", || self.disk.lock(lock).is_ok()).await;
+        until("its threads to let go of the store", async || self.disk.lock(lock).is_ok()).await;
         if way == 1 {
-            self.disk.lose_power(chance.below(1 << 30));
+            self.disk.lose_power(random.below(1 << 30));
         }
-        self.store = Some(open(&self.disk, chance));
+        self.store = Some(open(&self.disk, random));
         assert!(self.store().written() >= self.durable, "{} of {}", self.store().written(), self.durable);
     }
 }
@@ -169,12 +172,12 @@ fn log_from(store: &Store, begin: u64) -> Vec<u8> {
 }
 
 async fn live(seed: u64) {
-    let mut chance = Chance::new(seed);
-    let required = 2 + chance.below(2) as usize;
-    let master = open(&MemoryDisk::new(1 << 30), &mut chance);
+    let mut random = Random::new(seed);
+    let required = 2 + random.below(2) as usize;
+    let master = open(&MemoryDisk::new(1 << 30), &mut random);
     let config = LeaderConfig {
         required_acks: required,
-        max_transfer_bytes: 4096 << chance.below(5),
+        max_transfer_bytes: 4096 << random.below(5),
         ..LeaderConfig::default()
     };
     let leader = Leader::new(master.clone(), config);
@@ -182,24 +185,24 @@ async fn live(seed: u64) {
     let addr = listener.local_addr().unwrap();
     let stop = watch::Sender::new(false);
     let serving = tokio::spawn(leader.clone().serve(listener.into(), stop.subscribe()));
-    let mut followers = [Follower::new(&mut chance), Follower::new(&mut chance)];
+    let mut followers = [Follower::new(&mut random), Follower::new(&mut random)];
     for _ in 0..STEPS {
-        for _ in 0..chance.below(20) {
-            append(&master, chance.below(2000) as usize);
+        for _ in 0..random.below(20) {
+            append(&master, random.below(2000) as usize);
         }
-        let follower = &mut followers[chance.below(2) as usize];
-        match chance.below(20) {
+        let follower = &mut followers[random.below(2) as usize];
+        match random.below(20) {
             0..3 => follower.disconnect().await,
-            3..5 => follower.restart(&mut chance).await,
+            3..5 => follower.restart(&mut random).await,
             7 => follower.linger(addr, &leader, &master).await,
             5 => follower.store().look_after_space(EXPIRED),
             6 => master.look_after_space(EXPIRED),
             _ if !follower.is_connected() => follower.connect(addr, &master).await,
             _ => {
                 let (own, end) = (follower.store().written(), master.written());
-                let some = own + chance.below(end.saturating_sub(own) + 1);
+                let some = own + random.below(end.saturating_sub(own) + 1);
                 let came = || !follower.is_connected() || follower.store().written() >= some;
-                until("some of the log", came).await;
+                until("some of the log", async || came()).await;
             }
         }
         check(&leader, required, &mut followers, &master);
@@ -210,11 +213,11 @@ async fn live(seed: u64) {
     }
     for follower in &followers {
         let own = follower.connection.as_ref().map(|(addr, _)| *addr);
-        until("both to be there", || leader.followers().iter().any(|f| Some(f.addr) == own)).await;
+        until("both to be there", async || leader.followers().iter().any(|f| Some(f.addr) == own)).await;
     }
     let end = append(&master, 1);
     for follower in &followers {
-        until("the whole log", || follower.store().written() == end).await;
+        until("the whole log", async || follower.store().written() == end).await;
         let begin = master.begin().max(follower.store().begin());
         assert!(log_from(follower.store(), begin) == log_from(&master, begin), "the logs differ");
     }

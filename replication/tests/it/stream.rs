@@ -8,12 +8,15 @@ use std::time::{Duration, Instant};
 use replication::{FollowError, FollowerConfig, Following, Leader, LeaderConfig, follow};
 use store::disk::faulty::Fault;
 use store::{AppendLogError, StoreConfig};
+use testkit::random::Random;
+use testkit::wait::DEADLINE;
+use testkit::wait::asynchronous::until;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use crate::support::{Chance, DEADLINE, Site, StoreLog, append, until};
+use crate::support::{Site, StoreLog, append};
 
 const SEGMENT: u64 = 64 << 10;
 
@@ -68,12 +71,13 @@ impl Followed {
 }
 
 async fn until_equal(follower: &Site, leader: &Site) {
-    until("the follower to have everything", || follower.store.written() == leader.store.written()).await;
+    until("the follower to have everything", async || follower.store.written() == leader.store.written())
+        .await;
     assert!(follower.files() == leader.files(), "the logs differ");
     for id in 0..3 {
         let bounds = |site: &Site| site.store.queue("T", id).map(|queue| queue.bounds());
         // Entries follow the end of the log.
-        until("the same queues", || bounds(follower) == bounds(leader)).await;
+        until("the same queues", async || bounds(follower) == bounds(leader)).await;
     }
 }
 
@@ -90,11 +94,11 @@ async fn an_empty_follower_gets_everything_and_then_what_comes() {
         until_equal(&site, &leading.site).await;
     }
     let status = || leading.leader.followers().remove(0);
-    until("the last report", || status().lag_bytes == 0).await;
+    until("the last report", async || status().lag_bytes == 0).await;
     assert!(status().in_sync);
     followed.stop.send_replace(true);
     assert!(matches!(followed.end().await, FollowError::Stopped));
-    until("the follower to be gone", || leading.leader.followers().is_empty()).await;
+    until("the follower to be gone", async || leading.leader.followers().is_empty()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -142,17 +146,17 @@ async fn what_must_be_read_from_the_disk_is_waited_for() {
 async fn however_the_connection_is_cut_the_logs_become_the_same() {
     let mut cuts = 0;
     for seed in 0..20 {
-        let mut chance = Chance::new(seed);
-        let max_transfer_bytes = 4096 << chance.below(7);
+        let mut random = Random::new(seed);
+        let max_transfer_bytes = 4096 << random.below(7);
         let config = LeaderConfig { max_transfer_bytes, ..LeaderConfig::default() };
         let leading = Leading::start(Site::new(SEGMENT), config).await;
         let (store, done) = (leading.site.store.clone(), Arc::new(AtomicBool::new(false)));
         let finished = done.clone();
         let sizes = std::thread::spawn(move || {
-            let mut chance = Chance::new(seed + 1000);
+            let mut random = Random::new(seed + 1000);
             for _ in 0..1000 {
-                append(&store, chance.below(20) as usize * chance.below(400) as usize);
-                if chance.below(10) == 0 {
+                append(&store, random.below(20) as usize * random.below(400) as usize);
+                if random.below(10) == 0 {
                     std::thread::yield_now();
                 }
             }
@@ -161,10 +165,10 @@ async fn however_the_connection_is_cut_the_logs_become_the_same() {
         let site = Site::new(SEGMENT);
         while !done.load(Ordering::Acquire) || site.store.written() < leading.site.store.written() {
             // Mostly short lives, some long enough to come on.
-            let bits = 6 + chance.below(13);
-            let relay = cut_after(leading.addr, chance.below(1 << bits), chance.below(1 << 13)).await;
+            let bits = 6 + random.below(13);
+            let relay = cut_after(leading.addr, random.below(1 << bits), random.below(1 << 13)).await;
             let followed = follow_at(&site, relay, false).await;
-            until("a cut, or the end", || {
+            until("a cut, or the end", async || {
                 let written = leading.site.store.written();
                 let all = done.load(Ordering::Acquire) && site.store.written() == written;
                 all || followed.ended.is_finished()
@@ -269,9 +273,9 @@ async fn two_followers_and_their_leader_become_the_same_under_load() {
         .map(|seed| {
             let (store, count) = (leading.site.store.clone(), count.clone());
             std::thread::spawn(move || {
-                let mut chance = Chance::new(seed);
+                let mut random = Random::new(seed);
                 for _ in 0..1000 {
-                    append(&store, chance.below(3000) as usize);
+                    append(&store, random.below(3000) as usize);
                     count.fetch_add(1, Ordering::Relaxed);
                 }
             })

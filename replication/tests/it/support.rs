@@ -1,10 +1,9 @@
-//! What the tests share: stores in memory, a log that follows, waiting for conditions.
+//! What the tests share: stores in memory and a log that follows.
 
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
 
 use protocol::message::NewRecord;
 use replication::FollowedLog;
@@ -13,9 +12,6 @@ use store::disk::memory::MemoryDisk;
 use store::disk::{Create, Disk};
 use store::{AppendLogError, Batch, Store, StoreConfig};
 use tokio::sync::watch;
-
-/// How long a condition may take; much longer than it ever does.
-pub const DEADLINE: Duration = Duration::from_secs(60);
 
 /// A store in memory and its disk. Its threads do not run: nothing is flushed unless a test does it.
 pub struct Site {
@@ -115,30 +111,5 @@ impl FollowedLog for StoreLog {
 
     fn request_flush(&self, end: u64) {
         self.store.request_flush(end);
-    }
-}
-
-/// Lets others run until a condition holds.
-pub async fn until(what: &str, holds: impl Fn() -> bool) {
-    let begun = Instant::now();
-    while !holds() {
-        assert!(begun.elapsed() < DEADLINE, "{what}: not within {DEADLINE:?}");
-        tokio::task::yield_now().await;
-    }
-}
-
-/// A seeded source of chance; the same seed gives the same numbers.
-pub struct Chance(u64);
-
-impl Chance {
-    pub fn new(seed: u64) -> Chance {
-        Chance(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1)
-    }
-
-    pub fn below(&mut self, n: u64) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        (self.0.wrapping_mul(0x2545_F491_4F6C_DD1D) >> 33) % n
     }
 }

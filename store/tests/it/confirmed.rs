@@ -5,8 +5,9 @@ use std::sync::atomic::Ordering;
 
 use store::disk::memory::MemoryDisk;
 use store::{Store, StoreConfig};
+use testkit::random::Random;
 
-use crate::harness::{Chance, TAGS_CODE, append, fill, follow, numbered};
+use crate::harness::{TAGS_CODE, append, fill, follow, numbered};
 
 const SEGMENT: u64 = 8192;
 
@@ -84,7 +85,7 @@ fn a_follower_shows_what_it_has_of_what_is_confirmed() {
     let ends = in_turn(&master, 40);
     confirm(&follower, 0);
     assert_eq!((confirm(&follower, ends[39]), follower.confirmed()), (vec![], 0));
-    follow(&master, &follower, &mut Chance::new(1)).unwrap();
+    follow(&master, &follower, &mut Random::new(1)).unwrap();
     assert_eq!(bounds(&follower, 0), (0, 0));
     assert_eq!(confirm(&follower, ends[9]).len(), 10);
     assert_eq!(bounds(&follower, 0), (0, 5));

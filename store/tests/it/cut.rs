@@ -11,9 +11,10 @@ use store::disk::real::RealDisk;
 use store::disk::{Create, Disk, read_all};
 use store::retention::RetentionPolicy;
 use store::{Batch, CutError, ReadError, Store, StoreConfig};
+use testkit::random::Random;
 
-use crate::harness::{Chance, append, assert_same, copy_of, fill, numbered, numbers, push};
 use crate::harness;
+use crate::harness::{append, assert_same, copy_of, fill, numbered, numbers, push};
 
 const SEGMENT: u64 = 8192;
 /// Messages of [`full`].
@@ -306,15 +307,15 @@ fn who_reads_while_the_log_is_cut_gets_whole_records_or_hears_that_they_are_gone
                 }
             });
         }
-        let mut chance = Chance::new(3);
+        let mut random = Random::new(3);
         let mut ends = vec![0];
         for _ in 0..100 {
-            for _ in 0..chance.below(120) {
+            for _ in 0..random.below(120) {
                 let stored = append(&store, "T", 0, &numbered(ends.len() as u64, 1000), 1).unwrap();
                 assert_eq!(stored.queue_offset, ends.len() as u64 - 1);
                 ends.push(stored.physical + stored.size as u64);
             }
-            let kept = ends.len() - (chance.below(ends.len().min(100) as u64) as usize);
+            let kept = ends.len() - (random.below(ends.len().min(100) as u64) as usize);
             ends.truncate(kept);
             store.cut(ends[kept - 1]).unwrap();
         }
@@ -366,7 +367,7 @@ fn an_undone_deletion_brings_back_messages_that_arrived_after_it_was_announced()
     full(&master, ALL);
     let (_, store) = empty();
     store.drop_topic_at("T", master.written() + 1).unwrap();
-    harness::follow(&master, &store, &mut Chance::new(1)).unwrap();
+    harness::follow(&master, &store, &mut Random::new(1)).unwrap();
     store.look_after_space(0);
     assert_eq!(all_numbers(&store), [0; 0]);
     store.cut(master.written()).unwrap();

@@ -11,9 +11,10 @@ use store::disk::memory::MemoryDisk;
 use store::disk::{Disk, read_all};
 use store::retention::RetentionPolicy;
 use store::{AppendError, AppendLogError, LogRead, Queue, ReadError, Store, StoreConfig};
+use testkit::random::Random;
 
-use crate::harness::{Chance, TAGS_CODE, append, assert_same, content, copy_of, fill, follow, numbered, numbers};
 use crate::harness;
+use crate::harness::{TAGS_CODE, append, assert_same, content, copy_of, fill, follow, numbered, numbers};
 
 const SEGMENT: u64 = 8192;
 
@@ -64,12 +65,12 @@ fn log(disk: &MemoryDisk, base: u64) -> Vec<u8> {
 fn a_follower_has_its_masters_bytes_queues_and_keys_and_is_told_of_every_message() {
     let (master_disk, master) = empty();
     let (disk, follower) = empty();
-    let mut chance = Chance::new(1);
+    let mut random = Random::new(1);
     for n in 0..300 {
-        let len = if chance.percent(10) { 3000 } else { chance.below(500) };
+        let len = if random.percent(10) { 3000 } else { random.below(500) };
         append(&master, ["A", "B"][n as usize % 2], n as u32 % 3, &numbered(n, len as usize), 5000).unwrap();
     }
-    let told = follow(&master, &follower, &mut chance).unwrap();
+    let told = follow(&master, &follower, &mut random).unwrap();
     assert_eq!(told.len(), 300);
     assert_eq!(told[1], ("B".to_owned(), 1, TAGS_CODE));
     assert!(master.written() > 5 * SEGMENT);
@@ -106,7 +107,7 @@ fn a_follower_may_become_the_master_and_goes_on_where_the_queues_are() {
     let (disk, follower) = empty();
     // Made by a reader that waits, before there was a message.
     let early = follower.queue_or_create("T", 0).unwrap();
-    follow(&master, &follower, &mut Chance::new(2)).unwrap();
+    follow(&master, &follower, &mut Random::new(2)).unwrap();
     assert_eq!(early.next(), 50);
     assert_eq!(append(&follower, "T", 0, &numbered(50, 10), 1).unwrap().queue_offset, 50);
     assert_eq!(append(&follower, "U", 2, &numbered(1, 10), 1).unwrap().queue_offset, 1);
@@ -121,7 +122,7 @@ fn a_log_that_starts_late_has_queues_that_begin_late() {
     let (disk, follower) = empty();
     follower.start_over(2 * SEGMENT).unwrap();
     assert!(follower.is_empty_log());
-    follow(&master, &follower, &mut Chance::new(3)).unwrap();
+    follow(&master, &follower, &mut Random::new(3)).unwrap();
     assert_same((&master, &master_disk), (&follower, &disk));
     let (min, next) = follower.queue("T", 0).unwrap().bounds();
     assert!(min > 0 && next == 100, "{min} {next}");
@@ -210,7 +211,7 @@ fn segments_of_another_size_are_named_with_the_remedy() {
     };
     for size in [SEGMENT / 2, SEGMENT * 2] {
         let (_, follower) = empty();
-        let Err(e) = follow(&other(size), &follower, &mut Chance::new(4)) else { panic!("{size} was taken") };
+        let Err(e) = follow(&other(size), &follower, &mut Random::new(4)) else { panic!("{size} was taken") };
         assert!(matches!(e, AppendLogError::SegmentSize { at, ours: SEGMENT } if at < SEGMENT), "{e}");
         assert!(e.to_string().contains("mappedFileSizeCommitLog=8192"), "{e}");
         let (written, there) = (follower.written(), numbers(&follower, "T", 0));
@@ -321,7 +322,7 @@ fn a_deletion_that_comes_very_late_makes_sealed_indexes_anew() {
     let end = master.written();
     fill(&master, 100..190);
     let (disk, follower) = empty();
-    follow(&master, &follower, &mut Chance::new(5)).unwrap();
+    follow(&master, &follower, &mut Random::new(5)).unwrap();
     follower.look_after_space(0);
     let old = follower.queue("T", 0).unwrap();
     follower.drop_topic_at("T", end).unwrap();
@@ -347,7 +348,7 @@ fn a_deletion_lets_no_idle_queue_forget_what_comes_next() {
     append(&master, "idle", 0, &numbered(0, 10), 1).unwrap();
     fill(&master, 0..60);
     let (disk, follower) = empty();
-    follow(&master, &follower, &mut Chance::new(8)).unwrap();
+    follow(&master, &follower, &mut Random::new(8)).unwrap();
     follower.look_after_space(i64::MAX / 2);
     assert!(follower.begin() > SEGMENT && content(&follower, "idle", 0).is_empty());
     follower.close();
@@ -357,7 +358,7 @@ fn a_deletion_lets_no_idle_queue_forget_what_comes_next() {
     master.delete_topic("T").unwrap();
     let end = master.written();
     append(&master, "U", 0, &numbered(1, 10), 1).unwrap();
-    follow(&master, &follower, &mut Chance::new(8)).unwrap();
+    follow(&master, &follower, &mut Random::new(8)).unwrap();
     assert!(follower.drop_topic_at("T", end).unwrap());
     // Killed.
     drop(follower);
@@ -427,10 +428,10 @@ fn a_failed_append_of_a_follower_leaves_no_trace_and_is_made_up_for() {
         let memory = MemoryDisk::new(1 << 26);
         let disk = FaultyDisk::new(Arc::new(memory.clone()));
         let follower = open(&disk);
-        let mut chance = Chance::new(6);
+        let mut random = Random::new(6);
         for part in 0..20 {
             disk.begin(fault);
-            let _ = follow(&master, &follower, &mut chance).unwrap_err();
+            let _ = follow(&master, &follower, &mut random).unwrap_err();
             disk.end(fault);
             // A little further, so that the next failure is elsewhere: records, blanks, new segments.
             let mut bytes = Vec::new();
@@ -447,7 +448,7 @@ fn a_failed_append_of_a_follower_leaves_no_trace_and_is_made_up_for() {
                 );
             }
         }
-        follow(&master, &follower, &mut chance).unwrap();
+        follow(&master, &follower, &mut random).unwrap();
         assert_same((&master, &master_disk), (&follower, &memory));
     }
 }
@@ -475,14 +476,14 @@ fn a_follower_on_a_full_disk_or_closed_takes_nothing() {
     let (disk, follower) = empty();
     disk.set_capacity(SEGMENT);
     follower.look_after_space(0);
-    let refused = follow(&master, &follower, &mut Chance::new(7)).unwrap_err();
+    let refused = follow(&master, &follower, &mut Random::new(7)).unwrap_err();
     assert!(matches!(refused, AppendLogError::Append(AppendError::Full(_))), "{refused}");
     disk.set_capacity(1 << 26);
     follower.look_after_space(0);
-    follow(&master, &follower, &mut Chance::new(7)).unwrap();
+    follow(&master, &follower, &mut Random::new(7)).unwrap();
     fill(&master, 30..31);
     follower.close();
-    let refused = follow(&master, &follower, &mut Chance::new(7)).unwrap_err();
+    let refused = follow(&master, &follower, &mut Random::new(7)).unwrap_err();
     assert!(matches!(refused, AppendLogError::Append(AppendError::Stopped(_))), "{refused}");
 }
 

@@ -1,4 +1,4 @@
-//! What the store's tests share: records, a seeded source of chance, reading a queue back.
+//! What the store's tests share: records, and reading a queue back.
 
 pub mod meanwhile;
 
@@ -10,34 +10,11 @@ use store::disk::memory::MemoryDisk;
 use store::disk::{Create, Disk, read_all};
 use store::index::keys;
 use store::{AppendError, AppendLogError, Batch, Entry, ReadError, Store, Stored, whole_records};
+use testkit::random::Random;
 
 /// How many lives a model runs: `STORE_SEEDS`, or the usual number.
 pub fn seeds(usual: u64) -> u64 {
-    std::env::var("STORE_SEEDS").map_or(usual, |seeds| seeds.parse().unwrap())
-}
-
-/// A seeded source of chance; the same seed gives the same numbers.
-pub struct Chance(u64);
-
-impl Chance {
-    pub fn new(seed: u64) -> Chance {
-        Chance(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1)
-    }
-
-    pub fn next(&mut self) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        self.0.wrapping_mul(0x2545_F491_4F6C_DD1D)
-    }
-
-    pub fn below(&mut self, n: u64) -> u64 {
-        (self.next() >> 33) % n
-    }
-
-    pub fn percent(&mut self, p: u64) -> bool {
-        self.below(100) < p
-    }
+    testkit::setting::setting("STORE_SEEDS", usual)
 }
 
 /// The tag of all records, and its hash.
@@ -118,15 +95,15 @@ pub fn number(body: &[u8]) -> u64 {
 pub fn follow(
     master: &Store,
     follower: &Store,
-    chance: &mut Chance,
+    random: &mut Random,
 ) -> Result<Vec<(String, u32, i64)>, AppendLogError> {
     let mut told = Vec::new();
     let mut buffer = Vec::new();
     let mut asked = follower.written();
     while follower.written() < master.written() {
-        let most = if chance.percent(50) { 300 } else { 20_000 };
-        let max = 1 + chance.below(most) as usize;
-        let wait = chance.percent(50);
+        let most = if random.percent(50) { 300 } else { 20_000 };
+        let max = 1 + random.below(most) as usize;
+        let wait = random.percent(50);
         match master.read_log(asked, max, wait, &mut buffer) {
             Ok(read) => {
                 assert!((1..=max).contains(&read.bytes));

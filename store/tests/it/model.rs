@@ -1,6 +1,6 @@
 //! Random lives of a store beside a model of what it promised: appends, flushes, seals, retention, deletions, cuts, faults,
 //! clean ends, kills at any change of the disk, power losses. A failure prints its seed; replay it with
-//! `STORE_SEED=<seed> cargo test -p store --test model`.
+//! `STORE_SEED=<seed> make test ONLY='package(store) & test(/^model::/)'`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,9 +9,10 @@ use store::disk::faulty::{Fault, FaultyDisk};
 use store::disk::memory::MemoryDisk;
 use store::retention::RetentionPolicy;
 use store::{Batch, Store, StoreConfig};
+use testkit::random::Random;
 
-use crate::harness::{Chance, content, number, numbered, push};
 use crate::harness;
+use crate::harness::{content, number, numbered, push};
 
 const SEEDS: u64 = 300;
 const STEPS: usize = 70;
@@ -83,7 +84,7 @@ struct Deletion {
 }
 
 struct Life {
-    chance: Chance,
+    random: Random,
     memory: MemoryDisk,
     disk: FaultyDisk,
     store: Option<Arc<Store>>,
@@ -105,7 +106,7 @@ impl Life {
         let memory = MemoryDisk::new(1 << 30);
         let disk = FaultyDisk::new(Arc::new(memory.clone()));
         let mut life = Life {
-            chance: Chance::new(seed),
+            random: Random::new(seed),
             memory,
             disk,
             store: None,
@@ -131,12 +132,12 @@ impl Life {
     }
 
     fn step(&mut self) {
-        self.now += self.chance.below(100) as i64;
+        self.now += self.random.below(100) as i64;
         let stopped = self.store().stopped().borrow().is_some();
         if stopped {
             return self.end_and_open();
         }
-        match self.chance.below(100) {
+        match self.random.below(100) {
             0..45 => self.append(),
             45..50 => self.cut(),
             50..60 => {
@@ -145,7 +146,7 @@ impl Life {
                 self.did(format!("flush to {}", self.store().flushed_offset()));
             }
             60..70 => {
-                self.now += self.chance.below(3) as i64 * 500;
+                self.now += self.random.below(3) as i64 * 500;
                 self.store().look_after_space(self.now);
                 self.did(format!("look after space, begin {}", self.store().begin()));
             }
@@ -158,12 +159,12 @@ impl Life {
                     Fault::FailedRename,
                     Fault::FailedRemove,
                 ];
-                let fault = all[self.chance.below(all.len() as u64) as usize];
+                let fault = all[self.random.below(all.len() as u64) as usize];
                 self.disk.begin(fault);
                 self.did(format!("{fault:?} begins"));
             }
             79..83 => {
-                let changes = self.chance.below(30);
+                let changes = self.random.below(30);
                 self.disk.die_after(changes);
                 self.did(format!("dies after {changes} changes"));
             }
@@ -180,10 +181,10 @@ impl Life {
         let store = self.store();
         let mut batch = Batch::default();
         let mut what = Vec::new();
-        for _ in 0..1 + self.chance.below(8) {
-            let topic = TOPICS[if self.chance.percent(3) { 2 } else { self.chance.below(2) as usize }];
-            let queue = self.chance.below(2) as u32;
-            let len = if self.chance.percent(10) { 1500 } else { self.chance.below(400) };
+        for _ in 0..1 + self.random.below(8) {
+            let topic = TOPICS[if self.random.percent(3) { 2 } else { self.random.below(2) as usize }];
+            let queue = self.random.below(2) as u32;
+            let len = if self.random.percent(10) { 1500 } else { self.random.below(400) };
             self.numbers += 1;
             let body = numbered(self.numbers, len as usize);
             push(&store, &mut batch, topic, queue, &self.numbers.to_string(), &body);
@@ -212,7 +213,7 @@ impl Life {
     }
 
     fn delete(&mut self) {
-        let topic = TOPICS[self.chance.below(3) as usize];
+        let topic = TOPICS[self.random.below(3) as usize];
         let end = self.store().written();
         let outcome = self.store().delete_topic(topic);
         self.did(format!("delete {topic} at {end}: {outcome:?}"));
@@ -245,10 +246,10 @@ impl Life {
         let ends = self.queues.values().flat_map(|model| model.records.values().map(|r| r.end));
         let mut ends: Vec<u64> = ends.chain([store.begin()]).filter(|end| *end >= store.begin()).collect();
         ends.sort_unstable();
-        let near = if self.chance.percent(70) { 12 } else { ends.len() as u64 };
-        let to = ends[ends.len() - 1 - self.chance.below(near.min(ends.len() as u64)) as usize];
-        if self.chance.percent(50) {
-            let changes = self.chance.below(20);
+        let near = if self.random.percent(70) { 12 } else { ends.len() as u64 };
+        let to = ends[ends.len() - 1 - self.random.below(near.min(ends.len() as u64)) as usize];
+        if self.random.percent(50) {
+            let changes = self.random.below(20);
             self.disk.die_after(changes);
             self.did(format!("dies after {changes} changes"));
         }
@@ -323,7 +324,7 @@ impl Life {
     /// Ends the store in one of three ways and opens it again.
     fn end_and_open(&mut self) {
         let store = self.store.take().unwrap();
-        let way = self.chance.below(3);
+        let way = self.random.below(3);
         if way == 0 {
             store.close();
         }
@@ -339,7 +340,7 @@ impl Life {
     }
 
     fn lose_power(&mut self) -> Since {
-        let seed = self.chance.next();
+        let seed = self.random.bits();
         self.memory.lose_power(seed);
         Since::PowerLoss
     }
@@ -347,16 +348,16 @@ impl Life {
     /// Opens the store, now and then with a crash on the way, and compares it with the model.
     fn open(&mut self, mut since: Since) {
         loop {
-            let dying = self.chance.percent(25);
+            let dying = self.random.percent(25);
             if dying {
-                let changes = self.chance.below(40);
+                let changes = self.random.below(40);
                 self.disk.die_after(changes);
                 self.did(format!("opening dies after {changes} changes"));
             }
             let config = StoreConfig {
-                segment_bytes: 8192 + 4096 * self.chance.below(3),
-                max_record_bytes: 1024 << self.chance.below(3),
-                cache_bytes: (self.chance.below(3) << 20) as usize,
+                segment_bytes: 8192 + 4096 * self.random.below(3),
+                max_record_bytes: 1024 << self.random.below(3),
+                cache_bytes: (self.random.below(3) << 20) as usize,
                 prewrite_bytes: 1500 * ((self.numbers + 1) % 5),
                 retention: RetentionPolicy {
                     reserved_ms: 2000,
@@ -377,7 +378,7 @@ impl Life {
                 Err(e) => assert!(dying, "open: {e}"),
             }
             self.disk.heal();
-            if self.chance.percent(40) {
+            if self.random.percent(40) {
                 self.did("and power is lost".to_owned());
                 since = self.lose_power();
             }
@@ -409,7 +410,7 @@ impl Life {
             if there.is_empty() {
                 continue;
             }
-            let (offset, wanted) = there[self.chance.below(there.len() as u64) as usize];
+            let (offset, wanted) = there[self.random.below(there.len() as u64) as usize];
             let found = store.find_by_key(topic, &wanted.number.to_string(), 0..=i64::MAX, 8).unwrap();
             assert!(!found.is_empty(), "{topic}/{queue} at {offset} is found by its key {}", wanted.number);
             let first = there.iter().find(|(_, r)| r.time >= wanted.time).map(|(o, _)| **o).unwrap();

@@ -8,8 +8,8 @@ use store::disk::memory::MemoryDisk;
 use store::disk::{Create, Disk, read_all, real};
 use store::{Epoch, EpochError, Epochs, Starts, Store, StoreConfig};
 
-use crate::harness::{append, fill, numbered};
 use crate::harness;
+use crate::harness::{append, fill, numbered};
 
 fn open(disk: &(impl Disk + Clone + 'static)) -> Arc<Store> {
     let config = StoreConfig { segment_bytes: 8192, max_record_bytes: 4096, ..StoreConfig::new("/s") };

@@ -1,6 +1,6 @@
 //! Random lives of a master and its follower: appends, pieces of the log cut anywhere, deletions that arrive late, ends of
 //! the log that the follower gives up, retention on either side, faults, clean ends, kills and power losses. Whenever both come to rest they hold the
-//! same. A failure prints its seed; replay it with `STORE_SEED=<seed> cargo test -p store --test pair`.
+//! same. A failure prints its seed; replay it with `STORE_SEED=<seed> make test ONLY='package(store) & test(/^pair::/)'`.
 
 use std::sync::Arc;
 
@@ -9,9 +9,10 @@ use store::disk::faulty::{Fault, FaultyDisk};
 use store::disk::memory::MemoryDisk;
 use store::retention::RetentionPolicy;
 use store::{Batch, Store, StoreConfig, whole_records};
+use testkit::random::Random;
 
-use crate::harness::{Chance, append, assert_same, content, follow, numbered, push};
 use crate::harness;
+use crate::harness::{append, assert_same, content, follow, numbered, push};
 
 const SEEDS: u64 = 200;
 const STEPS: usize = 80;
@@ -42,7 +43,7 @@ fn live(seed: u64) {
 }
 
 struct Life {
-    chance: Chance,
+    random: Random,
     master_disk: MemoryDisk,
     master: Option<Arc<Store>>,
     memory: MemoryDisk,
@@ -62,7 +63,7 @@ impl Life {
     fn begin(seed: u64) -> Life {
         let memory = MemoryDisk::new(1 << 30);
         let mut life = Life {
-            chance: Chance::new(seed),
+            random: Random::new(seed),
             master_disk: MemoryDisk::new(1 << 30),
             master: None,
             disk: FaultyDisk::new(Arc::new(memory.clone())),
@@ -88,8 +89,8 @@ impl Life {
         StoreConfig {
             segment_bytes: SEGMENT,
             max_record_bytes: 4096,
-            cache_bytes: (self.chance.below(3) << 20) as usize,
-            prewrite_bytes: 1500 * self.chance.below(5),
+            cache_bytes: (self.random.below(3) << 20) as usize,
+            prewrite_bytes: 1500 * self.random.below(5),
             retention: RetentionPolicy {
                 reserved_ms: 2000,
                 delete_hours: (0..24).collect(),
@@ -112,12 +113,12 @@ impl Life {
     }
 
     fn step(&mut self) {
-        self.now += self.chance.below(100) as i64;
+        self.now += self.random.below(100) as i64;
         let stopped = self.follower().stopped().borrow().is_some();
         if stopped {
             return self.reopen_follower();
         }
-        match self.chance.below(100) {
+        match self.random.below(100) {
             0..35 => self.append(),
             35..62 => self.transfer(),
             62..65 => self.cut(),
@@ -141,12 +142,12 @@ impl Life {
             85..89 => self.reopen_follower(),
             89..93 => {
                 let all = [Fault::NoSpace, Fault::ShortWrite, Fault::FailedSync, Fault::FailedRename];
-                let fault = all[self.chance.below(all.len() as u64) as usize];
+                let fault = all[self.random.below(all.len() as u64) as usize];
                 self.disk.begin(fault);
                 self.did(format!("{fault:?} begins"));
             }
             93..96 => {
-                let changes = self.chance.below(30);
+                let changes = self.random.below(30);
                 self.disk.die_after(changes);
                 self.did(format!("follower dies after {changes} changes"));
             }
@@ -161,12 +162,12 @@ impl Life {
     fn append(&mut self) {
         let store = self.master();
         let mut batch = Batch::default();
-        for _ in 0..1 + self.chance.below(12) {
-            let topic = TOPICS[if self.chance.percent(3) { 2 } else { self.chance.below(2) as usize }];
-            let len = if self.chance.percent(10) { 2500 } else { self.chance.below(400) };
+        for _ in 0..1 + self.random.below(12) {
+            let topic = TOPICS[if self.random.percent(3) { 2 } else { self.random.below(2) as usize }];
+            let len = if self.random.percent(10) { 2500 } else { self.random.below(400) };
             self.numbers += 1;
             let body = numbered(self.numbers, len as usize);
-            let queue = self.chance.below(2) as u32;
+            let queue = self.random.below(2) as u32;
             push(&store, &mut batch, topic, queue, &format!("{:08}", self.numbers), &body);
         }
         let end = store.append(&mut batch, self.now).unwrap();
@@ -174,7 +175,7 @@ impl Life {
     }
 
     fn delete(&mut self) {
-        let topic = TOPICS[self.chance.below(3) as usize];
+        let topic = TOPICS[self.random.below(3) as usize];
         let end = self.master().written();
         self.master().delete_topic(topic).unwrap();
         self.deletions.push((topic, end));
@@ -201,13 +202,13 @@ impl Life {
         let (master, follower) = (self.master(), self.follower());
         let at = follower.written();
         let mut bytes = Vec::new();
-        for _ in 0..self.chance.below(6) {
-            match master.read_log(at + bytes.len() as u64, 5000, self.chance.percent(50), &mut bytes) {
+        for _ in 0..self.random.below(6) {
+            match master.read_log(at + bytes.len() as u64, 5000, self.random.percent(50), &mut bytes) {
                 Ok(_) => {}
                 Err(e) => panic!("read the master's log: {e}"),
             }
         }
-        bytes.truncate(bytes.len().saturating_sub(self.chance.below(200) as usize));
+        bytes.truncate(bytes.len().saturating_sub(self.random.below(200) as usize));
         let whole = whole_records(&bytes, 4096).unwrap().len;
         let mut seen = Vec::new();
         let outcome = follower
@@ -218,7 +219,7 @@ impl Life {
             Ok(end) => assert_eq!((end, follower.written()), (at + whole as u64, end)),
             Err(e) => assert!(matches!(e, store::AppendLogError::Append(_)), "{e}"),
         }
-        if self.chance.percent(30) {
+        if self.random.percent(30) {
             follower.request_flush(u64::MAX);
             follower.flush_now();
             self.did(format!("follower flushes to {}", follower.flushed_offset()));
@@ -247,14 +248,14 @@ impl Life {
     /// The follower gives up the end of its log, as for another master, and hears of all deletions anew.
     fn cut(&mut self) {
         let follower = self.follower();
-        let (topic, id) = (TOPICS[self.chance.below(2) as usize], self.chance.below(2) as u32);
+        let (topic, id) = (TOPICS[self.random.below(2) as usize], self.random.below(2) as u32);
         let mut entries = Vec::new();
         if let Some(queue) = follower.queue(topic, id) {
             queue.entries(0, usize::MAX, true, &mut entries).unwrap();
         }
-        let near = if self.chance.percent(60) { 8 } else { u64::MAX };
+        let near = if self.random.percent(60) { 8 } else { u64::MAX };
         let Some(back) = (entries.len() as u64).min(near).checked_sub(1) else { return };
-        let last = entries[entries.len() - 1 - self.chance.below(back + 1) as usize];
+        let last = entries[entries.len() - 1 - self.random.below(back + 1) as usize];
         let (from, to) = (follower.written(), last.physical + last.size as u64);
         let outcome = follower.cut(to).map(|moved| moved.len());
         self.told = 0;
@@ -264,7 +265,7 @@ impl Life {
 
     fn reopen_master(&mut self) {
         let store = self.master.take().unwrap();
-        let way = self.chance.below(3);
+        let way = self.random.below(3);
         match way {
             0 => store.close(),
             1 => {}
@@ -273,7 +274,7 @@ impl Life {
         }
         drop(store);
         if way == 2 {
-            let seed = self.chance.next();
+            let seed = self.random.bits();
             self.master_disk.lose_power(seed);
         }
         self.master = Some(self.open(self.master_disk.clone()));
@@ -282,7 +283,7 @@ impl Life {
 
     fn reopen_follower(&mut self) {
         let store = self.follower.take().unwrap();
-        let way = self.chance.below(3);
+        let way = self.random.below(3);
         if way == 0 {
             store.close();
         }
@@ -290,11 +291,11 @@ impl Life {
         drop(store);
         self.disk.heal();
         if way == 2 {
-            let seed = self.chance.next();
+            let seed = self.random.bits();
             self.memory.lose_power(seed);
         }
-        if self.chance.percent(25) {
-            let changes = self.chance.below(40);
+        if self.random.percent(25) {
+            let changes = self.random.below(40);
             self.disk.die_after(changes);
             let config = self.config();
             drop(Store::open(config, Arc::new(self.disk.clone())));
@@ -318,7 +319,7 @@ impl Life {
             self.reopen_follower();
         }
         assert!(self.join());
-        follow(&self.master(), &self.follower(), &mut self.chance).unwrap();
+        follow(&self.master(), &self.follower(), &mut self.random).unwrap();
         self.tell_deletions();
         assert_same((&self.master(), &self.master_disk), (&self.follower(), &self.memory));
     }

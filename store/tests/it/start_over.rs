@@ -11,10 +11,11 @@ use store::disk::memory::MemoryDisk;
 use store::disk::real::RealDisk;
 use store::disk::{Create, Disk};
 use store::{ReadError, Store, StoreConfig};
+use testkit::random::Random;
 
-use crate::harness::meanwhile::Meanwhile;
-use crate::harness::{Chance, append, assert_same, fill, follow, numbered, numbers};
 use crate::harness;
+use crate::harness::meanwhile::Meanwhile;
+use crate::harness::{append, assert_same, fill, follow, numbered, numbers};
 
 const SEGMENT: u64 = 8192;
 
@@ -113,7 +114,7 @@ fn assert_beginning_or_nothing(disk: &MemoryDisk, messages: u64, master: (&Store
         assert!(there.len() as u64 <= messages && store.queue("gone", 0).is_none(), "{what}");
     }
     store.start_over(master.0.begin()).unwrap();
-    follow(master.0, &store, &mut Chance::new(1)).unwrap();
+    follow(master.0, &store, &mut Random::new(1)).unwrap();
     assert_same(master, (&store, disk));
 }
 
@@ -237,9 +238,9 @@ fn flushes_seals_readers_and_files_made_ahead_survive_a_log_that_starts_over_und
                 }
             });
         }
-        let mut chance = Chance::new(9);
+        let mut random = Random::new(9);
         for round in 0..60 {
-            for n in 0..chance.below(200) {
+            for n in 0..random.below(200) {
                 append(&store, "T", 0, &numbered(n, 1500), 1).unwrap();
             }
             let end = store.written();
@@ -247,11 +248,11 @@ fn flushes_seals_readers_and_files_made_ahead_survive_a_log_that_starts_over_und
             if round % 2 == 0 {
                 let begun = Instant::now();
                 while store.flushed_offset() < end {
-                    assert!(begun.elapsed() < Duration::from_secs(20), "a flush never came");
+                    assert!(begun.elapsed() < testkit::wait::DEADLINE, "a flush never came");
                     thread::yield_now();
                 }
             }
-            let begin = chance.below(100) * 10_000;
+            let begin = random.below(100) * 10_000;
             store.start_over(begin).unwrap();
             assert_eq!(store.flushed_offset(), begin, "an earlier flush says nothing of this log");
         }

@@ -1,6 +1,5 @@
 //! The store's promises, on the memory disk: what is appended is there, in order, after every kind of end.
 
-
 use std::path::Path;
 use std::sync::Arc;
 

@@ -3,14 +3,17 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use protocol::message::{Decoded, decode};
 use store::disk::real::RealDisk;
 use store::retention::RetentionPolicy;
 use store::{Batch, ReadError, Store, StoreConfig};
+use testkit::random::Random;
+use testkit::timed::bound;
+use testkit::wait::{DEADLINE, until, until_within};
 
-use crate::harness::{Chance, number, numbered, numbers, push};
+use crate::harness::{number, numbered, numbers, push};
 
 const APPENDERS: u64 = 3;
 const BATCHES: u64 = 700;
@@ -35,13 +38,13 @@ fn config(dir: &std::path::Path) -> StoreConfig {
 
 /// Each appender has a queue of its own and one that all share; a body's number tells appender and order.
 fn append_all(store: &Store, who: u64, clock: &AtomicI64) -> u64 {
-    let mut chance = Chance::new(who);
+    let mut random = Random::new(who);
     let mut batch = Batch::default();
     let mut n = 0;
     for round in 0..BATCHES {
         batch.clear();
-        for _ in 0..1 + chance.below(6) {
-            let body = numbered(who * 1_000_000 + n, chance.below(1500) as usize);
+        for _ in 0..1 + random.below(6) {
+            let body = numbered(who * 1_000_000 + n, random.below(1500) as usize);
             push(store, &mut batch, "T", who as u32 * (n % 2) as u32, &n.to_string(), &body);
             n += 1;
         }
@@ -55,15 +58,7 @@ fn append_all(store: &Store, who: u64, clock: &AtomicI64) -> u64 {
 
 fn wait_until_flushed(store: &Store, end: u64) {
     store.request_flush(end);
-    wait_until("the flush that was asked for", || store.flushed_offset() >= end);
-}
-
-fn wait_until(what: &str, holds: impl Fn() -> bool) {
-    let begun = Instant::now();
-    while !holds() {
-        assert!(begun.elapsed() < Duration::from_secs(20), "not in time: {what}");
-        thread::yield_now();
-    }
+    until("the flush that was asked for", || store.flushed_offset() >= end);
 }
 
 /// Reads a queue from its front to its end and over again; returns how many records it saw.
@@ -196,15 +191,15 @@ fn nothing_that_is_acknowledged_comes_after_the_close() {
 #[test]
 fn a_store_that_is_dropped_without_a_close_gives_its_folder_back() {
     let dir = tempfile::tempdir().unwrap();
-    let store = Store::open(config(dir.path()), Arc::new(RealDisk)).unwrap();
+    // No periodic flush wakes a thread before the deadline.
+    let idle = StoreConfig { flush_interval: 10 * DEADLINE, ..config(dir.path()) };
+    let store = Store::open(idle, Arc::new(RealDisk)).unwrap();
     store.start().unwrap();
     drop(store);
     // A thread may be at work just now, but none may sit on the store while it waits.
-    let begun = Instant::now();
-    while Store::open(config(dir.path()), Arc::new(RealDisk)).is_err() {
-        assert!(begun.elapsed() < Duration::from_secs(5), "a waiting thread keeps the store open");
-        thread::yield_now();
-    }
+    until_within("the store to be released", bound(Duration::from_secs(5)), || {
+        Store::open(config(dir.path()), Arc::new(RealDisk)).is_ok()
+    });
 }
 
 #[test]
@@ -219,11 +214,11 @@ fn flush_interval_and_retention_change_while_the_store_is_open() {
     push(&store, &mut batch, "T", 0, "", b"one");
     let end = store.append(&mut batch, 1).unwrap();
     store.set_flush_interval(Duration::from_millis(5));
-    wait_until("a flush that nobody asked for", || store.flushed_offset() == end);
+    until("a flush that nobody asked for", || store.flushed_offset() == end);
     assert!(!store.is_full());
     store.set_retention(RetentionPolicy { refuse_percent: 0, ..before.retention.clone() });
-    wait_until("no write is taken", || store.is_full());
+    until("no write is taken", || store.is_full());
     store.set_retention(before.retention);
-    wait_until("writes are taken again", || !store.is_full());
+    until("writes are taken again", || !store.is_full());
     store.close();
 }

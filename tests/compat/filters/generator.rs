@@ -1,6 +1,6 @@
 //! Random filter expressions, mostly sound ones, and messages they may be about.
 
-use tests::random::Random;
+use testkit::random::Random;
 
 use crate::filters::Case;
 

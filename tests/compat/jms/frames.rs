@@ -3,12 +3,13 @@
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpStream};
 
+use testkit::random::Random;
+use testkit::setting::setting;
+use testkit::wait::DEADLINE;
 use tests::gateway::Gateway;
 use tests::mutate::mutate;
-use tests::random::Random;
-use tests::setting::setting;
 
-use crate::jms::{PATIENCE, await_empty, cluster, create_topic};
+use crate::jms::{await_empty, cluster, create_topic};
 
 const NULL: &[u8] = b"\x40";
 const YES: &[u8] = b"\x41";
@@ -116,7 +117,7 @@ fn traffic() -> Vec<Vec<u8>> {
 
 fn connect(gateway: &Gateway, bytes: &[u8]) -> TcpStream {
     let mut socket = TcpStream::connect(("127.0.0.1", gateway.amqp)).unwrap();
-    socket.set_read_timeout(Some(PATIENCE)).unwrap();
+    socket.set_read_timeout(Some(DEADLINE)).unwrap();
     socket.write_all(bytes).unwrap();
     socket
 }

@@ -4,12 +4,12 @@
 use std::env::var;
 use std::fs;
 use std::os::unix::fs::symlink;
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::path::Path;
 
+use testkit::setting::setting;
 use tests::cluster::Cluster;
+use tests::command::script;
 use tests::options::Options;
-use tests::setting::setting;
 
 const USER: &str = "acceptance-admin";
 const PASSWORD: &str = "acceptance-secret";
@@ -26,7 +26,6 @@ const QUICK: [[&str; 3]; 3] = [
 
 #[test]
 fn apaches_clients_are_let_in_and_kept_out() {
-    assert!(Command::new(script("run")).arg("--build").status().unwrap().success());
     let folder = tempfile::Builder::new().prefix("gantry-test-").tempdir().unwrap();
     write_secrets(folder.path());
     let client = var("SECURITY_VERSION").unwrap_or_else(|_| "both".to_owned());
@@ -44,7 +43,7 @@ fn passes(folder: &Path, [group, client, only]: [&str; 3]) -> bool {
     let secrets = ["mine", "admin"].map(|name| format!("--secret={name}={}", folder.join(name).display()));
     let mut cluster = Cluster::with_arguments(&manifest(group), &secrets);
     let results = folder.join("results.json");
-    let mut run = Command::new(script("run"));
+    let mut run = script("compat/security/run");
     run.args(["--namesrv", &cluster.name_server(0), "--client", client])
         .args(["--group", if group == OPEN { "acl" } else { group }])
         .args(["--user", &format!("{USER}:{PASSWORD}"), "--inner", "gantry-inner"])
@@ -100,7 +99,7 @@ fn manifest(group: &str) -> String {
 
 /// The Secret `mine` links to the files that the checks replace.
 fn write_secrets(folder: &Path) {
-    assert!(Command::new(script("certs")).arg(folder).status().unwrap().success(), "is openssl installed?");
+    assert!(script("compat/security/certs").arg(folder).status().unwrap().success(), "is openssl installed?");
     ["mine", "admin"].iter().for_each(|name| fs::create_dir(folder.join(name)).unwrap());
     for (key, file) in [("tls.crt", "server.pem"), ("tls.key", "server.key"), ("ca.crt", "trust-client.pem")]
     {
@@ -108,8 +107,4 @@ fn write_secrets(folder: &Path) {
     }
     fs::write(folder.join("admin/username"), USER).unwrap();
     fs::write(folder.join("admin/password"), PASSWORD).unwrap();
-}
-
-fn script(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("compat/security").join(name)
 }

@@ -7,18 +7,19 @@ use std::time::Duration;
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::NoFields;
-use tests::http;
+use testkit::http;
+use testkit::wait::DEADLINE;
+use testkit::wait::until;
 use tests::ledger::Ledger;
 use tests::load::{Load, Plan};
 use tests::replica::assert_identical;
 use tests::server::Server;
 use tests::talk::Talk;
-use tests::wait::until;
 use tls::Connector;
 use tls::Mode::{Disabled, Enforcing, Permissive};
 use tls::testing::Authority;
 
-use crate::security::rig::{LIMIT, Rig, TOKEN, wait_for};
+use crate::security::rig::{Rig, TOKEN, wait_for};
 
 const TOPIC: &str = "Secret";
 /// Ports, counted from a server's main one.
@@ -54,7 +55,7 @@ fn change_under_load(rig: &Rig, loaded: &Server, halves: [&[&Server]; 2]) {
     );
     let sends_go_on = || {
         let before = ledger.acknowledged();
-        until("sends to be acknowledged", LIMIT, || (ledger.acknowledged() > before + 20).then_some(()));
+        until("sends to be acknowledged", || (ledger.acknowledged() > before + 20).then_some(()));
     };
     let switch = |mode| {
         for half in halves {
@@ -124,15 +125,13 @@ fn a_stranger_gets_neither_the_log_nor_the_admin_port_nor_a_place_in_the_routes(
     };
     let follow = |tls: &Connector| {
         let mut log = TcpStream::connect(rig.tunnel(master, LOG, tls)).unwrap();
-        log.set_read_timeout(Some(LIMIT)).unwrap();
+        log.set_read_timeout(Some(DEADLINE)).unwrap();
         log.write_all(&[0; 8]).and_then(|()| log.read_exact(&mut [0])).ok().map(|()| log)
     };
     send();
     let _early = follow(&Connector::default()).expect("without TLS anybody may follow");
     rig.switch(&Vec::from_iter(rig.servers()), Enforcing);
-    until("plain followers to be closed", LIMIT, || {
-        master.log().contains("it does not use TLS").then_some(())
-    });
+    until("plain followers to be closed", || master.log().contains("it does not use TLS").then_some(()));
     wait_for(master, "gantry_connections", "port=\"members\",tls=\"false\"", 0.0);
     send();
 
@@ -183,6 +182,6 @@ fn controllers_talk_to_members_only_and_a_restarted_broker_finds_its_group() {
     assert_ne!(rig.epoch(), epoch);
     for broker in &rig.brokers {
         let send = || tests::ledger::send(&mut Talk::connect(&broker.addr()).ok()?, TOPIC, 0, 1, 100).ok();
-        until("a send to succeed", LIMIT, || send().filter(|answer| answer.code == ResponseCode::SUCCESS));
+        until("a send to succeed", || send().filter(|answer| answer.code == ResponseCode::SUCCESS));
     }
 }

@@ -5,18 +5,17 @@ use std::time::Duration;
 
 use protocol::bodies::controller_status::Order;
 use tempfile::TempDir;
+use testkit::http;
+use testkit::ports::Slot;
+use testkit::wait::until;
 use tests::group::owned;
-use tests::http;
-use tests::ports::Slot;
 use tests::replica::runtime_info;
 use tests::server::{Program, Server};
-use tests::wait::{until, until_ok};
 use tls::testing::Authority;
 use tls::{Connector, MEMBER_NAME};
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 
-pub const LIMIT: Duration = Duration::from_secs(120);
 pub const TOKEN: &str = "the-token-of-a-test-cluster";
 
 const PATHS: &str = "tls.server.certPath=server.crt\ntls.server.keyPath=server.key\ntls.internal.certPath=member.crt\n\
@@ -130,14 +129,14 @@ impl Rig {
         self.servers().for_each(Server::start);
         if let Some(first) = self.controllers.first() {
             let order = serde_json::to_string(&Order::Initialize { identity: "first".to_owned() }).unwrap();
-            until_ok("a controller to be initialized", LIMIT, || {
+            until("a controller to be initialized", || {
                 http::admin(first.health() + 1, TOKEN, "POST /admin/v1/orders", &order)
             });
         }
         self.servers().for_each(Server::wait_ready);
         // Only a master has a connection at its port for the log.
         let leads = |broker: &Server| broker.metric("gantry_connections", "members") == Some(1.0);
-        let master = until("a slave to follow", LIMIT, || self.brokers.iter().position(leads));
+        let master = until("a slave to follow", || self.brokers.iter().position(leads));
         self.brokers.swap(0, master);
     }
 
@@ -223,7 +222,7 @@ impl Drop for Rig {
 
 /// Waits until a metric has a value.
 pub fn wait_for(server: &Server, metric: &str, labels: &str, want: f64) {
-    until_ok(&format!("{metric}{{{labels}}} of {} to be {want}", server.name), LIMIT, || {
+    until(&format!("{metric}{{{labels}}} of {} to be {want}", server.name), || {
         match server.metric(metric, labels) {
             Some(value) if value == want => Ok(()),
             other => {

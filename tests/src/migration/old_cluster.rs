@@ -10,11 +10,11 @@ use protocol::json::JsonBody;
 use protocol::requests::Fields;
 use serde_json::json;
 use tempfile::TempDir;
+use testkit::ports::Slot;
+use testkit::wait::until_within;
 
 use super::PATIENCE;
-use crate::ports::Slot;
 use crate::talk::Talk;
-use crate::wait::{until, until_ok};
 
 /// Settings for the brokers of both clusters: retries and checks of transactions come within seconds.
 pub const SETTINGS: [(&str, &str); 5] = [
@@ -54,7 +54,6 @@ impl OldCluster {
     }
 
     fn launch((profile, brokers): (&str, usize), version: &str, host: &str, more: &str) -> OldCluster {
-        crate::java::jars();
         let folder = tempfile::Builder::new().prefix("gantry-test-").tempdir().expect("a temporary folder");
         let old =
             OldCluster { version: version.to_owned(), host: host.to_owned(), folder, slot: Slot::take() };
@@ -67,7 +66,9 @@ impl OldCluster {
         up.env("NS_PORT", (9876 + old.slot.offset).to_string())
             .env("BROKER_PORT", (10911 + old.slot.offset).to_string());
         assert!(up.status().is_ok_and(|status| status.success()), "the Java cluster starts");
-        until("the Java brokers to register", PATIENCE, || (old.brokers().len() == brokers).then_some(()));
+        until_within("the Java brokers to register", PATIENCE, || {
+            (old.brokers().len() == brokers).then_some(())
+        });
         old
     }
 
@@ -102,7 +103,7 @@ impl OldCluster {
             ("order", "false"),
         ];
         self.call_masters(RequestCode::UPDATE_AND_CREATE_TOPIC, &fields, "");
-        until("a route to both masters", PATIENCE, || {
+        until_within("a route to both masters", PATIENCE, || {
             let route = call(&self.name_server(), RequestCode::GET_ROUTEINFO_BY_TOPIC, &fields[..1], "");
             (TopicRouteData::decode(&route).ok()?.queue_datas.len() == 2).then_some(())
         });
@@ -143,7 +144,7 @@ impl OldCluster {
     }
 
     fn script(&self, words: &[&str]) -> Command {
-        let mut command = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("compat/reference/cluster"));
+        let mut command = crate::command::script("compat/reference/cluster");
         command.args(words).env("WORK", self.folder()).stdout(Stdio::null());
         command
     }
@@ -156,7 +157,7 @@ impl Drop for OldCluster {
 }
 
 fn call(address: &str, code: RequestCode, fields: &[(&str, &str)], body: &str) -> Vec<u8> {
-    until_ok(&format!("{address} to serve {}", code.name()), PATIENCE, || {
+    until_within(&format!("{address} to serve {}", code.name()), PATIENCE, || {
         let answer =
             Talk::connect(address).and_then(|mut talk| talk.call(code, &Fields(fields), body.as_bytes()));
         match answer.map_err(|error| error.to_string())? {

@@ -10,13 +10,11 @@ use protocol::bodies::topic_config::TopicConfig;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
 use protocol::requests::{EncodeExt, Fields, NoFields};
+use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::ledger::Ledger;
 use tests::options::Options;
 use tests::talk::{Answer as Said, Talk};
-use tests::wait::until;
-
-use crate::cluster::LIMIT;
 
 const TOPIC: &str = "Held";
 const READERS: &str = "readers";
@@ -50,15 +48,14 @@ fn a_group_is_held_by_who_has_not_read_and_by_name_servers_that_lead_to_it() {
     assert_eq!(held(), expected);
 
     drop(reader);
-    let alone =
-        until("the broker to miss its client", LIMIT, || Some(held()).filter(|held| held.remaining == 0));
+    let alone = until("the broker to miss its client", || Some(held()).filter(|held| held.remaining == 0));
     let idle: Vec<(&str, u64)> = alone.idle.iter().map(|idle| (idle.name.as_str(), idle.remaining)).collect();
     assert_eq!(idle, [(READERS, 1)]);
 
     commit(&mut broker, 1, 2);
     assert_eq!(held(), DrainFacts::default());
     succeed(&mut broker, RequestCode::UPDATE_BROKER_CONFIG, &NoFields, b"brokerPermission=4");
-    until("name servers to lead nobody there", LIMIT, || held().routes_are_read_only.then_some(()));
+    until("name servers to lead nobody there", || held().routes_are_read_only.then_some(()));
 
     let mut with_silent = draining.clone();
     with_silent.name_servers.push(closed_port());

@@ -12,15 +12,13 @@ use protocol::message::{self, Decoded};
 use protocol::requests::{Fields, NoFields};
 use rustix::process::Signal;
 use serde_json::{Value, json};
+use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::command::gantry;
 use tests::consumer::commit;
 use tests::ledger::pull;
 use tests::options::Options;
 use tests::talk::Talk;
-use tests::wait::until;
-
-use crate::cluster::LIMIT;
 
 const GROUP: &str = "billing";
 
@@ -68,7 +66,7 @@ impl Desk {
     }
 
     fn wait_until_well(&self) {
-        until("all brokers to be there and in sync", LIMIT, || (self.run("status").0 == 0).then_some(()));
+        until("all brokers to be there and in sync", || (self.run("status").0 == 0).then_some(()));
     }
 
     /// Kills a member, and keeps the runner from starting it again while `then` looks around.
@@ -77,7 +75,7 @@ impl Desk {
         self.0.gantry().signal(Signal::STOP);
         self.0.kill(member);
         if member.contains("-broker-") {
-            until("status to show it", LIMIT, || (self.run("status").0 == 6).then_some(()));
+            until("status to show it", || (self.run("status").0 == 6).then_some(()));
         }
         then();
         self.0.gantry().signal(Signal::CONT);
@@ -170,7 +168,7 @@ fn a_message_is_found_and_followed_and_sent_again_whoever_is_away() {
     let master = desk.0.broker_member(desk.group_of(sent));
     desk.without(&master, || {
         assert_eq!(found(), shown, "a slave has it");
-        until("a slave to say what became of it", LIMIT, || {
+        until("a slave to say what became of it", || {
             let groups = desk.json(&format!("message consumers {id}"));
             (groups.first()?["state"] == "dead_letter").then_some(())
         });
@@ -221,7 +219,7 @@ fn consumers(desk: &Desk, id: &str, message: &Value) {
     };
     let becomes = |state: &str, failed: i32| {
         let expected = [json!([GROUP, state, failed])];
-        until(&format!("the message to be {state}"), LIMIT, || (states() == expected).then_some(()));
+        until(&format!("the message to be {state}"), || (states() == expected).then_some(()));
     };
     assert_eq!(states(), Vec::<Value>::new());
     let mut broker = desk.master_of(message);
@@ -229,7 +227,7 @@ fn consumers(desk: &Desk, id: &str, message: &Value) {
     let other_tag = desk.consumer(&addr, "orders", "old");
     becomes("filtered", 0);
     drop(other_tag);
-    until("the broker to miss its client", LIMIT, || states().is_empty().then_some(()));
+    until("the broker to miss its client", || states().is_empty().then_some(()));
     let online = desk.consumer(&addr, "orders", "new");
     becomes("not_yet", 0);
     commit(&mut broker, GROUP, "orders", 0, 0).expect("the broker answers");
@@ -302,7 +300,7 @@ fn dead_letters_are_listed_and_sent_again_once_whoever_is_away() {
         results
     };
     let sent = |results: &BTreeMap<String, usize>| results["sent"];
-    until("name servers to know the letters' topic on both brokers", LIMIT, || {
+    until("name servers to know the letters' topic on both brokers", || {
         (desk.json("dead-letters list").first()?["letters"] == 10).then_some(())
     });
     assert_eq!(listed(), (Some(10), Some(0)));

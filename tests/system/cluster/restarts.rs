@@ -42,12 +42,24 @@ fn a_second_cluster_on_the_same_ports_or_data_is_refused_with_the_reason() {
     let port = cluster.name_server(0).rsplit_once(':').map(|(_, port)| port.to_string()).unwrap_or_default();
     let manifest = cluster.data().with_file_name("cluster.yaml");
     let elsewhere = tempfile::tempdir().expect("a temporary folder");
-    let refused = tests::command::up(&manifest, elsewhere.path(), cluster.port_offset(), None);
+    let refused = tests::command::up(
+        &manifest,
+        elsewhere.path(),
+        cluster.port_offset(),
+        tests::command::Surroundings::Ours,
+        &[],
+    );
     let output = refused.wait_with_output().expect("it ends");
     let text = String::from_utf8_lossy(&output.stderr);
     assert!(!output.status.success() && text.contains(&port), "{text}");
 
-    let refused = tests::command::up(&manifest, &cluster.data(), cluster.port_offset() + 1, None);
+    let refused = tests::command::up(
+        &manifest,
+        &cluster.data(),
+        cluster.port_offset() + 1,
+        tests::command::Surroundings::Ours,
+        &[],
+    );
     let output = refused.wait_with_output().expect("it ends");
     let text = String::from_utf8_lossy(&output.stderr);
     assert!(!output.status.success() && text.contains("data"), "{text}");

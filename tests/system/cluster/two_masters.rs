@@ -2,13 +2,11 @@
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
+use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::ledger::Ledger;
 use tests::options::Options;
 use tests::talk::Talk;
-use tests::wait::until;
-
-use crate::cluster::LIMIT;
 
 const TOPIC: &str = "Both";
 
@@ -19,7 +17,7 @@ fn a_topic_on_two_masters_is_routed_by_both_name_servers_also_after_one_master_w
         create_topic(&cluster.broker(group));
     }
     for index in 0..2 {
-        until("both masters in the route", LIMIT, || (routed(&cluster, index) == [true, true]).then_some(()));
+        until("both masters in the route", || (routed(&cluster, index) == [true, true]).then_some(()));
     }
     let ledgers = [Ledger::default(), Ledger::default()];
     for (group, ledger) in (0..).zip(&ledgers) {
@@ -30,7 +28,7 @@ fn a_topic_on_two_masters_is_routed_by_both_name_servers_also_after_one_master_w
     cluster.kill(&cluster.broker_member(1));
     cluster.wait_ready(&cluster.broker_member(1));
     for index in 0..2 {
-        until("the master to come back", LIMIT, || (routed(&cluster, index) == [true, true]).then_some(()));
+        until("the master to come back", || (routed(&cluster, index) == [true, true]).then_some(()));
     }
     for (group, ledger) in (0..).zip(&ledgers) {
         assert_eq!(ledger.judge(&cluster.broker(group), TOPIC, 4).broken, Vec::<String>::new());

@@ -1,16 +1,15 @@
 //! A first minute with the command line, and what a cluster costs that nobody uses.
 
 use std::process::Command;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
+use testkit::timed::bound;
+use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::command::gantry;
 use tests::ledger::Ledger;
 use tests::options::Options;
 use tests::talk::Talk;
-use tests::wait::until;
-
-use crate::cluster::LIMIT;
 
 #[test]
 fn a_message_sent_with_the_command_line_is_read_back_with_it() {
@@ -18,7 +17,7 @@ fn a_message_sent_with_the_command_line_is_read_back_with_it() {
     let address = cluster.name_server(0);
     run(&["produce", "First", "--body", "hello from the first minute", "-n", &address]);
     // Name servers hear of a new topic a moment after its first message.
-    until("the topic to be routed", LIMIT, || {
+    until("the topic to be routed", || {
         run(&["topic", "list", "-n", &address]).contains("First").then_some(())
     });
     let read = run(&["consume", "First", "--from", "earliest", "-n", &address]);
@@ -38,7 +37,6 @@ fn run(arguments: &[&str]) -> String {
 
 #[test]
 fn an_idle_cluster_is_small_and_serves_soon_after_its_start() {
-    gantry();
     let start = Instant::now();
     let cluster = Cluster::start("idle", &Options::default());
     let mut talk = Talk::connect(&cluster.broker(0)).expect("the broker serves");
@@ -58,5 +56,5 @@ fn an_idle_cluster_is_small_and_serves_soon_after_its_start() {
         "name server {name_server} MiB, broker {broker} MiB of {most:?}"
     );
     // An optimised build on a quiet machine stays below one second; this one only must not be slow.
-    assert!(served.as_secs() < 5, "served after {served:?}");
+    assert!(served < bound(Duration::from_secs(5)), "served after {served:?}");
 }

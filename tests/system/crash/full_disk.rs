@@ -4,17 +4,15 @@
 use std::fs::File;
 use std::io::Write;
 use std::path::PathBuf;
-use std::time::Duration;
 
 use protocol::codes::ResponseCode;
+use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::ledger::Ledger;
 use tests::options::Options;
 use tests::talk::Talk;
-use tests::wait::until;
 
 const TOPIC: &str = "Ledger";
-const LIMIT: Duration = Duration::from_secs(60);
 
 #[test]
 fn over_the_watermark_sends_are_refused_and_reads_go_on_until_there_is_space_again() {
@@ -97,11 +95,11 @@ impl SmallDisk {
     }
 
     fn until_refused(&self, talk: &mut Talk) {
-        until("a send to be refused", LIMIT, || (self.send_many(talk, 100) < 100).then_some(()));
+        until("a send to be refused", || (self.send_many(talk, 100) < 100).then_some(()));
     }
 
     fn until_accepted(&self, talk: &mut Talk) {
-        until("a send to be accepted again", LIMIT, || (self.send_many(talk, 1) == 1).then_some(()));
+        until("a send to be accepted again", || (self.send_many(talk, 1) == 1).then_some(()));
         self.ledger.take_refused();
     }
 

@@ -5,14 +5,14 @@ use std::time::{Duration, Instant};
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
+use testkit::random::Random;
+use testkit::setting::setting;
+use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::consumer::{Consumer, commit, committed};
 use tests::ledger::{Ledger, bound};
 use tests::options::Options;
-use tests::random::Random;
-use tests::setting::setting;
 use tests::talk::Talk;
-use tests::wait::until;
 
 const QUEUES: i32 = 4;
 const TOPIC: &str = "Ledger";
@@ -24,7 +24,6 @@ const CONFIG: &[(&str, &str)] = &[
     ("maxMessageSize", "1048576"),
     ("flushConsumerOffsetInterval", "200"),
 ];
-const LIMIT: Duration = Duration::from_secs(60);
 /// A member that was ready this long is not given up by `gantry up`, however often it dies.
 const HEALTHY: Duration = Duration::from_millis(1_100);
 
@@ -57,7 +56,7 @@ fn kill_under_load(flush: &str, kills: u64) {
             kill_in_the_middle(&cluster, &broker, &ledger, &mut Random::nth(seed, kill));
         }
         stop_sending.store(true, Ordering::Relaxed);
-        until("the consumer to read all that was acknowledged", LIMIT, || {
+        until("the consumer to read all that was acknowledged", || {
             (consumer.seen() >= ledger.acknowledged()).then_some(())
         });
     });
@@ -81,7 +80,7 @@ fn kill_under_load(flush: &str, kills: u64) {
 fn kill_in_the_middle(cluster: &Cluster, broker: &str, ledger: &Ledger, random: &mut Random) {
     let (ready, before) = (Instant::now(), ledger.acknowledged());
     let moment = HEALTHY + Duration::from_millis(random.below(300) as u64);
-    until("sends between two kills", LIMIT, || {
+    until("sends between two kills", || {
         (ledger.acknowledged() >= before + 100 && ready.elapsed() >= moment).then_some(())
     });
     cluster.kill(broker);
@@ -113,7 +112,7 @@ fn committed_offsets_and_queue_ends_survive_a_kill() {
         assert!(ledger.send(&mut talk, TOPIC, 0, 100).expect("the broker serves"));
     }
     commit(&mut talk, "G", TOPIC, 0, 37).expect("the broker serves");
-    until("the offset to be on disk", LIMIT, || holds(&cluster, &broker, "G", 37).then_some(()));
+    until("the offset to be on disk", || holds(&cluster, &broker, "G", 37).then_some(()));
     cluster.kill(&broker);
     cluster.wait_ready(&broker);
     let mut talk = Talk::connect(&addr).expect("the broker serves again");
@@ -141,8 +140,8 @@ fn a_name_server_restarted_empty_learns_its_routes_again() {
             talk.call(RequestCode::GET_ROUTEINFO_BY_TOPIC, &Fields(&[("topic", TOPIC)]), b"").ok()?;
         (answer.code == ResponseCode::SUCCESS).then_some(())
     };
-    until("the first route", LIMIT, routed);
+    until("the first route", routed);
     cluster.kill(&cluster.name_server_member(0));
     cluster.wait_ready(&cluster.name_server_member(0));
-    until("the route to come back", LIMIT, routed);
+    until("the route to come back", routed);
 }

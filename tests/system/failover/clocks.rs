@@ -2,10 +2,9 @@
 
 use std::time::SystemTime;
 
+use testkit::wait::until;
 use tests::server::Server;
-use tests::wait::until;
 
-use crate::failover::LIMIT;
 use crate::failover::fault::Fault::*;
 use crate::failover::group::Setup;
 use crate::failover::run::Run;
@@ -43,7 +42,7 @@ fn a_master_that_is_alone_gives_up_its_lease_when_its_machine_was_suspended() {
         run.traffic.wait_served_by([master]);
     }
     group.broker(master).set_clock(3_600);
-    until("the lease to end", LIMIT, || (!group.broker(master).is_ready()).then_some(()));
+    until("the lease to end", || (!group.broker(master).is_ready()).then_some(()));
     others.into_iter().for_each(Server::start);
     run.judge();
 }

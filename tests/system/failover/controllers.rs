@@ -2,11 +2,10 @@
 
 use std::time::{Duration, Instant};
 
+use testkit::setting::setting;
+use testkit::wait::until;
 use tests::relay::Relay;
-use tests::setting::setting;
-use tests::wait::until_ok;
 
-use crate::failover::LIMIT;
 use crate::failover::fault::Fault::*;
 use crate::failover::group::Setup;
 use crate::failover::run::{Run, survives};
@@ -26,7 +25,7 @@ fn with_stop_writes_nothing_is_acknowledged_without_controllers() {
     let run =
         Run::start(&Setup { controller_config: &[("onControllerLoss", "StopWrites")], ..Setup::default() });
     let (quorum, master) = (&run.group.quorum, run.settle());
-    let lease = Duration::from_millis(until_ok("a leader", LIMIT, || quorum.leader()).1.policy.lease_ms);
+    let lease = Duration::from_millis(until("a leader", || quorum.leader()).1.policy.lease_ms);
     quorum.servers[0].kill();
     let expired = Instant::now() + lease;
     while Instant::now() < expired {
@@ -44,7 +43,7 @@ fn with_stop_writes_nothing_is_acknowledged_without_controllers() {
 /// As on a drained node: the leader stops with the master, or is gone a moment before.
 #[test]
 fn a_master_that_stops_with_the_leader_of_the_controllers_hands_over() {
-    let run = Run::start(&Setup { controllers: 3, ..Setup::default() });
+    let run = Run::start(&Setup { controllers: 3, ..Setup::with_long_timeouts() });
     let group = &run.group;
     for round in 0..2 * setting("FAILOVER_ROUNDS", 1) {
         let (leader, master) = (&group.quorum.servers[group.quorum.wait_whole()], run.settle());
@@ -54,13 +53,13 @@ fn a_master_that_stops_with_the_leader_of_the_controllers_hands_over() {
             others().flat_map(|member| &member.to_controllers).for_each(Relay::stall_both);
             leader.kill();
         }
-        let (broker, begun) = (group.broker(master), Instant::now());
+        let broker = group.broker(master);
         let aborted = || broker.log().matches("switchover aborted").count();
         let before = aborted();
         std::thread::scope(|scope| {
             let stop = scope.spawn(|| assert!(broker.stop(), "an unclean exit"));
             if round % 2 == 0 {
-                until_ok("a refusal", LIMIT, || {
+                until("a refusal", || {
                     (aborted() > before || stop.is_finished()).then_some(()).ok_or("none".to_owned())
                 });
                 others().for_each(|member| member.heal());
@@ -68,11 +67,9 @@ fn a_master_that_stops_with_the_leader_of_the_controllers_hands_over() {
                 assert!(leader.stop(), "an unclean exit");
             }
         });
-        // A master gives up after 8 s, which a machine that stands still can exceed.
-        let had_time = begun.elapsed() < Duration::from_secs(8);
         group.wait_for_successor(master);
         let cause = group.status().last_failover.expect("a failover").cause;
-        assert!(cause == "Switchover" || !had_time, "round {round}: {cause}");
+        assert_eq!(cause, "Switchover", "round {round}");
         leader.start();
         broker.start();
     }

@@ -5,10 +5,8 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
+use testkit::wait::until;
 use tests::server::Server;
-use tests::wait::until;
-
-use crate::failover::LIMIT;
 
 const OURS: &str = "files in our own folder";
 
@@ -18,7 +16,7 @@ const OURS: &str = "files in our own folder";
 /// no power cut takes what was flushed.
 pub fn cut_power(brokers: &[&Server], sync_flush: bool) {
     let flushed = |broker: &&Server| {
-        until("the flushed offset", LIMIT, || broker.metric("gantry_broker_log_flushed_bytes", "")) as u64
+        until("the flushed offset", || broker.metric("gantry_broker_log_flushed_bytes", "")) as u64
     };
     let flushed: Vec<u64> = brokers.iter().map(flushed).collect();
     brokers.iter().for_each(|broker| broker.suspend());

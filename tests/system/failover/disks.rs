@@ -4,15 +4,15 @@ use std::fs::{self, File};
 use std::process::Command;
 
 use rustix::fs::{FallocateFlags, fallocate, fstatvfs};
+use testkit::wait::until;
 use tests::command::gantry;
 use tests::server::Server;
-use tests::wait::until;
 
+use crate::failover::damage;
 use crate::failover::fault::Fault::*;
 use crate::failover::fault::{replace_disk, switch_over};
 use crate::failover::group::Setup;
 use crate::failover::run::{Run, survives};
-use crate::failover::{LIMIT, damage};
 
 /// Room for all messages of a test in the first segment.
 const ONE_SEGMENT: &[(&str, &str)] = &[("mappedFileSizeCommitLog", "67108864")];
@@ -109,7 +109,7 @@ fn a_master_does_not_pass_on_damage_in_the_middle_of_its_log() {
     group.wait_whole();
     switch_over(group, damaged);
     replace_disk(group, new);
-    until("the damage to be refused", LIMIT, || {
+    until("the damage to be refused", || {
         group.broker(new).log().contains("the master's log is damaged").then_some(())
     });
     run.traffic.wait_served_by([damaged]);
@@ -127,7 +127,7 @@ fn a_master_whose_disk_is_full_hands_over() {
     let filler = run.group.broker(master).store().join("filler");
     let file = File::create(&filler).expect("a file on the small disk");
     // The broker writes small files meanwhile.
-    until("the disk to be full", LIMIT, || {
+    until("the disk to be full", || {
         let space = fstatvfs(&file).ok()?;
         fallocate(&file, FallocateFlags::empty(), 0, space.f_bavail * space.f_frsize).ok()
     });

@@ -4,13 +4,13 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use protocol::bodies::controller_status::Order;
+use testkit::wait::until;
 use tests::relay::Relay;
 use tests::server::Server;
-use tests::wait::{until, until_ok};
 
+use crate::failover::damage;
 use crate::failover::group::{Group, NAME, master_of};
 use crate::failover::traffic::Traffic;
-use crate::failover::{LIMIT, damage};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fault {
@@ -120,7 +120,7 @@ impl Fault {
 /// Makes a member the master. An attempt is given up when the target is slow, which it may be on a busy machine.
 pub fn switch_over(group: &Group, to: usize) {
     let order = Order::Switchover { group: NAME.to_owned(), from: None, to: Some(to as u32) };
-    until_ok("a switchover", LIMIT, || group.quorum.order(&order));
+    until("a switchover", || group.quorum.order(&order));
 }
 
 /// Gives a member an empty disk, as the operator does.
@@ -131,7 +131,7 @@ pub fn replace_disk(group: &Group, member: usize) {
     broker.kill();
     fs::remove_dir_all(broker.store()).expect("a folder of our own");
     let order = Order::Forget { group: NAME.to_owned(), member: member as u32, store_id };
-    until_ok("a lost store to be forgotten", LIMIT, || group.quorum.order(&order));
+    until("a lost store to be forgotten", || group.quorum.order(&order));
     broker.start();
 }
 
@@ -189,14 +189,12 @@ impl Scene<'_> {
 
     fn lose_quorum(&self) {
         let quorum = &self.group.quorum;
-        let lease = Duration::from_millis(until_ok("a leader", LIMIT, || quorum.leader()).1.policy.lease_ms);
+        let lease = Duration::from_millis(until("a leader", || quorum.leader()).1.policy.lease_ms);
         let master = self.group.wait_whole();
         quorum.servers[1..].iter().for_each(Server::kill);
-        until("the last controller to lead no more", LIMIT, || quorum.leader().err());
+        until("the last controller to lead no more", || quorum.leader().err());
         let expired = Instant::now() + lease;
-        until("writes without a lease", LIMIT, || {
-            self.traffic.acknowledged_since(master, expired).then_some(())
-        });
+        until("writes without a lease", || self.traffic.acknowledged_since(master, expired).then_some(()));
         // Nobody can take a slave out of the set now, so it has to find its master by itself.
         let slave = self.group.broker(self.group.next(master));
         slave.kill();

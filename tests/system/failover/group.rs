@@ -6,14 +6,13 @@ use std::path::Path;
 
 use protocol::bodies::controller_status::GroupStatus;
 use tempfile::TempDir;
+use testkit::ports::Slot;
+use testkit::wait::until;
 use tests::group::{name_server_with, owned};
-use tests::ports::Slot;
 use tests::relay::{Relay, Way};
 use tests::replica::{Replica, runtime_info};
 use tests::server::{Program, Server};
-use tests::wait::until_ok;
 
-use crate::failover::LIMIT;
 use crate::failover::quorum::Quorum;
 
 pub const CLUSTER: &str = "Tests";
@@ -48,6 +47,17 @@ impl Default for Setup<'_> {
             names_config: &[],
             small_disks: None,
             own_clocks: false,
+        }
+    }
+}
+
+impl Setup<'_> {
+    /// With timeouts so long that a slow machine causes no election and ends no handover.
+    pub fn with_long_timeouts() -> Self {
+        Setup {
+            config: &[("slaveTimeout", "60000")],
+            controller_config: &[("leaseDurationMillis", "20000"), ("electionTimeoutMillis", "30000")],
+            ..Setup::default()
         }
     }
 }
@@ -135,7 +145,7 @@ impl Group {
 
     /// Waits until what controllers know of the group meets a condition.
     pub fn wait_for(&self, what: &str, condition: impl Fn(&GroupStatus) -> bool) -> GroupStatus {
-        until_ok(what, LIMIT, || {
+        until(what, || {
             for server in self.brokers().chain(&self.quorum.servers) {
                 assert!(
                     server.process().is_none_or(|process| process.runs()),
@@ -192,7 +202,7 @@ impl Member {
         shared: &[(String, String)],
     ) -> Member {
         let (name, port) = (format!("{NAME}-{ordinal}"), 10911 + 20 * ordinal + offset);
-        let relay = |target: String| Relay::start("127.0.0.1:0", &target);
+        let relay = |target: String| Relay::start(&testkit::ports::reserve().to_string(), &target);
         let from_members = [port, port + 1].map(|port| relay(format!("127.0.0.1:{port}")));
         let to_controllers: Vec<Relay> = quorum.servers.iter().map(Server::addr).map(relay).collect();
         let controllers: Vec<String> = to_controllers.iter().map(Relay::addr).collect();

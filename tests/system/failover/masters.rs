@@ -8,15 +8,15 @@ use protocol::bodies::route::TopicRouteData;
 use protocol::codes::RequestCode;
 use protocol::json::JsonBody;
 use protocol::requests::{Fields, NoFields};
+use testkit::setting::setting;
+use testkit::wait::until;
 use tests::relay::Relay;
-use tests::setting::setting;
 use tests::talk::Talk;
-use tests::wait::until_ok;
 
+use crate::failover::TOPIC;
 use crate::failover::fault::Fault::*;
 use crate::failover::group::{Group, Setup};
-use crate::failover::run::{Run, is_timed, survives};
-use crate::failover::{LIMIT, TOPIC};
+use crate::failover::run::{Run, survives};
 
 #[test]
 fn a_killed_master_is_replaced_and_routes_name_its_successor() {
@@ -68,33 +68,32 @@ fn a_group_of_two_goes_on_with_either_member() {
 fn a_master_alone_in_its_set_stops_when_its_lease_ends() {
     let run = Run::start(&Setup { members: 2, ..Setup::default() });
     let (group, traffic) = (&run.group, &run.traffic);
-    let lease =
-        Duration::from_millis(until_ok("a leader", LIMIT, || group.quorum.leader()).1.policy.lease_ms);
-    group.broker(1).kill();
-    group.wait_for("member 0 to be alone", |status| status.writable && status.state.set == [0].into());
-    traffic.wait_served_by([0]);
-    group.members[0].links().for_each(Relay::stall_both);
+    let lease = Duration::from_millis(until("a leader", || group.quorum.leader()).1.policy.lease_ms);
+    let master = run.settle();
+    group.broker(1 - master).kill();
+    group.wait_for("the master to be alone", |status| {
+        status.writable && status.state.set == [master as _].into()
+    });
+    traffic.wait_served_by([master]);
+    group.members[master].links().for_each(Relay::stall_both);
     let expired = Instant::now() + lease;
     while Instant::now() < expired {
-        traffic.wait_for_failure_at(0);
+        traffic.wait_for_failure_at(master);
     }
-    traffic.wait_for_failure_at(0);
-    assert!(!traffic.acknowledged_since(0, expired), "acknowledged without a lease");
-    group.members[0].heal();
-    group.broker(1).start();
+    traffic.wait_for_failure_at(master);
+    assert!(!traffic.acknowledged_since(master, expired), "acknowledged without a lease");
+    group.members[master].heal();
+    group.broker(1 - master).start();
     run.judge();
 }
 
 #[test]
 fn no_send_fails_in_a_switchover() {
-    let mut run = Run::start(&Setup::default());
+    let mut run = Run::start(&Setup::with_long_timeouts());
     for _ in 0..setting("FAILOVER_SWITCHOVERS", 4) {
         let epoch = run.group.status().state.epoch;
         let seen = run.inflict(Switchover);
-        // Requests are held for a bounded time, which a machine that stands still can exceed.
-        if is_timed() || Some(seen.pause) <= Switchover.target() {
-            assert_eq!(seen.failed, BTreeMap::new(), "in a pause of {:?}", seen.pause);
-        }
+        assert_eq!(seen.failed, BTreeMap::new(), "in a pause of {:?}", seen.pause);
         assert!(run.group.status().state.epoch > epoch, "the master has not changed");
     }
     run.judge();
@@ -102,7 +101,7 @@ fn no_send_fails_in_a_switchover() {
 
 /// The master has id 0, every other member its ordinal + 1.
 fn wait_for_route(group: &Group) {
-    until_ok("the route to name the master", LIMIT, || {
+    until("the route to name the master", || {
         let master = group.wait_whole();
         let id = |member: usize| if member == master { 0 } else { member as i64 + 1 };
         let expected: BTreeMap<i64, String> =

@@ -1,7 +1,7 @@
 //! All faults in a random order, so that each meets what the others have left behind.
 
-use tests::random::Random;
-use tests::setting::setting;
+use testkit::random::Random;
+use testkit::setting::setting;
 
 use crate::failover::fault::Fault;
 use crate::failover::group::Setup;

@@ -4,12 +4,11 @@ use std::fs;
 use std::path::Path;
 
 use protocol::bodies::controller_status::{ControllerStatus, Order};
+use testkit::http;
+use testkit::wait::until;
 use tests::group::owned;
-use tests::http;
 use tests::server::{Program, Server};
-use tests::wait::until_ok;
 
-use crate::failover::LIMIT;
 use crate::failover::group::{CLUSTER, Setup, TOKEN};
 
 /// One Raft group.
@@ -48,7 +47,7 @@ impl Quorum {
     pub fn initialize(&self, identity: &str) {
         self.servers.iter().for_each(Server::start);
         let order = Order::Initialize { identity: identity.to_owned() };
-        until_ok("a controller to be initialized", LIMIT, || post(&self.servers[0], &order));
+        until("a controller to be initialized", || post(&self.servers[0], &order));
         self.wait_whole();
     }
 
@@ -62,7 +61,7 @@ impl Quorum {
 
     /// Waits until all controllers vote and have the leader's entries, and returns the leader.
     pub fn wait_whole(&self) -> usize {
-        until_ok("all controllers to vote", LIMIT, || {
+        until("all controllers to vote", || {
             let (leader, status) = self.leader()?;
             let voters = status.peers.iter().filter(|peer| peer.voter && peer.caught_up).count();
             let is_whole = voters == self.servers.len() && self.servers.iter().all(Server::is_ready);

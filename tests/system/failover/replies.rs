@@ -3,23 +3,23 @@
 use std::io::Result;
 
 use protocol::codes::ResponseCode;
+use testkit::wait::until;
 use tests::replies::{expect, reply, request, take};
 use tests::talk::Talk;
-use tests::wait::until_ok;
 
+use crate::failover::TOPIC;
 use crate::failover::fault::switch_over;
 use crate::failover::group::{Group, Setup};
-use crate::failover::{LIMIT, TOPIC};
 
 #[test]
 fn a_reply_finds_its_requester_through_members_that_forward() {
     let group = Group::start(&Setup::default());
     for (asks_at, replies_at) in (0..3).flat_map(|one| (0..3).map(move |other| (one, other))) {
-        until_ok(&format!("a reply from member {replies_at} to reach member {asks_at}"), LIMIT, || {
+        until(&format!("a reply from member {replies_at} to reach member {asks_at}"), || {
             exchange(&group, [asks_at, replies_at], "asks", || ()).map_err(|e| e.to_string())
         });
     }
-    until_ok("a reply to reach a client that only the former master knows", LIMIT, || {
+    until("a reply to reach a client that only the former master knows", || {
         let master = group.wait_whole();
         let change = || {
             switch_over(&group, group.next(master));

@@ -10,13 +10,14 @@ use protocol::requests::{Fields, physical_offset};
 use protocol::signature::Credentials;
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use testkit::http;
+use testkit::setting::setting;
+use testkit::wait::DEADLINE;
+use testkit::wait::until;
 use tests::server::Server;
-use tests::setting::setting;
 use tests::talk::{Answer, Talk, tester};
-use tests::wait::{until, until_ok};
-use tests::{http, ledger, replies, requests, waiting};
+use tests::{ledger, replies, requests, waiting};
 
-use crate::failover::LIMIT;
 use crate::failover::group::{Group, Setup};
 
 /// Part of every password, to search for.
@@ -67,7 +68,7 @@ fn every_request_at_every_port_is_refused_without_permission_and_changes_nothing
     for server in rig.servers() {
         let counted = server.metric("gantry_refused_requests_total", "signature");
         assert!(counted >= Some((samples.len() - PUBLIC.len()) as f64), "{}: {counted:?}", server.name);
-        let lines = until("an audit line", LIMIT, || {
+        let lines = until("an audit line", || {
             Some(
                 server
                     .log()
@@ -85,7 +86,7 @@ fn every_request_at_every_port_is_refused_without_permission_and_changes_nothing
     );
 
     // The inner user has never spoken from this address.
-    until("the log's port to refuse a stranger", LIMIT, || {
+    until("the log's port to refuse a stranger", || {
         let master = rig.group.broker(rig.group.wait_whole());
         let mut stranger = Talk::connect_from([127, 0, 0, 9], &beside(master, 1)).ok()?;
         stranger.write(&[0; 8]).ok()?;
@@ -113,7 +114,7 @@ fn rights_go_by_the_record_and_the_real_address_also_through_a_slave_and_no_pass
             );
         }
         let mut near = Talk::connect_from([127, 0, 0, 9], &addr)
-            .and_then(|talk| talk.waiting(LIMIT))
+            .and_then(|talk| talk.waiting(DEADLINE))
             .expect("a connection")
             .signing(Some(ann.clone()));
         expect(ResponseCode::SUCCESS, || ledger::send(&mut near, "Near", 0, 1, 100).expect("an answer"));
@@ -154,9 +155,9 @@ fn rights_go_by_the_record_and_the_real_address_also_through_a_slave_and_no_pass
     expect(REFUSED, || ask(&names, &bob, Code::PUT_KV_CONFIG, &key, ""));
 
     let line = r#"user="tester" from=127.0.0.1 request="DELETE_USER" resource="User:bob" result="success""#;
-    until("the audit line", LIMIT, || rig.group.brokers().find(|broker| broker.log().contains(line)));
+    until("the audit line", || rig.group.brokers().find(|broker| broker.log().contains(line)));
     for server in rig.servers() {
-        shown.extend([server.log(), until("metrics", LIMIT, || http::get(server.health(), "/metrics"))]);
+        shown.extend([server.log(), until("metrics", || http::get(server.health(), "/metrics"))]);
         read_all(&server.store(), &mut shown);
     }
     assert!(shown.iter().any(|text| text.contains("putUser")), "the log itself was not searched");
@@ -181,7 +182,7 @@ fn a_stranger_in_a_producer_group_neither_sees_nor_ends_its_transactions() {
     };
     let (anns, _) = (half(&users[0], "Ann"), half(&users[1], "Bob"));
     // Ann's half comes first in every round. An election in between takes another connection.
-    until("questions to bob", LIMIT, || {
+    until("questions to bob", || {
         let mut bob = Talk::connect(&rig.master()).ok()?.signing(Some(users[1].clone()));
         bob.tell(Code::HEART_BEAT, &Fields(&[]), beat).ok()?;
         for _ in 0..3 {
@@ -213,7 +214,7 @@ fn a_user_who_claims_the_client_id_of_another_gets_none_of_its_replies() {
         replies::reply(&mut answers, "Ask", "anns", b"private").ok().map(|()| (asks, answers))
     };
     // An election in between takes other connections.
-    until("the reply to be refused", LIMIT, || {
+    until("the reply to be refused", || {
         let master = rig.master();
         let thief = thief.insert(connect(&master, Some(&bob)));
         thief.call(Code::HEART_BEAT, &Fields(&[]), br#"{"clientID":"anns"}"#).ok()?;
@@ -222,9 +223,9 @@ fn a_user_who_claims_the_client_id_of_another_gets_none_of_its_replies() {
     });
     // Bob's connection stays open.
     rig.change(Code::DELETE_USER, "bob", &Value::Null);
-    let pushed = until("ann to get her reply", LIMIT, || {
+    let pushed = until("ann to get her reply", || {
         let (asks, _answers) = start_reply(&rig.master())?;
-        replies::take(&mut asks.waiting(LIMIT / 10).ok()?, ResponseCode::SUCCESS).ok()
+        replies::take(&mut asks.waiting(DEADLINE / 10).ok()?, ResponseCode::SUCCESS).ok()
     });
     assert_eq!(pushed.body, b"private");
 }
@@ -259,7 +260,7 @@ fn modes_and_secrets_change_role_by_role_and_no_member_is_ever_refused() {
     let ann = rig.add_user("ann", &[("Topic:*", "Pub")]);
     let set_mode = |role: usize, mode: &str, number| {
         rig.write(ROLES[role], "acl", &format!("aclMode={mode}"));
-        until(mode, LIMIT, || {
+        until(mode, || {
             rig.of(role).iter().all(|s| s.metric("gantry_acl_mode", "") == Some(number)).then_some(())
         });
         // A new topic takes a registration, and its message a slave.
@@ -282,7 +283,7 @@ fn modes_and_secrets_change_role_by_role_and_no_member_is_ever_refused() {
     set_mode(1, "enforce", 2.0);
     set_mode(2, "report", 1.0);
     assert_eq!(login(&broker.addr(), &user("forgotten")).code, ResponseCode::SUCCESS);
-    until("the report", LIMIT, || broker.log().find("would be refused: User:forgotten is not found."));
+    until("the report", || broker.log().find("would be refused: User:forgotten is not found."));
     plant();
     set_mode(2, "enforce", 2.0);
     assert_eq!(login(&broker.addr(), &stranger).code, REFUSED);
@@ -295,13 +296,11 @@ fn modes_and_secrets_change_role_by_role_and_no_member_is_ever_refused() {
         };
         let before = taken();
         ROLES.iter().for_each(|role| rig.write(role, "inner", &lines));
-        until("new secrets", LIMIT, || {
-            taken().iter().zip(&before).all(|(now, then)| now > then).then_some(())
-        });
+        until("new secrets", || taken().iter().zip(&before).all(|(now, then)| now > then).then_some(()));
         rig.send(&ann, "Rotating");
     }
     for (server, reason) in rig.servers().flat_map(|server| [(server, "unsigned"), (server, "signature")]) {
-        let refused = until("metrics", LIMIT, || server.metric("gantry_refused_requests_total", reason));
+        let refused = until("metrics", || server.metric("gantry_refused_requests_total", reason));
         assert_eq!(refused, 0.0, "{}", server.log());
     }
     assert_eq!(login(&broker.addr(), &user("inner")).code, REFUSED);
@@ -328,18 +327,18 @@ fn a_stranger_that_followed_the_log_before_enforce_is_closed_and_a_member_is_not
     let master = &group.master;
     let set_mode = |mode: &str, number| {
         write(&acl, &format!("aclMode={mode}"));
-        until(mode, LIMIT, || master.metric("gantry_acl_mode", "").filter(|now| *now == number));
+        until(mode, || master.metric("gantry_acl_mode", "").filter(|now| *now == number));
     };
     let is_expelled =
         |ip: &str| master.log().lines().any(|line| line.contains("rights are enforced") && line.contains(ip));
     // On a busy machine followers may be closed for their silence first.
-    until("the stranger to be closed", LIMIT, || {
+    until("the stranger to be closed", || {
         set_mode("report", 1.0);
         let follow = |ip| Talk::connect_from(ip, &beside(master, 1)).ok();
         let (mut member, mut stranger) = (follow([127, 0, 0, 1])?, follow([127, 0, 0, 9])?);
         ask(&master.addr(), &user("inner"), Code::GET_BROKER_RUNTIME_INFO, &[], "");
         set_mode("enforce", 2.0);
-        until("its connection to end", LIMIT, || {
+        until("its connection to end", || {
             let _ = member.write(&[0; 8]);
             stranger.write(&[0; 8]).err()
         });
@@ -410,13 +409,11 @@ impl Rig {
 
     fn change(&self, code: Code, name: &str, body: &Value) {
         let fields = [("username", name), ("subject", &format!("User:{name}")), ("gantryMasterOnly", "true")];
-        until_ok("a change", LIMIT, || {
-            match ask(&self.master(), &tester(), code, &fields, &body.to_string()) {
-                answer if answer.code == ResponseCode::SUCCESS || answer.remark == "The user is existed" => {
-                    Ok(())
-                }
-                answer => Err(answer.remark),
+        until("a change", || match ask(&self.master(), &tester(), code, &fields, &body.to_string()) {
+            answer if answer.code == ResponseCode::SUCCESS || answer.remark == "The user is existed" => {
+                Ok(())
             }
+            answer => Err(answer.remark),
         });
     }
 
@@ -497,7 +494,7 @@ fn user(name: &str) -> Credentials {
 }
 
 fn connect(addr: &str, user: Option<&Credentials>) -> Talk {
-    until("a connection", LIMIT, || Talk::connect(addr).and_then(|talk| talk.waiting(LIMIT)).ok())
+    until("a connection", || Talk::connect(addr).and_then(|talk| talk.waiting(DEADLINE)).ok())
         .signing(user.cloned())
 }
 
@@ -511,7 +508,7 @@ fn login(addr: &str, user: &Credentials) -> Answer {
 }
 
 fn expect(code: ResponseCode, mut request: impl FnMut() -> Answer) -> Answer {
-    until_ok(code.name(), LIMIT, || match request() {
+    until(code.name(), || match request() {
         answer if answer.code == code => Ok(answer),
         answer => Err(format!("{answer:?}")),
     })

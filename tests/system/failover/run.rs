@@ -3,15 +3,16 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use testkit::setting::setting;
+use testkit::timed::is_timed;
+use testkit::wait::until;
 use tests::replica::assert_identical;
 use tests::server::Server;
-use tests::setting::setting;
-use tests::wait::until_ok;
 
 use crate::failover::fault::Fault;
 use crate::failover::group::{Group, Setup};
 use crate::failover::traffic::{Seen, Traffic};
-use crate::failover::{LIMIT, QUEUES, TOPIC};
+use crate::failover::{QUEUES, TOPIC};
 
 pub struct Run {
     pub traffic: Traffic,
@@ -29,11 +30,6 @@ pub fn survives(setup: &Setup<'_>, faults: &[Fault]) {
         }
     }
     run.judge();
-}
-
-/// Whether times are judged, and not only printed.
-pub fn is_timed() -> bool {
-    setting("FAILOVER_TIMED", 0) > 0
 }
 
 impl Run {
@@ -73,7 +69,7 @@ impl Run {
         let bytes = assert_identical(&self.group.replicas());
         for broker in self.group.brokers() {
             // A slave shows the last messages once it has heard that they are confirmed.
-            until_ok(&format!("{} to have everything", broker.name), LIMIT, || {
+            until(&format!("{} to have everything", broker.name), || {
                 let broken = ledger.judge(&broker.addr(), TOPIC, QUEUES).broken;
                 let first = &broken[..broken.len().min(10)];
                 if broken.is_empty() {

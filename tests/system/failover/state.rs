@@ -7,17 +7,17 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::{Decoded, decode};
 use protocol::requests::Fields;
 use serde_json::{Value, json};
+use testkit::setting::setting;
+use testkit::wait::until;
 use tests::ledger::{self, Ledger};
 use tests::relay::Relay;
 use tests::replica::assert_identical;
-use tests::setting::setting;
 use tests::talk::{Answer, Talk};
-use tests::wait::{until, until_ok};
 use tests::waiting::{self, Waiting};
 
+use crate::failover::TOPIC;
 use crate::failover::fault::switch_over;
 use crate::failover::group::{Group, NAME, Setup};
-use crate::failover::{LIMIT, TOPIC};
 
 #[test]
 fn a_topic_a_group_and_an_offset_that_were_answered_outlive_their_master() {
@@ -79,7 +79,7 @@ fn a_forwarded_send_names_its_client_and_a_queue_lock_outlives_its_master() {
     let group = Group::start(&Setup::default());
     let slave = group.broker(group.next(group.wait_whole())).addr();
     let mut client = Talk::connect(&slave).expect("the slave serves");
-    let sent = until("a send to be acknowledged", LIMIT, || {
+    let sent = until("a send to be acknowledged", || {
         ledger::send(&mut client, TOPIC, 0, 0, 100).ok().filter(|answer| answer.code == ResponseCode::SUCCESS)
     });
     let pulled =
@@ -106,7 +106,7 @@ fn a_topic_that_only_an_isolated_master_deleted_is_back_when_it_rejoins() {
     let (group, ledger) = (Group::start(&Setup::default()), Ledger::with_failover());
     let mut talk = Talk::connect(&group.broker(0).addr()).expect("a member serves");
     let mut send_until = |count: usize| {
-        until("sends to be acknowledged", LIMIT, || {
+        until("sends to be acknowledged", || {
             ledger.send(&mut talk, TOPIC, 0, 100).ok().filter(|_| ledger.acknowledged() >= count)
         })
     };
@@ -122,7 +122,7 @@ fn a_topic_that_only_an_isolated_master_deleted_is_back_when_it_rejoins() {
     switch_over(&group, master);
     send_until(20);
     for broker in group.brokers() {
-        until_ok(&format!("{} to have everything", broker.name), LIMIT, || {
+        until(&format!("{} to have everything", broker.name), || {
             let broken = ledger.judge(&broker.addr(), TOPIC, 1).broken;
             if broken.is_empty() { Ok(()) } else { Err(format!("{broken:#?}")) }
         });
@@ -147,7 +147,7 @@ fn delayed_messages_retries_and_transactions_come_once_through_failovers() {
         for round in 0..rounds {
             // Longer than the shortest delay, so that messages fall due at any moment.
             let (due, enough) = (Instant::now() + Duration::from_millis(1_200), waiting.acknowledged() + 30);
-            until("messages between two failovers", LIMIT, || {
+            until("messages between two failovers", || {
                 (waiting.acknowledged() >= enough && Instant::now() >= due).then_some(())
             });
             let master = group.wait_whole();
@@ -164,7 +164,7 @@ fn delayed_messages_retries_and_transactions_come_once_through_failovers() {
         group.wait_whole();
         for broker in group.brokers() {
             let judge = || waiting.judge(&broker.addr()).map_err(|e| e.to_string());
-            assert_eq!(until_ok("all that waits to come", LIMIT, judge), [""; 0], "{}", broker.name);
+            assert_eq!(until("all that waits to come", judge), [""; 0], "{}", broker.name);
         }
         // Producers wait for questions until their connections end.
         println!("{} bytes identical", assert_identical(&group.replicas()));
@@ -175,11 +175,9 @@ fn delayed_messages_retries_and_transactions_come_once_through_failovers() {
 
 /// Repeats a request until it succeeds, as clients do.
 fn succeed(addr: &str, request: impl Fn(&mut Talk) -> std::io::Result<Answer>) -> Answer {
-    until_ok("a request to succeed", LIMIT, || {
-        match Talk::connect(addr).and_then(|mut talk| request(&mut talk)) {
-            Ok(answer) if answer.code == ResponseCode::SUCCESS => Ok(answer),
-            other => Err(format!("{other:?}")),
-        }
+    until("a request to succeed", || match Talk::connect(addr).and_then(|mut talk| request(&mut talk)) {
+        Ok(answer) if answer.code == ResponseCode::SUCCESS => Ok(answer),
+        other => Err(format!("{other:?}")),
     })
 }
 

@@ -8,12 +8,12 @@ use std::thread::{JoinHandle, sleep, spawn};
 use std::time::{Duration, Instant};
 
 use protocol::codes::ResponseCode;
+use testkit::setting::setting;
+use testkit::wait::until;
 use tests::ledger::{Ledger, messages, pull};
-use tests::setting::setting;
 use tests::talk::Talk;
-use tests::wait::until_ok;
 
-use crate::failover::{LIMIT, QUEUES, TOPIC};
+use crate::failover::{QUEUES, TOPIC};
 
 const BODY_BYTES: usize = 500;
 /// Messages per second that one producer offers at most; each has one send in flight.
@@ -127,7 +127,7 @@ impl Traffic {
     }
 
     fn wait(&self, what: &str, condition: impl Fn() -> bool) {
-        until_ok(what, LIMIT, || {
+        until(what, || {
             assert!(!self.clients.iter().any(JoinHandle::is_finished), "a client saw a broken promise");
             if condition() { Ok(()) } else { Err(format!("{:?}", self.shared.progress().seen)) }
         });

@@ -3,6 +3,7 @@
 use std::fs;
 use std::process::Command;
 
+use testkit::wait::until_within;
 use tests::cluster::Cluster;
 use tests::command::gantry;
 use tests::migration::{OldCluster, SETTINGS};
@@ -70,7 +71,7 @@ fn users_keep_their_passwords_and_rights() {
     let undo = format!("migrate drain --undo --from {from} --from-profile {profile}");
     let undo = command(&new, &undo.split(' ').collect::<Vec<_>>());
     assert!(new.stop());
-    tests::wait::until("the new broker to leave", crate::migrate::PATIENCE, || {
+    until_within("the new broker to leave", crate::migrate::PATIENCE, || {
         (old.brokers().len() == 1).then_some(())
     });
     run("admin", undo).unwrap();

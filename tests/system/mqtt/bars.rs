@@ -1,16 +1,16 @@
-//! Memory per connection and messages per CPU; `docs/mqtt.md` has the command.
+//! Memory per connection and messages per CPU; `make timed` runs it.
 
 use std::time::{Duration, Instant};
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use testkit::setting::setting;
 use tests::process::Process;
-use tests::setting::setting;
 
 use crate::mqtt::client::{Client, bytes, changed, numbered};
 use crate::mqtt::rig::Rig;
 
 #[test]
-#[ignore = "needs an optimised gateway in GANTRY_GATEWAY"]
+#[ignore = "needs an optimised gateway in GANTRY_GATEWAY; make timed runs it"]
 fn connections_and_throughput_meet_their_targets() {
     let files = getrlimit(Resource::Nofile);
     setrlimit(Resource::Nofile, Rlimit { current: files.maximum, ..files }).unwrap();

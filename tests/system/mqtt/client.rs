@@ -5,8 +5,7 @@ use std::net::{Shutdown, TcpStream};
 
 use mqtt_proto::v5::{Connect, LastWill, Packet, Puback, Publish, Subscribe, SubscriptionOptions};
 use mqtt_proto::{Pid, QoS, QosPid};
-
-use crate::mqtt::rig::LIMIT;
+use testkit::wait::DEADLINE;
 
 /// MQTT 3.1.1 with a clean session, no keep-alive and no client id.
 pub const CONNECT_V3: &[u8] = b"\x10\x0c\0\x04MQTT\x04\x02\0\0\0\0";
@@ -54,8 +53,8 @@ impl Client {
     pub fn open(port: u16) -> Client {
         let stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
         stream.set_nodelay(true).unwrap();
-        stream.set_read_timeout(Some(LIMIT)).unwrap();
-        stream.set_write_timeout(Some(LIMIT)).unwrap();
+        stream.set_read_timeout(Some(DEADLINE)).unwrap();
+        stream.set_write_timeout(Some(DEADLINE)).unwrap();
         Client(BufReader::new(stream))
     }
 

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use mqtt_proto::v5::{Packet, Puback, PublishProperties, Unsubscribe, UserProperty};
 use mqtt_proto::{Pid, QoS, QosPid};
+use testkit::wait::until;
 use tests::talk::Talk;
-use tests::wait::until;
 
 use crate::mqtt::client::{Client, bytes, changed, id_of, message, numbered, subscription};
-use crate::mqtt::rig::{LIMIT, Rig};
+use crate::mqtt::rig::Rig;
 
 #[test]
 fn pipelined_messages_are_acknowledged_in_order_and_delivered_in_order_per_name() {
@@ -132,7 +132,7 @@ fn slow_subscribers_are_disconnected_and_the_others_get_everything() {
         let (mut never_acknowledges, mut never_reads) = (rig.subscriber("t"), rig.client());
         assert_eq!(never_reads.subscribe("t", 0), 0);
         let mut turn = 0u8;
-        until("both to be disconnected", LIMIT, || {
+        until("both to be disconnected", || {
             turn = turn.wrapping_add(1);
             publisher.publish(message("t", vec![turn; 60 << 10]));
             assert!(quick.receive().payload == vec![turn; 60 << 10]);

@@ -5,17 +5,17 @@ use std::collections::BTreeSet;
 use mqtt_proto::Pid;
 use mqtt_proto::v5::{Disconnect, Packet, Puback, Unsubscribe, UserProperty};
 use rustix::process::Signal;
+use testkit::random::Random;
+use testkit::setting::setting;
+use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::gateway::Gateway;
 use tests::mutate::mutate;
-use tests::random::Random;
-use tests::setting::setting;
-use tests::wait::until;
 
 use crate::mqtt::client::{
     CONNECT_V3, Client, bytes, changed, hello, id_of, message, numbered, subscription, will,
 };
-use crate::mqtt::rig::{LIMIT, Rig};
+use crate::mqtt::rig::Rig;
 
 const NAMES: usize = 4;
 /// Messages that are written at once before each kill: several rounds' worth.
@@ -113,7 +113,7 @@ fn no_acknowledged_message_is_lost_or_overtaken_when_gateway_or_master_is_killed
             }
         }
         match kills_master {
-            true => until("the master to end", LIMIT, || (!master.runs()).then_some(())),
+            true => until("the master to end", || (!master.runs()).then_some(())),
             false => victim.start_and_wait(),
         }
     }
@@ -132,7 +132,7 @@ fn no_acknowledged_message_is_lost_or_overtaken_when_gateway_or_master_is_killed
 
 /// Waits until all members are in sync, and returns the master.
 fn whole_group(cluster: &Cluster) -> tests::process::Process {
-    until("three members in sync", LIMIT, || {
+    until("three members in sync", || {
         let master = cluster.routed_master(0)?;
         let member =
             (0..3).map(|n| cluster.member(0, n)).find(|member| cluster.process(member) == Some(master))?;

@@ -2,6 +2,7 @@
 
 use mqtt_proto::v5::{ConnackProperties, Packet, UserProperty};
 use mqtt_proto::{Pid, QoS, QosPid};
+use testkit::wait::until;
 
 use crate::mqtt::client::{CONNECT_V3, Client, bytes, changed, hello, message, subscription, will};
 use crate::mqtt::rig::Rig;
@@ -109,7 +110,7 @@ fn mqtt_3_clients_get_a_return_code_or_a_line_in_the_log() {
         client.write(&sent);
         assert_eq!((&*client.rest(), rig.metric("refusals_total", reason)), (answer, 1.0), "{reason}");
     }
-    tests::wait::until("the client's name in the log", crate::mqtt::rig::LIMIT, || {
+    until("the client's name in the log", || {
         rig.gateway
             .log()
             .lines()
@@ -122,7 +123,7 @@ fn mqtt_3_clients_get_a_return_code_or_a_line_in_the_log() {
 fn connections_are_limited_and_must_begin_in_time() {
     let rig = Rig::start(&[("maxConnections", "3")]);
     let mut clients = Vec::new();
-    tests::wait::until("three connections", crate::mqtt::rig::LIMIT, || {
+    until("three connections", || {
         let mut client = Client::open(rig.gateway.mqtt);
         clients.extend((client.ask(hello(|_| {})) == ("CONNACK", 0)).then_some(client));
         (clients.len() == 3).then_some(())

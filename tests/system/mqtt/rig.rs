@@ -1,19 +1,16 @@
 //! A cluster with the topic `t`, and a gateway beside it.
 
 use std::process::Command;
-use std::time::Duration;
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
+use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::gateway::Gateway;
 use tests::options::Options;
 use tests::talk::Talk;
-use tests::wait::until;
 
 use crate::mqtt::client::Client;
-
-pub const LIMIT: Duration = Duration::from_secs(120);
 
 pub struct Rig {
     pub gateway: Gateway,
@@ -34,10 +31,10 @@ impl Rig {
 
     /// Creates a topic and waits for its route.
     pub fn create(&self, topic: &str, queues: u32) {
-        until("a master", LIMIT, || self.cluster.routed_master(0));
+        until("a master", || self.cluster.routed_master(0));
         self.gantry(&format!("topic create {topic} --queues {queues}"));
         let mut talk = Talk::connect(&self.cluster.name_server(0)).unwrap();
-        until("a route", LIMIT, || {
+        until("a route", || {
             let route = talk.call(RequestCode::GET_ROUTEINFO_BY_TOPIC, &Fields(&[("topic", topic)]), b"");
             (route.unwrap().code == ResponseCode::SUCCESS).then_some(())
         });
@@ -68,12 +65,12 @@ impl Rig {
     }
 
     pub fn metric(&self, name: &str, labels: &str) -> f64 {
-        let page = until("metrics", LIMIT, || tests::http::get(self.gateway.health(), "/metrics"));
-        tests::http::sum(&page, &format!("gantry_gateway_{name}"), labels).unwrap_or(0.0)
+        let page = until("metrics", || testkit::http::get(self.gateway.health(), "/metrics"));
+        testkit::http::sum(&page, &format!("gantry_gateway_{name}"), labels).unwrap_or(0.0)
     }
 
     pub fn await_metric(&self, name: &str, labels: &str, value: f64) {
-        until(&format!("{name} {labels} to be {value}"), LIMIT, || {
+        until(&format!("{name} {labels} to be {value}"), || {
             (self.metric(name, labels) == value).then_some(())
         });
     }

@@ -3,6 +3,7 @@
 use mqtt_proto::QosPid;
 use mqtt_proto::v5::{Disconnect, DisconnectReasonCode, Packet};
 use rustix::process::Signal;
+use testkit::wait::until;
 
 use crate::mqtt::client::{Client, bytes, changed, message, numbered, will};
 use crate::mqtt::rig::Rig;
@@ -42,7 +43,7 @@ fn puback_waits_for_the_broker_even_while_the_gateway_stops() {
     publisher.publish(numbered("t", 0));
     let master = rig.cluster.routed_master(0).unwrap();
     master.signal(Signal::STOP);
-    tests::wait::until("the broker to stand still", crate::mqtt::rig::LIMIT, || {
+    until("the broker to stand still", || {
         let mut threads = std::fs::read_dir(format!("/proc/{}/task", master.0)).unwrap().flatten();
         threads
             .all(|thread| {

@@ -3,14 +3,15 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use testkit::setting::setting;
+use testkit::timed::is_timed;
+use testkit::wait::{until, until_within};
 use tests::group::{Group, Setup};
 use tests::ledger::Ledger;
 use tests::load::{Load, Plan};
-use tests::setting::setting;
 use tests::sizes::Sizes;
-use tests::wait::until;
 
-use crate::replication::{LIMIT, assert_has_everything, plan};
+use crate::replication::{assert_has_everything, plan};
 
 /// How long the longest catching up may take.
 const LONG: Duration = Duration::from_secs(3_600);
@@ -29,20 +30,20 @@ fn a_cold_slave_catches_up_within_its_throttle_and_sends_lose_no_more_than_that(
     let group = Group::without_slaves(&Setup { config: &config, ..Setup::default() });
     let fill = Arc::new(Ledger::default());
     let load = Load::start(&fill, &Plan { sizes: Sizes::Each(60_000), ..plan(&group) });
-    until("the master to have a log", LONG, || (group.master.end() >= size).then_some(()));
+    until_within("the master to have a log", LONG, || (group.master.end() >= size).then_some(()));
     load.stop();
 
     // The load that must not suffer rests between its sends: a rate that the machine can keep.
     let load = Load::start(&fill, &Plan { pause: Duration::from_millis(4), ..plan(&group) });
     let alone = Rate::start(&fill);
-    until("sends without a slave", LIMIT, || (alone.elapsed() > Duration::from_secs(2)).then_some(()));
+    until("sends without a slave", || (alone.elapsed() > Duration::from_secs(2)).then_some(()));
     let alone = alone.finish(&fill);
 
     let (start, begin) = (Instant::now(), group.master.end());
     let (beside, memory) = (Rate::start(&fill), group.master.process().expect("a master that runs"));
     let resident = memory.resident();
     group.slave().start();
-    until("the slave to have what there was", LONG, || {
+    until_within("the slave to have what there was", LONG, || {
         group.slave().replica().log().is_ok_and(|log| log.end >= begin).then_some(())
     });
     let (took, beside) = (start.elapsed(), beside.finish(&fill));
@@ -64,10 +65,12 @@ fn a_cold_slave_catches_up_within_its_throttle_and_sends_lose_no_more_than_that(
     );
     // A tenth for the burst at the beginning.
     assert!(rate < throttle as f64 * 1.1, "faster than allowed");
-    assert!(rate > throttle as f64 * 0.3, "far slower than allowed");
-    // A message of this load has about 1,100 bytes in the log.
-    let (lost, allowed) = (alone.0 - beside.0, throttle as f64 / 1_100.0);
-    assert!(lost < allowed && beside.0 > alone.0 * 0.5, "{alone} alone, {beside} beside it");
+    if is_timed() {
+        assert!(rate > throttle as f64 * 0.3, "far slower than allowed");
+        // A message of this load has about 1,100 bytes in the log.
+        let (lost, allowed) = (alone.0 - beside.0, throttle as f64 / 1_100.0);
+        assert!(lost < allowed && beside.0 > alone.0 * 0.5, "{alone} alone, {beside} beside it");
+    }
     assert_eq!(group.complaints(&[]), Vec::<String>::new());
 }
 

@@ -5,13 +5,11 @@ use std::process::Command;
 use std::sync::Arc;
 
 use serde_json::Value;
+use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::command::gantry;
 use tests::ledger::Ledger;
 use tests::talk::Talk;
-use tests::wait::until_ok;
-
-use crate::replication::LIMIT;
 
 /// A topic that every broker has, whether or not topics are created by sends.
 const TOPIC: &str = "BenchmarkTest";
@@ -55,7 +53,7 @@ fn runs_for_real(example: &str) {
 
 /// `gantry status` shows every member, and slaves that lack nothing.
 fn shows_no_lag(cluster: &Cluster) {
-    until_ok("gantry status to show members in sync", LIMIT, || {
+    until("gantry status to show members in sync", || {
         let output = Command::new(gantry())
             .args(["status", "-n", &cluster.name_server(0), "--output", "json"])
             .output()

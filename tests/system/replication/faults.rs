@@ -8,15 +8,19 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use protocol::codes::ResponseCode;
+use testkit::random::Random;
+use testkit::setting::setting;
+use testkit::timed::bound;
+use testkit::wait::until;
 use tests::group::{Group, Setup};
 use tests::ledger::Ledger;
 use tests::load::{Load, Plan};
-use tests::random::Random;
 use tests::relay::Way;
-use tests::setting::setting;
-use tests::wait::{until, until_ok};
 
-use crate::replication::{CONFIG, LIMIT, SLAVE_IS_SILENT, SLAVE_TIMEOUT, SLOWNESS, assert_has_everything, plan};
+use crate::replication::{
+    CONFIG, SHORT_HOUSEKEEPING, SHORT_SLAVE_TIMEOUT, SLAVE_IS_SILENT, SLAVE_TIMEOUT, SLOWNESS,
+    assert_has_everything, plan,
+};
 
 /// What a master's memory may grow by while a slave is in trouble: caches fill, nothing is kept for slaves.
 const ALLOWANCE: u64 = 32 << 20;
@@ -120,7 +124,7 @@ fn a_second_slave_keeps_sync_double_write_going_while_the_first_is_cut_off() {
         group.link().stall(way);
         let before = ledger.acknowledged();
         let start = Instant::now();
-        until("acknowledgements by the other slave", LIMIT, || {
+        until("acknowledgements by the other slave", || {
             (ledger.acknowledged() > before + 500 && start.elapsed() > SLAVE_TIMEOUT).then_some(())
         });
         group.link().heal();
@@ -146,7 +150,7 @@ fn a_master_keeps_nothing_in_memory_for_a_slave_that_takes_nothing() {
     let (before, taken) = (memory.peak(), group.link().forwarded(Way::Back));
     group.stall(Way::Back);
     let target = group.master.end() + 8 * ALLOWANCE;
-    until("a backlog", LIMIT, || (group.master.end() > target).then_some(()));
+    until("a backlog", || (group.master.end() > target).then_some(()));
     load.stop();
     let passed = group.link().forwarded(Way::Back) - taken;
     assert!(passed < ALLOWANCE, "{passed} bytes went through a stalled link");
@@ -187,9 +191,13 @@ fn through(fault: &Fault) {
 }
 
 fn rounds_on_a_group(fault: &Fault, sync: bool, rounds: impl Iterator<Item = Random>) {
+    let mut config = [CONFIG, &[SHORT_SLAVE_TIMEOUT]].concat();
+    if fault.explained == SLAVE_IS_SILENT {
+        config.push(SHORT_HOUSEKEEPING);
+    }
     let group = Group::start(&Setup {
         sync,
-        config: CONFIG,
+        config: &config,
         slave_config: fault.slave_config,
         slave_disk: fault.slave_disk,
         ..Setup::default()
@@ -212,7 +220,7 @@ fn rounds_on_a_group(fault: &Fault, sync: bool, rounds: impl Iterator<Item = Ran
         drop(filler);
         (fault.mend)(&group);
         let target = group.master.end();
-        until_ok("the slave to catch up", LIMIT, || {
+        until("the slave to catch up", || {
             let end = group.slave().replica().log().map_err(|e| e.to_string())?.end;
             if end >= target { Ok(()) } else { Err(format!("it ends at {end} of {target}")) }
         });
@@ -243,13 +251,13 @@ fn sends_go_on(group: &Group, ledger: &Ledger, slowly: bool) {
     // A disk is full when the next segment is due.
     let behind = if slowly { 64 << 10 } else { 0 };
     let (start, slave) = (Instant::now(), || group.slave().replica().log().map(|log| log.end).ok());
-    until("the master to go on alone", LIMIT, || {
+    until("the master to go on alone", || {
         let is_behind = behind == 0 || slave().is_some_and(|end| group.master.end() > end + behind);
         is_behind.then_some(())
     });
     until_acknowledged(ledger, 500);
     let (slowest, passed) = (ledger.take_slowest(), start.elapsed());
-    assert!(slowest < SLOWNESS, "a send took {slowest:?} of {passed:?} with nobody to wait for");
+    assert!(slowest < bound(SLOWNESS), "a send took {slowest:?} of {passed:?} with nobody to wait for");
     assert_eq!(ledger.late(ResponseCode::FLUSH_SLAVE_TIMEOUT), 0);
 }
 
@@ -258,13 +266,13 @@ fn sends_are_late(ledger: &Ledger) {
     let late = || ledger.late(ResponseCode::FLUSH_SLAVE_TIMEOUT);
     let before = late();
     // Every sender has had one by then, so that what was on its way at the fault is answered.
-    until("answers that the slave is late", LIMIT, || (late() >= before + 16).then_some(()));
+    until("answers that the slave is late", || (late() >= before + 16).then_some(()));
     let acknowledged = ledger.acknowledged();
     let before = late();
-    until("more answers that the slave is late", LIMIT, || (late() >= before + 16).then_some(()));
+    until("more answers that the slave is late", || (late() >= before + 16).then_some(()));
     assert_eq!(ledger.acknowledged(), acknowledged, "acknowledged without the slave");
     let slowest = ledger.take_slowest();
-    assert!(slowest < SLAVE_TIMEOUT + SLOWNESS, "a send took {slowest:?}");
+    assert!(slowest < bound(SLAVE_TIMEOUT + SLOWNESS), "a send took {slowest:?}");
 }
 
 /// Keeps the fault for a random while: sometimes shorter, sometimes longer than it takes to notice a dead connection.
@@ -274,7 +282,7 @@ fn hold_on(random: &mut Random) {
 
 fn until_acknowledged(ledger: &Ledger, more: usize) {
     let before = ledger.acknowledged();
-    until("acknowledgements", LIMIT, || (ledger.acknowledged() >= before + more).then_some(()));
+    until("acknowledgements", || (ledger.acknowledged() >= before + more).then_some(()));
 }
 
 /// A file that takes the space on a slave's disk; dropping it gives the space back.

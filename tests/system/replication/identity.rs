@@ -3,13 +3,13 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use testkit::http;
+use testkit::wait::until;
 use tests::group::{Group, Setup};
-use tests::http;
 use tests::ledger::Ledger;
 use tests::load::{Load, Plan};
-use tests::wait::until_ok;
 
-use crate::replication::{CONFIG, LIMIT, plan};
+use crate::replication::{CONFIG, plan};
 
 #[test]
 fn a_slave_with_another_clusters_data_does_not_start_and_names_both() {
@@ -19,7 +19,7 @@ fn a_slave_with_another_clusters_data_does_not_start_and_names_both() {
     assert!(other.slave().stop());
     copy(&other.slave().store(), &ours.slave().store());
     ours.slave().start();
-    until_ok("the slave to end", LIMIT, || {
+    until("the slave to end", || {
         let runs = ours.slave().process().is_some_and(|process| process.runs());
         if runs { Err(ours.slave().log()) } else { Ok(()) }
     });
@@ -33,7 +33,7 @@ fn a_slave_whose_log_is_not_its_masters_does_not_follow_and_says_so() {
         let group = Group::start(&Setup { config: CONFIG, ..Setup::default() });
         let ledger = Arc::new(Ledger::default());
         let load = Load::start(&ledger, &Plan { count: Some(500), ..plan(&group) });
-        until_ok("messages", LIMIT, || if load.is_over() { Ok(()) } else { Err(String::new()) });
+        until("messages", || if load.is_over() { Ok(()) } else { Err(String::new()) });
         group.assert_logs_identical();
         group
     });
@@ -47,7 +47,7 @@ fn a_slave_whose_log_is_not_its_masters_does_not_follow_and_says_so() {
     copy(&other.slave().store(), &theirs);
     ours.slave().start();
     // The reason is told to whoever asks for readiness, and once in the log.
-    until_ok("the slave to say why it does not follow", LIMIT, || {
+    until("the slave to say why it does not follow", || {
         let answer = http::get(ours.slave().health(), "/readyz").unwrap_or_default();
         let warned = ours.slave().complaints();
         let said = answer.contains(" 503 ") && answer.contains("master") && !warned.is_empty();

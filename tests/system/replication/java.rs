@@ -6,16 +6,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use protocol::codes::{RequestCode, ResponseCode};
+use testkit::setting::setting;
+use testkit::wait::{until, until_within};
 use tests::group::{Group, Maker, Setup};
 use tests::ledger::{Ledger, Report, bound, pull};
 use tests::load::{Load, Plan};
 use tests::server::Server;
-use tests::setting::setting;
 use tests::sizes::Sizes;
 use tests::talk::Talk;
-use tests::wait::{until, until_ok};
 
-use crate::replication::{LIMIT, QUEUES, TOPIC, assert_has_everything, assert_is_complete, plan};
+use crate::replication::{QUEUES, TOPIC, assert_has_everything, assert_is_complete, plan};
 
 /// How long a million messages may take.
 const LONG: Duration = Duration::from_secs(3_600);
@@ -51,17 +51,14 @@ fn follow_through_cuts(master: Maker, slave: Maker, sync: bool) {
     let config = [("mappedFileSizeCommitLog", segment), ("slaveTimeout", "1000")];
     let group = Group::start(&Setup { master, slave, sync, config: &config, ..Setup::default() });
     let ledger = Arc::new(Ledger::default());
-    let load = Load::start(
-        &ledger,
-        &Plan { senders: 16, sizes: Sizes::Mixed, count: Some(messages), ..plan(&group) },
-    );
+    let load = Load::start(&ledger, &Plan { senders: 16, sizes: Sizes::Mixed, ..plan(&group) });
     for cut in 1..=cuts {
-        until(&format!("{cut} of {} parts to be sent", cuts + 1), LONG, || {
-            (ledger.sent() >= messages * cut / (cuts + 1) || load.is_over()).then_some(())
+        until_within(&format!("{cut} of {} parts to be sent", cuts + 1), LONG, || {
+            ledger.sent() >= messages * cut / (cuts + 1)
         });
         cut_and_heal(&group, &ledger, sync);
     }
-    until("everything to be sent", LONG, || load.is_over().then_some(()));
+    until_within("everything to be sent", LONG, || ledger.sent() >= messages);
     load.stop();
 
     let compared = group.assert_logs_identical();
@@ -73,7 +70,7 @@ fn follow_through_cuts(master: Maker, slave: Maker, sync: bool) {
         slave == Maker::Java && report.broken.iter().any(|broken| broken.contains("TOPIC_NOT_EXIST"))
     };
     let addr = group.slave().addr();
-    let report = until("the slave to be read with its topic in place", LIMIT, || {
+    let report = until("the slave to be read with its topic in place", || {
         Some(ledger.judge(&addr, TOPIC, QUEUES as i32)).filter(|report| !missed_its_topic(report))
     });
     assert_is_complete(&report, &addr);
@@ -94,7 +91,7 @@ fn follow_through_cuts(master: Maker, slave: Maker, sync: bool) {
 fn cut_and_heal(group: &Group, ledger: &Ledger, sync: bool) {
     let (sent, late) = (ledger.sent(), ledger.late(ResponseCode::FLUSH_SLAVE_TIMEOUT));
     group.cut();
-    until("sends beside a cut link", LIMIT, || {
+    until("sends beside a cut link", || {
         let noticed = match sync {
             true => ledger.late(ResponseCode::FLUSH_SLAVE_TIMEOUT) > late,
             false => ledger.sent() > sent + 200,
@@ -110,7 +107,7 @@ fn wait_until_readable(member: &Server, master: &Server) {
         let mut talk = Talk::connect(addr)?;
         (0..QUEUES).map(|queue| bound(&mut talk, RequestCode::GET_MAX_OFFSET, TOPIC, queue as i32)).collect()
     };
-    until_ok("all queues to be readable", LIMIT, || {
+    until("all queues to be readable", || {
         let [found, wanted] = [member, master].map(|server| ends(&server.addr()).map_err(|e| e.to_string()));
         let (found, wanted) = (found?, wanted?);
         let mut talk = Talk::connect(&member.addr()).map_err(|e| e.to_string())?;

@@ -3,16 +3,16 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use testkit::random::Random;
+use testkit::setting::setting;
+use testkit::wait::until;
 use tests::group::{Group, Setup};
 use tests::ledger::Ledger;
 use tests::load::{Load, Plan};
-use tests::random::Random;
 use tests::relay::Way;
-use tests::setting::setting;
 use tests::sizes::Sizes;
-use tests::wait::until;
 
-use crate::replication::{CONFIG, LIMIT, QUEUES, TOPIC, assert_has_everything, plan};
+use crate::replication::{CONFIG, QUEUES, TOPIC, assert_has_everything, plan};
 
 /// The metric of a master that says what a slave does not have.
 const LAG: &str = "gantry_broker_follower_lag_bytes";
@@ -55,12 +55,12 @@ fn what_async_replication_loses_with_its_master_is_a_suffix_no_longer_than_the_l
         group.master.kill();
         load.stop();
         group.heal();
+        until(
+            &format!("seed {seed}, kill {kill}: the slave to have all but {lag} of {written} bytes"),
+            || group.slave().end() + lag >= written,
+        );
         let end = settled_end(&group);
         println!("kill {kill}: {written} written, a lag of {lag} shown, the slave ends at {end}");
-        assert!(
-            end + lag >= written,
-            "seed {seed}, kill {kill}: the slave ends at {end} of {written}, {lag}"
-        );
         assert!(!behind || lag > 0, "seed {seed}, kill {kill}: a slave that gets nothing has no lag");
         let report = ledger.judge_before(&group.slave().addr(), TOPIC, QUEUES as i32, end);
         assert!(report.broken.is_empty(), "seed {seed}, kill {kill}: {report:#?}");
@@ -74,19 +74,19 @@ fn what_async_replication_loses_with_its_master_is_a_suffix_no_longer_than_the_l
 #[test]
 fn a_slave_killed_again_and_again_while_it_catches_up_ends_with_the_same_bytes() {
     // So slow that it is never done between two kills.
-    let config = [CONFIG, &[("haCatchUpBytesPerSecond", "8388608")]].concat();
+    let config = [CONFIG, &[("haCatchUpBytesPerSecond", "2097152")]].concat();
     let group = Group::without_slaves(&Setup { config: &config, ..Setup::default() });
     let (kills, seed) = (setting("REPLICATION_KILLS", 3), setting("REPLICATION_SEED", 1));
     let ledger = Arc::new(Ledger::default());
     let load = Load::start(&ledger, &Plan { sizes: Sizes::Mixed, ..plan(&group) });
-    until("the master to have a log", LIMIT, || (group.master.end() > (8 + 4 * kills) << 20).then_some(()));
+    until("the master to have a log", || (group.master.end() > (8 + 4 * kills) << 20).then_some(()));
     load.stop();
     let mut reached = Vec::new();
     for kill in 0..kills {
         group.slave().start();
         let moment = Duration::from_millis(Random::nth(seed, kill).below(400) as u64);
         let mut joined = None;
-        until("the slave to get on", LIMIT, || {
+        until("the slave to get on", || {
             let end = group.slave().replica().log().ok()?.end;
             let joined = joined.get_or_insert_with(|| (Instant::now(), end));
             (end > joined.1 && joined.0.elapsed() > moment).then(|| reached.push(end))
@@ -105,7 +105,7 @@ fn a_slave_killed_again_and_again_while_it_catches_up_ends_with_the_same_bytes()
 fn load_for_a_while(ledger: &Ledger, random: &mut Random) {
     let (start, before) = (Instant::now(), ledger.acknowledged());
     let moment = Duration::from_millis(200 + random.below(500) as u64);
-    until("acknowledgements", LIMIT, || {
+    until("acknowledgements", || {
         (ledger.acknowledged() >= before + 200 && start.elapsed() >= moment).then_some(())
     });
 }
@@ -113,7 +113,7 @@ fn load_for_a_while(ledger: &Ledger, random: &mut Random) {
 /// Waits until a slave without a master has taken in what was still on its way, and returns where its log ends.
 fn settled_end(group: &Group) -> u64 {
     let mut before = None;
-    until("the slave's log to stand still", LIMIT, || {
+    until("the slave's log to stand still", || {
         let end = group.slave().end();
         let still = before.replace(end) == Some(end);
         std::thread::sleep(Duration::from_millis(50));

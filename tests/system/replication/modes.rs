@@ -18,14 +18,14 @@ fn the_mode_changes_while_the_master_runs_and_holds_from_the_next_send_on() {
     let mut send = || ledger.send(&mut talk, TOPIC, 0, 100).expect("the master answers");
     group.cut();
     assert!(send(), "asynchronous: nobody waits for a slave");
-    set(&group, "brokerRole=SYNC_MASTER\ninSyncReplicas=2\n");
+    set(&group, "brokerRole=SYNC_MASTER\ninSyncReplicas=2\nslaveTimeout=1000\n");
     assert!(!send(), "synchronous: acknowledged without the slave");
     assert_eq!(ledger.late(ResponseCode::FLUSH_SLAVE_TIMEOUT), 1);
     set(&group, "brokerRole=ASYNC_MASTER\n");
     assert!(send(), "asynchronous again");
     group.heal();
     group.assert_logs_identical();
-    set(&group, "brokerRole=SYNC_MASTER\n");
+    set(&group, "brokerRole=SYNC_MASTER\nslaveTimeout=60000\n");
     assert!(send(), "synchronous, with the slave");
     assert_has_everything(&ledger, &group.slave().addr());
     assert_eq!(group.complaints(&[]), Vec::<String>::new());

@@ -4,15 +4,15 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use testkit::wait::until;
 use tests::consumer::committed;
 use tests::group::{Group, Setup};
 use tests::ledger::Ledger;
 use tests::load::{Load, Plan};
 use tests::reader::Reader;
 use tests::talk::Talk;
-use tests::wait::{until, until_ok};
 
-use crate::replication::{CONFIG, LIMIT, QUEUES, TOPIC, assert_has_everything, plan};
+use crate::replication::{CONFIG, QUEUES, TOPIC, assert_has_everything, plan};
 
 const GROUP: &str = "readers";
 const SLAVE: i64 = 1;
@@ -53,24 +53,24 @@ fn a_running_consumer_reads_on_from_the_slave_and_goes_back_without_skipping_or_
     let ledger = Arc::new(Ledger::default());
     let load = Load::start(&ledger, &plan(&group));
     let reader = Reader::new(GROUP, TOPIC, QUEUES as i32, group.names.addr());
-    until("messages to read", LIMIT, || (ledger.acknowledged() > 200).then_some(()));
+    until("messages to read", || (ledger.acknowledged() > 200).then_some(()));
     read(&reader, 200);
     // Enough that it is in the middle of them at the kill.
-    until("a backlog", LIMIT, || (ledger.acknowledged() > 5_000).then_some(()));
+    until("a backlog", || (ledger.acknowledged() > 5_000).then_some(()));
     let stop = AtomicBool::new(false);
     std::thread::scope(|scope| {
         // Commits seldom, as official clients do: what it remembers is ahead of what any member knows.
         scope.spawn(|| reader.keep_reading(50, usize::MAX, &stop));
         // Whatever goes wrong in between, the reader must hear of the end.
         let _stop = StopAtEnd(&stop);
-        until("messages to be read", LIMIT, || (reader.seen() >= 300).then_some(()));
+        until("messages to be read", || (reader.seen() >= 300).then_some(()));
         group.master.kill();
         let acknowledged = ledger.acknowledged();
-        until("everything acknowledged to be read from the slave", LIMIT, || {
+        until("everything acknowledged to be read from the slave", || {
             (reader.seen() >= acknowledged).then_some(())
         });
         group.master.start_and_wait();
-        until("new messages", LIMIT, || (ledger.acknowledged() > acknowledged + 500).then_some(()));
+        until("new messages", || (ledger.acknowledged() > acknowledged + 500).then_some(()));
     });
     load.stop();
     read(&reader, ledger.acknowledged());
@@ -93,7 +93,7 @@ fn a_slave_started_anew_without_its_master_serves_what_it_has_and_follows_when_t
     group.slave().kill();
     group.slave().start();
     // Asked directly: with both gone, no name server knows the topic until the master is back, as with Java's.
-    until("the slave to serve", LIMIT, || Talk::connect(&group.slave().addr()).ok());
+    until("the slave to serve", || Talk::connect(&group.slave().addr()).ok());
     assert_has_everything(&ledger, &group.slave().addr());
     assert_eq!(self::offsets(&group.slave().addr()).expect("the slave serves"), offsets);
     group.master.start_and_wait();
@@ -106,7 +106,7 @@ fn a_slave_started_anew_without_its_master_serves_what_it_has_and_follows_when_t
 
 fn send(group: &Group, ledger: &Arc<Ledger>, count: u64) {
     let load = Load::start(ledger, &Plan { count: Some(ledger.sent() + count), ..plan(group) });
-    until("everything to be sent", LIMIT, || load.is_over().then_some(()));
+    until("everything to be sent", || load.is_over().then_some(()));
     load.stop();
 }
 
@@ -116,7 +116,7 @@ fn read(reader: &Reader, enough: usize) {
     std::thread::scope(|scope| {
         scope.spawn(|| reader.keep_reading(1, enough, &stop));
         let _stop = StopAtEnd(&stop);
-        until("enough messages to be read", LIMIT, || (reader.seen() >= enough).then_some(()));
+        until("enough messages to be read", || (reader.seen() >= enough).then_some(()));
     });
 }
 
@@ -130,7 +130,7 @@ impl Drop for StopAtEnd<'_> {
 
 /// Waits until a member knows the offsets that another one has.
 fn wait_for_offsets(from: &str, to: &str) {
-    until_ok("the offsets to reach the other member", LIMIT, || {
+    until("the offsets to reach the other member", || {
         let [wanted, found] = [from, to].map(|addr| offsets(addr).map_err(|e| e.to_string()));
         let (wanted, found) = (wanted?, found?);
         if wanted == found { Ok(()) } else { Err(format!("{wanted:?} here, {found:?} there")) }

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use testkit::wait::until;
 use tests::group::{Group, Setup};
 use tests::ledger::Ledger;
 use tests::load::{Load, Plan};
 use tests::replica::bounds;
-use tests::wait::until;
 
-use crate::replication::{CONFIG, LIMIT, plan};
+use crate::replication::{CONFIG, plan};
 
 #[test]
 fn a_slave_that_fell_behind_its_masters_retention_starts_over_and_says_so() {
@@ -26,13 +26,13 @@ fn a_slave_that_fell_behind_its_masters_retention_starts_over_and_says_so() {
     let ledger = Arc::new(Ledger::default());
     let load = Load::start(&ledger, &Plan { sizes: 10_000.into(), ..plan(&group) });
     // A slave with nothing at all begins where its master does, without a word.
-    until("messages on both", LIMIT, || {
+    until("messages on both", || {
         let on_the_slave = bounds(&group.slave().addr()).is_ok_and(|(_, end)| end > 0);
         (ledger.acknowledged() > 100 && on_the_slave).then_some(())
     });
     group.slave().kill();
     let end = group.master.end();
-    until("the master to drop what the slave needs next", LIMIT, || {
+    until("the master to drop what the slave needs next", || {
         bounds(&group.master.addr()).is_ok_and(|(begin, _)| begin > end).then_some(())
     });
     load.stop();

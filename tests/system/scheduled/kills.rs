@@ -4,13 +4,11 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use testkit::random::Random;
+use testkit::setting::setting;
+use testkit::wait::until;
 use tests::group::{Group, Setup};
-use tests::random::Random;
-use tests::setting::setting;
-use tests::wait::{until, until_ok};
 use tests::waiting::{self, StopAtEnd, Waiting};
-
-use crate::scheduled::LIMIT;
 
 #[test]
 fn what_waits_at_a_broker_that_is_killed_comes_once_and_no_verdict_flips() {
@@ -38,7 +36,7 @@ fn kill_while_all_waits(setup: &Setup<'_>) {
             let (ready, before) = (Instant::now(), waiting.acknowledged());
             // Longer than most delays, so that something is being made at any moment.
             let moment = Duration::from_millis(1_500 + Random::nth(seed, kill).below(1_000) as u64);
-            until("messages between two kills", LIMIT, || {
+            until("messages between two kills", || {
                 (waiting.acknowledged() >= before + 50 && ready.elapsed() >= moment).then_some(())
             });
             group.master.kill();
@@ -48,9 +46,8 @@ fn kill_while_all_waits(setup: &Setup<'_>) {
         sending.join().expect("senders live through crashes");
         let slaves = group.slaves.iter().map(|slave| &slave.server);
         for member in std::iter::once(&group.master).chain(slaves) {
-            let broken = until_ok("all that waits to come", LIMIT, || {
-                waiting.judge(&member.addr()).map_err(|e| e.to_string())
-            });
+            let broken =
+                until("all that waits to come", || waiting.judge(&member.addr()).map_err(|e| e.to_string()));
             assert!(broken.is_empty(), "seed {seed}, {}: {broken:#?}", member.name);
         }
     });

@@ -10,14 +10,12 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::{Decoded, decode};
 use protocol::names::retry_topic;
 use protocol::requests::Fields;
+use testkit::setting::setting;
+use testkit::wait::{until, until_within};
 use tests::group::{Group, Setup};
 use tests::ledger::{bound, pull};
-use tests::setting::setting;
 use tests::talk::{Answer, Talk};
-use tests::wait::until_ok;
 use tests::waiting::{end, is_committed, message, now_ms};
-
-use crate::scheduled::LIMIT;
 
 /// Requests in flight on a connection that is to be fast.
 const WINDOW: u64 = 256;
@@ -78,7 +76,7 @@ fn plain_sends_go_on_while_all_consumer_groups_fail_and_get_their_retries() {
         "a plain send takes {alone}; beside {groups} other sends a second {beside_sends}; beside {groups} failing groups, each \
          with a message a second, {beside_failures}"
     );
-    until_ok("every group to get its message again, each time", LIMIT, || {
+    until("every group to get its message again, each time", || {
         let mut came = |number| {
             bound(&mut talk, RequestCode::GET_MAX_OFFSET, &retry_topic(&format!("Failing{number}")), 0)
         };
@@ -212,7 +210,7 @@ fn after_a_restart_producers_are_asked_about_every_open_transaction_once_a_round
     println!("memory {} MiB before the restart, {} MiB with all of them asked", before >> 20, after >> 20);
     let committed = (0..count).filter(|id| is_committed(*id)).count() as i64;
     let mut talk = Talk::connect(&addr).expect("the broker serves");
-    until_ok("all that was committed to come", LONG, || {
+    until_within("all that was committed to come", LONG, || {
         let came =
             bound(&mut talk, RequestCode::GET_MAX_OFFSET, "Transactions", 0).map_err(|e| e.to_string())?;
         assert!(came <= committed, "{came} of {committed}");
@@ -234,8 +232,9 @@ fn very_many_delayed_messages_all_come_and_none_early() {
     let begun = Instant::now();
     pour(&addr, "Delayed", count, |_| "DELAY\u{1}1\u{2}".to_owned());
     let (parked, parked_memory) = (begun.elapsed(), process.anonymous());
-    let late =
-        until_ok("all of them to come", LONG, || lateness(&addr, count, delay).map_err(|e| e.to_string()));
+    let late = until_within("all of them to come", LONG, || {
+        lateness(&addr, count, delay).map_err(|e| e.to_string())
+    });
     let at = |percent: usize| late[(late.len() - 1) * percent / 100];
     println!(
         "{count} delayed messages sent in {parked:.1?}, plain ones in {plain:.1?}; late by {} ms, p99 {} ms, {} ms at most; memory \

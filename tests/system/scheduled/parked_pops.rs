@@ -2,14 +2,13 @@
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
+use testkit::setting::setting;
+use testkit::wait::until;
 use tests::group::{Group, Setup};
 use tests::server::Server;
-use tests::setting::setting;
 use tests::talk::Talk;
-use tests::wait::until;
 use tests::waiting::pop;
 
-use crate::scheduled::LIMIT;
 use crate::scheduled::many::pour;
 
 const GROUPS: u64 = 10;
@@ -22,7 +21,7 @@ fn pops_that_wait_sleep_through_sends_that_are_not_for_them() {
     let parked = |count: u64| {
         let is_so =
             || broker.metric("gantry_broker_parked_pops", "").filter(|parked| *parked == count as f64);
-        until("the pops to wait", LIMIT, is_so)
+        until("the pops to wait", is_so)
     };
     let cost = || {
         let before = cpu_ticks(broker);
@@ -37,7 +36,7 @@ fn pops_that_wait_sleep_through_sends_that_are_not_for_them() {
         let (alone, mut talk) = (cost(), Talk::connect(&addr).expect("the broker serves"));
         for number in 0..pops {
             let group = format!("G{}", number % GROUPS);
-            let fields = [&pop("Quiet", &group, "3600000", "60000")[..], &[("exp", "wanted")]].concat();
+            let fields = [&pop("Quiet", &group, "3600000", "600000")[..], &[("exp", "wanted")]].concat();
             talk.send(RequestCode::POP_MESSAGE, &Fields(&fields), b"").expect("the broker serves");
         }
         parked(pops);

@@ -12,15 +12,13 @@ use protocol::message::{Decoded, Record, decode};
 use protocol::properties;
 use protocol::requests::Fields;
 use rustix::process::Signal;
+use testkit::random::Random;
+use testkit::setting::setting;
+use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::options::Options;
-use tests::random::Random;
-use tests::setting::setting;
 use tests::talk::Talk;
-use tests::wait::{until, until_ok};
 use tests::waiting::{StopAtEnd, message, now_ms, pop};
-
-use crate::scheduled::LIMIT;
 
 const MAY_REPEAT_MS: i64 = 5_000;
 
@@ -40,7 +38,7 @@ fn kill_while_popping(options: &Options<'_>) {
     let (stop_sending, stop_popping) = (AtomicBool::new(false), AtomicBool::new(false));
     // Every member leads to the master.
     let members: Vec<String> = (0..options.replicas).map(|ordinal| cluster.member_addr(0, ordinal)).collect();
-    let pinned = until_ok("the first pop", LIMIT, || pin(&members[0]).map_err(|e| e.to_string()));
+    let pinned = until("the first pop", || pin(&members[0]).map_err(|e| e.to_string()));
     std::thread::scope(|scope| {
         let _stop = (StopAtEnd(&stop_sending), StopAtEnd(&stop_popping));
         let sending = scope.spawn(|| repeat(&members[0], &stop_sending, |talk| ledger.send(talk)));
@@ -54,23 +52,23 @@ fn kill_while_popping(options: &Options<'_>) {
                 MAY_REPEAT_MS as usize + 1_000 + Random::nth(setting("WAITING_SEED", 1), kill).below(1_000);
             std::thread::sleep(Duration::from_millis(pause as u64));
             ledger.wait_for_traffic();
-            let (master, before) = (until("a master", LIMIT, || cluster.routed_master(0)), now_ms());
+            let (master, before) = (until("a master", || cluster.routed_master(0)), now_ms());
             master.signal(Signal::KILL);
-            until("the master to end", LIMIT, || (!master.runs()).then_some(()));
+            until("the master to end", || (!master.runs()).then_some(()));
             kills.push((before, now_ms()));
         }
         ledger.wait_for_traffic();
         stop_sending.store(true, Relaxed);
         sending.join().expect("the sender lives through crashes");
-        until_ok("every message to be acknowledged", LIMIT, || {
+        until("every message to be acknowledged", || {
             let is_open = |(_, fate): &(&u64, &Fate)| fate.is_sent && fate.acks.is_empty();
             ledger.fates().iter().find(is_open).map_or(Ok(()), |open| Err(format!("{open:?}")))
         });
         // What a kill has undone comes when its invisible time is over.
-        until("only the pinned message to be in flight", LIMIT, || {
+        until("only the pinned message to be in flight", || {
             let port = |ordinal| cluster.health_port(&cluster.member(0, ordinal));
             let in_flight =
-                |ordinal| tests::http::metric(port(ordinal), "gantry_broker_pop_inflight_messages", "");
+                |ordinal| testkit::http::metric(port(ordinal), "gantry_broker_pop_inflight_messages", "");
             (0..options.replicas).find_map(in_flight).filter(|messages| *messages <= pinned as f64)
         });
     });
@@ -102,7 +100,7 @@ impl Ledger {
 
     fn wait_for_traffic(&self) {
         let before = self.acked.load(Relaxed);
-        until("acknowledgements", LIMIT, || (self.acked.load(Relaxed) > before + 50).then_some(()));
+        until("acknowledgements", || (self.acked.load(Relaxed) > before + 50).then_some(()));
     }
 
     fn send(&self, talk: &mut Talk) -> Result<()> {

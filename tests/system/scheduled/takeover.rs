@@ -8,6 +8,7 @@ use std::process::Command;
 use protocol::codes::RequestCode;
 use protocol::requests::NoFields;
 use rustix::fs::{Mode, OFlags};
+use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::command::{Surroundings, member};
 use tests::group::{Group, Maker, Setup};
@@ -15,9 +16,6 @@ use tests::options::Options;
 use tests::server::Server;
 use tests::takeover::{CONFIG, JAVA, Pending, pop_once, send};
 use tests::talk::Talk;
-use tests::wait::until;
-
-use crate::scheduled::LIMIT;
 
 const POSITION: &str = "config/takeover.json";
 const NAMES: &[(&str, &str)] = &[("brokerName", "broker-a"), ("brokerClusterName", "shop")];
@@ -31,8 +29,8 @@ fn everything_that_waits_on_a_java_master_comes_once_after_a_takeover() {
     let store = group.slave().store();
     let position = position_with(group.slave(), "Work@G");
     // Java writes every second, so on a busy machine the two ends are never found equal.
-    let (_, sent) = until("the master's end", LIMIT, || tests::replica::bounds(&group.master.addr()).ok());
-    until("the slave to have all that was sent", LIMIT, || (group.slave().end() >= sent).then_some(()));
+    let (_, sent) = until("the master's end", || tests::replica::bounds(&group.master.addr()).ok());
+    until("the slave to have all that was sent", || (group.slave().end() >= sent).then_some(()));
     group.master.kill();
     let end = group.slave().end();
     assert!(group.slave().stop());
@@ -69,7 +67,7 @@ fn a_takeover_is_refused_until_pops_have_moved_from_rocksdb_to_the_log() {
     });
     let (slave, mut java) = (group.slave(), Talk::connect(&group.master.addr()).expect("the master listens"));
     send(&mut java, "Work", 7, "");
-    until("a message to pop", LIMIT, || pop_once(&mut java, 3_600_000).1.pop());
+    until("a message to pop", || pop_once(&mut java, 3_600_000).1.pop());
     let follow_until = |words| {
         slave.start();
         position_with(slave, words);
@@ -90,13 +88,13 @@ fn a_takeover_is_refused_until_pops_have_moved_from_rocksdb_to_the_log() {
 
     let cluster = promote(&group);
     let port = cluster.health_port(&cluster.broker_member(0));
-    until("the message to be in flight", LIMIT, || {
-        tests::http::metric(port, "gantry_broker_pop_inflight_messages", "").filter(|count| *count == 1.0)
+    until("the message to be in flight", || {
+        testkit::http::metric(port, "gantry_broker_pop_inflight_messages", "").filter(|count| *count == 1.0)
     });
 }
 
 fn position_with(slave: &Server, words: &str) -> String {
-    until(&format!("a position with {words}"), LIMIT, || {
+    until(&format!("a position with {words}"), || {
         fs::read_to_string(slave.store().join(POSITION)).ok().filter(|text| text.contains(words))
     })
 }
@@ -114,7 +112,7 @@ fn take_over(slave: &Server, limit: u64) -> Result<(), String> {
     fs::rename(&position, &aside).expect("our own folder");
     assert!(Command::new("mkfifo").arg(&position).status().expect("mkfifo").success());
     let mut master = member("broker", &config, Surroundings::Ours, &log);
-    let mut pipe = fs::File::from(until("the broker to read its position", LIMIT, || {
+    let mut pipe = fs::File::from(until("the broker to read its position", || {
         rustix::fs::open(&position, OFlags::WRONLY | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty()).ok()
     }));
     let limits = [format!("--pid={}", master.id()), format!("--fsize={limit}"), "--core=0".to_owned()];
@@ -124,9 +122,7 @@ fn take_over(slave: &Server, limit: u64) -> Result<(), String> {
         .expect("our own folder");
     drop(pipe);
     let is_done = || !position.exists();
-    until("the takeover to end", LIMIT, || {
-        (is_done() || !matches!(master.try_wait(), Ok(None))).then_some(())
-    });
+    until("the takeover to end", || (is_done() || !matches!(master.try_wait(), Ok(None))).then_some(()));
     let _ = master.kill();
     let _ = master.wait();
     if is_done() { Ok(()) } else { Err(fs::read_to_string(log).expect("our own folder")) }
@@ -144,11 +140,11 @@ fn promote(group: &Group) -> Cluster {
         .args(["--transform=s,^,data/shop-broker-0-0/,", "store"]);
     assert!(tar.status().expect("tar").success());
     let options = Options { replicas: 2, replication: "mode: Sync", config: CONFIG, ..Options::default() };
-    Cluster::on(&(options.manifest("shop") + "    groupNameTemplate: broker-{letter}\n"), &archive)
+    Cluster::on(&(options.manifest("shop") + "    groupNameTemplate: broker-{letter}\n"), &archive, None)
 }
 
 fn judge(cluster: &Cluster, pending: &Pending) {
     let master = cluster.broker_member(0);
-    pending.judge(&cluster.broker(0), |name| tests::http::metric(cluster.health_port(&master), name, ""));
+    pending.judge(&cluster.broker(0), |name| testkit::http::metric(cluster.health_port(&master), name, ""));
     cluster.assert_logs_identical();
 }

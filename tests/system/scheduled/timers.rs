@@ -1,5 +1,5 @@
 //! What very many pending timers cost, beside a broker with as many plain messages of their size: memory, the time of a
-//! start, and lateness. The figures are printed; with `TIMER_BARS=1`, for a quiet machine, they are judged too.
+//! start, and lateness. The figures are printed; `make timed` enforces their targets.
 
 use std::io::Write;
 use std::net::TcpStream;
@@ -11,12 +11,13 @@ use protocol::header::Serialization;
 use protocol::message::{Decoded, decode};
 use protocol::properties::{self, names};
 use protocol::requests::Fields;
+use testkit::setting::setting;
+use testkit::timed::is_timed;
+use testkit::wait::until_within;
 use tests::group::{Group, Setup};
 use tests::ledger::{bound, pull};
 use tests::server::Server;
-use tests::setting::setting;
 use tests::talk::Talk;
-use tests::wait::until;
 use tests::waiting::{message, now_ms};
 
 use crate::scheduled::many::{LONG, pour};
@@ -62,14 +63,14 @@ fn very_many_pending_timers_cost_little_and_those_among_them_that_are_due_come()
     let timers = Costs::measure(master, "TIMER_DELAY_MS\u{1}1\u{2}");
     let is_undisturbed = now_ms() < near_ms;
     let late = lateness(&addr, rounds);
-    until("the others to be counted as pending", LONG, || {
+    until_within("the others to be counted as pending", LONG, || {
         (master.metric("gantry_broker_timer_messages", "") == Some(count as f64)).then_some(())
     });
     let at = |percent: usize| late[(late.len() - 1) * percent / 100];
     println!("{count} plain messages: {plain:?}\n{count} pending timers: {timers:?}");
     println!("{rounds} more were late by {} ms, p99 {} ms, {} ms at most", at(50), at(99), at(100));
     assert!(late[0] >= 0, "{} ms early", -late[0]);
-    if setting("TIMER_BARS", 0) == 1 {
+    if is_timed() {
         assert!(is_undisturbed, "timers were due during the restarts: this machine is too slow to judge");
         assert!(
             timers.loaded_mib <= plain.loaded_mib + 30 && timers.restarted_mib <= plain.restarted_mib + 30
@@ -143,7 +144,7 @@ fn flood(
 
 fn wait_for(addr: &str, topic: &str, count: u64) {
     let mut talk = Talk::connect(addr).expect("the broker serves");
-    until(&format!("{count} messages in {topic}"), LONG, || {
+    until_within(&format!("{count} messages in {topic}"), LONG, || {
         let end = bound(&mut talk, RequestCode::GET_MAX_OFFSET, topic, 0).expect("an answer") as u64;
         assert!(end <= count, "{end} of {count} in {topic}");
         (end == count).then_some(())

@@ -4,14 +4,14 @@ use std::io::ErrorKind;
 use std::time::Duration;
 
 use protocol::frame::{Decoded, decode};
+use testkit::random::Random;
+use testkit::setting::setting;
 use tests::healthy::Healthy;
 use tests::mutate::mutate;
-use tests::random::Random;
 use tests::requests::{Sample, frames, mend_lengths, to_a_broker, to_a_name_server};
-use tests::setting::setting;
 use tests::talk::Talk;
 
-use crate::wire::{Memory, SERVED_WITHIN, cluster};
+use crate::wire::{Memory, cluster};
 
 /// Connections that send broken frames at once.
 const THREADS: u64 = 8;
@@ -33,8 +33,7 @@ fn broken_frames_end_their_own_connection_and_nothing_else() {
         }
     });
 
-    let longest = healthy.finish();
-    assert!(longest < SERVED_WITHIN, "a healthy client waited {longest:?}");
+    healthy.finish();
     broker.assert_grew_less_than(ALLOWANCE);
     name_server.assert_grew_less_than(ALLOWANCE);
     for (member, addr) in [

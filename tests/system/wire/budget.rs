@@ -1,17 +1,16 @@
 //! Memory under those who want all of it: large frames that stay unfinished, answers nobody takes, too many
 //! connections. Each meets a bound with a name in the configuration.
 
-use std::time::Duration;
-
 use protocol::codes::RequestCode;
 use protocol::header::Serialization;
 use protocol::requests::Fields;
+use testkit::wait::until;
 use tests::healthy::Healthy;
 use tests::ledger::send;
 use tests::requests::frame;
 use tests::talk::Talk;
 
-use crate::wire::{Memory, SERVED_WITHIN, cluster};
+use crate::wire::{Memory, cluster};
 
 #[test]
 fn unfinished_large_frames_are_held_only_within_the_budget() {
@@ -29,7 +28,7 @@ fn unfinished_large_frames_are_held_only_within_the_budget() {
         .collect();
     broker.assert_grew_less_than(128 << 20);
     drop(held);
-    assert!(healthy.finish() < SERVED_WITHIN);
+    healthy.finish();
 }
 
 #[test]
@@ -66,13 +65,11 @@ fn answers_that_nobody_takes_do_not_pile_up() {
         })
         .collect();
     let served = healthy.rounds();
-    tests::wait::until("the healthy client to be served meanwhile", Duration::from_secs(20), || {
-        (healthy.rounds() > served + 50).then_some(())
-    });
+    until("the healthy client to be served meanwhile", || (healthy.rounds() > served + 50).then_some(()));
     // 1 MiB of answers and one more pull for each connection, and what the allocator keeps.
     broker.assert_grew_less_than(256 << 20);
     drop(asking);
-    assert!(healthy.finish() < SERVED_WITHIN);
+    healthy.finish();
 }
 
 #[test]
@@ -80,10 +77,16 @@ fn connections_over_the_limit_are_closed_and_those_under_it_served() {
     let cluster = cluster("many");
     let broker = Memory::of(&cluster, &cluster.broker_member(0));
     let healthy = Healthy::start(cluster.name_server(0), cluster.broker(0));
-    let crowd: Vec<Talk> = (0..2_500).filter_map(|_| Talk::connect(&cluster.broker(0)).ok()).collect();
+    let mut crowd: Vec<Talk> = (0..2_500).filter_map(|_| Talk::connect(&cluster.broker(0)).ok()).collect();
     assert!(crowd.len() > 2_000, "the crowd is too small: {}", crowd.len());
+    // Sooner than the idle timeout of 120 s would close it.
+    let last = crowd.last_mut().expect("a crowd");
+    assert!(
+        last.drain(testkit::wait::DEADLINE / 2).expect("a socket takes a timeout"),
+        "the last one is still open"
+    );
     assert!(broker.process.open_files() < 2_150, "{} files are open", broker.process.open_files());
     broker.assert_grew_less_than(96 << 20);
     drop(crowd);
-    assert!(healthy.finish() < SERVED_WITHIN);
+    healthy.finish();
 }

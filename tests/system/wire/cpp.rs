@@ -4,11 +4,11 @@
 use protocol::codes::{RequestCode, ResponseCode};
 use serde_json::json;
 use tests::ledger;
+use tests::lone_broker::LoneBroker;
 use tests::talk::{Answer, Talk};
 
 use crate::wire::dotnet::texts;
 use crate::wire::framed;
-use crate::wire::lone_broker::LoneBroker;
 
 /// A connection of the client.
 struct Cpp {
@@ -86,7 +86,7 @@ fn a_cpp_producer_ends_its_transactions_at_once_or_when_it_is_asked() {
     assert_eq!(place, half);
     cpp.end(&place, "8", "1");
     let found = |offset| {
-        texts(&ledger::pull(&mut cpp.talk, "Billing", "Orders", 0, offset, 4000).expect("an answer").body)
+        texts(&ledger::pull(&mut cpp.talk, "Billing", "Orders", 0, offset, 600_000).expect("an answer").body)
     };
     assert_eq!([1, 0].map(found), [vec!["new paid later"], vec!["new paid", "new paid later"]]);
 }

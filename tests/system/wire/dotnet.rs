@@ -4,10 +4,10 @@
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::{self, BatchItem};
 use serde_json::{Value, json};
+use tests::lone_broker::LoneBroker;
 use tests::talk::{Answer, Talk};
 
 use crate::wire::framed;
-use crate::wire::lone_broker::LoneBroker;
 
 const CLIENT: &str = "10.0.0.9@7";
 
@@ -70,7 +70,8 @@ impl Net {
             ("queueOffset", offset),
             ("subVersion", "1700000000000"),
             ("subscription", "*"),
-            ("suspendTimeoutMillis", "15000"),
+            // The client sends 15 s; a pull that is never woken must outlast the test's deadline.
+            ("suspendTimeoutMillis", "600000"),
             ("sysFlag", "6"),
             ("topic", "Orders"),
         ];

@@ -1,23 +1,27 @@
 //! Lengths that promise too much, frames that never end, senders that take for ever, readers that never read.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::MAX_FRAME;
 use protocol::header::Serialization;
+use protocol::requests::NoFields;
+use testkit::timed::bound;
+use testkit::wait::{until, until_within};
 use tests::healthy::Healthy;
 use tests::requests::{frame, to_a_broker};
 use tests::talk::Talk;
-use tests::wait::until;
 
-use crate::wire::{Memory, SERVED_WITHIN, cluster};
+use crate::wire::{Memory, cluster, cluster_with_frame_timeout};
 
 /// How long a server may take to end a connection that has no excuse.
 const CLOSED_WITHIN: Duration = Duration::from_secs(5);
+/// A frame timeout that no test reaches, so that it cannot be what closes a connection.
+const NO_TIMEOUT: &str = "600000";
 
 #[test]
 fn a_length_no_frame_can_have_ends_the_connection_at_once() {
-    let cluster = cluster("lengths");
+    let cluster = cluster_with_frame_timeout("lengths", NO_TIMEOUT);
     let healthy = Healthy::start(cluster.name_server(0), cluster.broker(0));
     let lengths: [i32; 8] = [i32::MAX, i32::MIN, -1, 0, 3, MAX_FRAME as i32 + 1, 0x1603_0100, 0x4745_5420];
     for addr in [cluster.broker(0), cluster.name_server(0)] {
@@ -26,12 +30,12 @@ fn a_length_no_frame_can_have_ends_the_connection_at_once() {
             talk.write(&length.to_be_bytes()).expect("an open connection");
             talk.write(&[0; 64]).ok();
             assert!(
-                talk.drain(CLOSED_WITHIN).unwrap_or(true),
+                talk.drain(bound(CLOSED_WITHIN)).expect("a socket takes a timeout"),
                 "{addr} keeps a connection with length {length:#x}"
             );
         }
     }
-    assert!(healthy.finish() < SERVED_WITHIN);
+    healthy.finish();
 }
 
 #[test]
@@ -50,16 +54,19 @@ fn a_frame_that_never_ends_is_given_up_and_others_are_served() {
         })
         .collect();
     for talk in &mut halves {
-        assert!(talk.drain(CLOSED_WITHIN * 2).unwrap_or(true), "half a frame keeps its connection");
+        assert!(
+            talk.drain(bound(CLOSED_WITHIN * 2)).expect("a socket takes a timeout"),
+            "half a frame keeps its connection"
+        );
     }
-    assert!(healthy.finish() < SERVED_WITHIN);
+    healthy.finish();
     broker.assert_grew_less_than(64 << 20);
 }
 
 #[test]
 fn slow_senders_neither_stop_others_nor_fill_the_memory() {
     const SENDERS: usize = 300;
-    let cluster = cluster("slow");
+    let cluster = cluster_with_frame_timeout("slow", NO_TIMEOUT);
     let broker = Memory::of(&cluster, &cluster.broker_member(0));
     let healthy = Healthy::start(cluster.name_server(0), cluster.broker(0));
     let frames: Vec<Vec<u8>> =
@@ -68,32 +75,34 @@ fn slow_senders_neither_stop_others_nor_fill_the_memory() {
         (0..SENDERS).filter_map(|_| Talk::connect(&cluster.broker(0)).ok()).collect();
     assert_eq!(senders.len(), SENDERS);
     let served = healthy.rounds();
-    let end = Instant::now() + Duration::from_secs(2);
     let mut at = 0;
-    while Instant::now() < end {
+    until_within("the healthy client to be served meanwhile", bound(Duration::from_secs(10)), || {
         for (sender, bytes) in senders.iter_mut().zip(frames.iter().cycle()) {
             sender.write(&bytes[at % bytes.len()..][..1]).ok();
         }
         at += 1;
-    }
-    assert!(healthy.rounds() > served + 20, "only {} rounds in two seconds", healthy.rounds() - served);
+        at > frames.iter().map(Vec::len).min().unwrap_or(0) && healthy.rounds() > served + 20
+    });
     drop(senders);
-    assert!(healthy.finish() < SERVED_WITHIN);
+    healthy.finish();
     broker.assert_grew_less_than(96 << 20);
     let process = broker.process;
-    until("connections of slow senders to be closed", Duration::from_secs(10), || {
-        (process.open_files() < 150).then_some(())
-    });
+    until("connections of slow senders to be closed", || (process.open_files() < 150).then_some(()));
 }
 
 #[test]
 fn an_unfinished_request_does_not_hold_up_the_next_connection_but_is_answered_when_it_ends() {
-    let cluster = cluster("later");
+    let cluster = cluster_with_frame_timeout("later", NO_TIMEOUT);
     let mut talk = Talk::connect(&cluster.broker(0)).expect("the broker takes connections");
     let bytes = frame(&(RequestCode::GET_BROKER_RUNTIME_INFO.0, &[], vec![]), Serialization::Binary, 7);
-    for byte in bytes.chunks(1) {
+    let (start, end) = bytes.split_at(bytes.len() - 1);
+    for byte in start.chunks(1) {
         talk.write(byte).expect("an open connection");
     }
+    let mut next = Talk::connect(&cluster.broker(0)).expect("the broker takes connections");
+    let served = next.call(RequestCode::GET_BROKER_RUNTIME_INFO, &NoFields, b"");
+    assert_eq!(served.expect("the next connection is served").code, ResponseCode::SUCCESS);
+    talk.write(end).expect("an open connection");
     let (opaque, answer) = talk.receive().expect("a slow request is answered");
     assert_eq!((opaque, answer.code), (7, ResponseCode::SUCCESS));
 }

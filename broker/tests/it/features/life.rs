@@ -18,8 +18,8 @@ use store::Batch;
 use store::disk::memory::MemoryDisk;
 use store::disk::{Create, Disk};
 use tempfile::TempDir;
+use testkit::random::Random;
 
-use crate::features::chance::Chance;
 use crate::features::judge::{CLOCK, Decision, Judge, decision};
 use crate::features::member::{self, Client, field};
 
@@ -49,7 +49,7 @@ struct Sent {
 pub struct Life {
     pub trace: Vec<String>,
     seed: u64,
-    chance: Chance,
+    random: Random,
     now: i64,
     /// What the log knows of it.
     told: i64,
@@ -88,7 +88,7 @@ impl Life {
         let mut life = Life {
             trace: Vec::new(),
             seed,
-            chance: Chance::new(seed),
+            random: Random::new(seed),
             now: BEGIN,
             told: 0,
             dir,
@@ -122,17 +122,17 @@ impl Life {
 
     pub fn step(&mut self) {
         self.tell_time();
-        match self.chance.below(100) {
+        match self.random.below(100) {
             0..12 => self.send(""),
             12..27 => {
-                let level = 1 + self.chance.below(DELAYS.len());
+                let level = 1 + self.random.below(DELAYS.len());
                 self.send(&format!("DELAY\u{1}{level}\u{2}"));
             }
             27..33 => self.send_back(),
             33..44 => self.send_half(),
             44..55 => self.end_some(),
             55..66 => {
-                let ms = [500, 1_000, 10_000, 90_000, 300_000, 7_200_000][self.chance.below(6)];
+                let ms = [500, 1_000, 10_000, 90_000, 300_000, 7_200_000][self.random.below(6)];
                 self.advance(ms);
             }
             66..78 => self.make(),
@@ -170,7 +170,7 @@ impl Life {
     // ---- the user ----
 
     fn send(&mut self, properties: &str) {
-        let topic = self.chance.pick(&TOPICS).unwrap();
+        let topic = self.random.one_of(&TOPICS).unwrap();
         let (id, answer) = self.put(topic, properties);
         if answer.is_ok() {
             self.judge.read(&self.broker.store, self.now);
@@ -207,10 +207,10 @@ impl Life {
         let delivered = self.judge.parked.values().filter_map(|parked| Some((parked.made?, parked.id)));
         let plain = self.judge.plain.iter().map(|(at, id)| (*at, *id));
         let all: Vec<_> = plain.chain(delivered).filter(|(at, _)| *at >= begin).collect();
-        self.got.extend(self.chance.pick(&all));
-        let Some((at, id)) = self.chance.pick(&self.got) else { return };
+        self.got.extend(self.random.one_of(&all));
+        let Some((at, id)) = self.random.one_of(&self.got) else { return };
         let (offset, key) = (at.to_string(), uniq_key(id));
-        let level = self.chance.pick(&["0", "1", "2", "-1"]).unwrap();
+        let level = self.random.one_of(&["0", "1", "2", "-1"]).unwrap();
         let fields = [("offset", &*offset), ("group", "G"), ("delayLevel", level), ("originMsgId", &key)];
         let end = self.broker.store.written();
         let answer = self.user.call(RequestCode::CONSUMER_SEND_MSG_BACK, &fields, b"");
@@ -222,7 +222,7 @@ impl Life {
     }
 
     fn change_topic(&mut self) {
-        let name = self.chance.pick(&TOPICS).unwrap();
+        let name = self.random.one_of(&TOPICS).unwrap();
         if self.broker.topics.get(name).is_none() {
             return self.make_topic(name);
         }
@@ -241,7 +241,7 @@ impl Life {
     // ---- transactions ----
 
     fn send_half(&mut self) {
-        let (topic, group) = (self.chance.pick(&TOPICS).unwrap(), self.chance.below(GROUPS.len()));
+        let (topic, group) = (self.random.one_of(&TOPICS).unwrap(), self.random.below(GROUPS.len()));
         let properties = format!("TRAN_MSG\u{1}true\u{2}PGROUP\u{1}{}\u{2}", GROUPS[group]);
         let (id, answer) = self.put(topic, &properties);
         self.did(format!("half {id} for {topic} of {}: {}", GROUPS[group], answer.remark));
@@ -253,11 +253,11 @@ impl Life {
 
     /// A producer says what it has decided: for the first time, once more, or long after its message was lost.
     fn end_some(&mut self) {
-        let Some(half) = self.chance.pick(&self.sent) else { return };
+        let Some(half) = self.random.one_of(&self.sent) else { return };
         let verdict = verdict(half.id);
         let physical: u64 = half.physical.parse().unwrap();
         let is_lost = self.judge.parked.get(&physical).is_none_or(|other| other.id != half.id);
-        if self.chance.percent(30) {
+        if self.random.percent(30) {
             self.end_twice_at_once(&half, verdict);
         } else {
             let answer = end(&mut self.user, &half, verdict);
@@ -321,7 +321,7 @@ impl Life {
         self.did(format!("asked about {:?}", asked.iter().map(|half| half.id).collect::<Vec<_>>()));
         self.judge_round(&asked, matches!(looked, Some(Ok(_))));
         for half in asked {
-            if self.chance.percent(70) {
+            if self.random.percent(70) {
                 end(&mut self.user, &half, verdict(half.id));
             }
         }
@@ -356,7 +356,7 @@ impl Life {
     }
 
     fn change_producers(&mut self) {
-        let at = self.chance.below(GROUPS.len());
+        let at = self.random.below(GROUPS.len());
         self.clients += 1;
         self.producers[at] = match self.producers[at].take() {
             Some(_) => None,
@@ -410,7 +410,7 @@ impl Life {
     fn change_disk(&mut self) {
         let space = self.disk.space(Path::new("/")).unwrap();
         let used = space.total - space.free;
-        let percent = self.chance.pick(&[0, 80, 92, 97, 100]).unwrap();
+        let percent = self.random.one_of(&[0, 80, 92, 97, 100]).unwrap();
         self.disk.set_capacity((used * 100).checked_div(percent).unwrap_or(ROOM));
         self.look_after_space();
     }
@@ -419,7 +419,7 @@ impl Life {
 
     /// Ends the broker as a stop or a kill does, and starts it again.
     fn end_and_open(&mut self) {
-        let is_clean = self.chance.percent(30);
+        let is_clean = self.random.percent(30);
         if is_clean {
             self.maker.iter_mut().for_each(|maker| maker.end(&self.broker));
             self.broker.timers.end_term(&self.broker);
@@ -435,7 +435,7 @@ impl Life {
     }
 
     fn lose_power(&mut self) {
-        let seed = self.chance.bits();
+        let seed = self.random.bits();
         self.did("power is lost");
         self.counted.clear();
         self.replace(|life| {
@@ -467,8 +467,8 @@ impl Life {
         let ends: Vec<u64> =
             self.judge.ends.iter().copied().filter(|end| *end >= begin.max(self.shortest)).collect();
         // Mostly it lacks the last few.
-        let last = if self.chance.percent(80) { ends.len().min(12) } else { ends.len() };
-        let Some(end) = self.chance.pick(&ends[ends.len() - last..]) else { return };
+        let last = if self.random.percent(80) { ends.len().min(12) } else { ends.len() };
+        let Some(end) = self.random.one_of(&ends[ends.len() - last..]) else { return };
         let known = TOPICS.into_iter().chain(OF_GROUP);
         let topics: Vec<&str> = known.filter(|name| self.judge.had_topic(name, begin)).collect();
         self.did(format!("another broker goes on at {end}"));
@@ -483,7 +483,7 @@ impl Life {
         }
         self.tell_time();
         for name in TOPICS {
-            if self.broker.topics.get(name).is_none() && self.chance.percent(80) {
+            if self.broker.topics.get(name).is_none() && self.random.percent(80) {
                 self.make_topic(name);
             }
         }

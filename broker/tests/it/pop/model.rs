@@ -27,8 +27,8 @@ use std::panic::catch_unwind;
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::requests::PopMessage;
 use store::disk::faulty::Fault;
+use testkit::random::Random;
 
-use crate::features::chance::Chance;
 use crate::pop::rig::{self, Got, INVISIBLE_MS, QUEUES, Rig, request};
 
 const GROUPS: [&str; 2] = ["Plain", "Orderly"];
@@ -52,7 +52,7 @@ fn live(seed: u64) {
         };
         rig.broker.put_group(group).unwrap();
     }
-    let mut life = Life { chance: Chance::new(seed), fates: BTreeMap::new(), handles: Vec::new(), floor: 0 };
+    let mut life = Life { random: Random::new(seed), fates: BTreeMap::new(), handles: Vec::new(), floor: 0 };
     life.confirm(&rig);
     for id in 0..STEPS {
         rig.now += 2;
@@ -88,7 +88,7 @@ impl Fate {
 }
 
 struct Life {
-    chance: Chance,
+    random: Random,
     fates: BTreeMap<(String, usize), Fate>,
     handles: Vec<Got>,
     /// No log ends before this.
@@ -97,10 +97,10 @@ struct Life {
 
 impl Life {
     fn step(&mut self, mut rig: Rig, id: usize) -> Rig {
-        match self.chance.below(100) {
+        match self.random.below(100) {
             0..18 => self.send(&rig, id),
             18..40 => {
-                let group = GROUPS[self.chance.below(2)];
+                let group = GROUPS[self.random.below(2)];
                 self.pop(&rig, group);
             }
             40..64 => self.use_handle(&rig),
@@ -120,14 +120,14 @@ impl Life {
     }
 
     fn send(&mut self, rig: &Rig, id: usize) {
-        let queue = self.chance.below(QUEUES as usize) as u32;
+        let queue = self.random.below(QUEUES as usize) as u32;
         rig.send(queue, id, "");
         let fate = || Fate { queue, stored: rig.broker.store.written(), ..Fate::default() };
         self.fates.extend(GROUPS.map(|group| ((group.to_owned(), id), fate())));
     }
 
     fn pop(&mut self, rig: &Rig, group: &'static str) -> Vec<Got> {
-        let (order, max_msg_nums) = (group == "Orderly", 1 + self.chance.below(4) as i32);
+        let (order, max_msg_nums) = (group == "Orderly", 1 + self.random.below(4));
         let batch = rig.pop(&PopMessage { order, max_msg_nums, ..request(group) });
         assert!(batch.len() <= max_msg_nums as usize);
         for (place, got) in batch.iter().enumerate() {
@@ -160,13 +160,13 @@ impl Life {
     }
 
     fn use_handle(&mut self, rig: &Rig) {
-        let Some(got) = self.chance.pick(&self.handles[self.handles.len().saturating_sub(8)..]) else {
+        let Some(got) = self.random.one_of(&self.handles[self.handles.len().saturating_sub(8)..]) else {
             return;
         };
-        if self.chance.percent(70) {
+        if self.random.percent(70) {
             return self.ack(rig, &got);
         }
-        let changed = rig.change(&got, self.chance.below(2 * INVISIBLE_MS as usize) as i64, false);
+        let changed = rig.change(&got, self.random.below(2 * INVISIBLE_MS as usize) as i64, false);
         let fate = self.fates.get(&(got.group.clone(), got.id));
         match changed {
             None => assert!(
@@ -190,7 +190,7 @@ impl Life {
     }
 
     fn advance(&mut self, rig: &mut Rig) {
-        rig.advance(self.chance.below(INVISIBLE_MS as usize) as i64);
+        rig.advance(self.random.below(INVISIBLE_MS as usize) as i64);
         let expired =
             self.fates.values_mut().filter(|f| f.newest.is_some() && !f.is_acked && !f.is_invisible(rig.now));
         expired.for_each(|fate| fate.saved = u64::MAX);
@@ -200,7 +200,7 @@ impl Life {
         if rig.save() {
             self.fates.values_mut().for_each(|fate| fate.saved = fate.saved.min(rig.broker.store.written()));
         }
-        if self.chance.percent(70) {
+        if self.random.percent(70) {
             rig.broker.tell_offsets();
             rig.broker.persist_offsets().unwrap();
         }
@@ -208,7 +208,7 @@ impl Life {
 
     /// Deletes the topic, or resets the orderly group, which has no retry topic.
     fn start_over(&mut self, rig: &Rig) {
-        if self.chance.percent(30) {
+        if self.random.percent(30) {
             rig.broker.delete_topic("T").unwrap();
             rig.broker.put_topic(rig::topic()).unwrap();
             self.fates.clear();
@@ -231,10 +231,10 @@ impl Life {
     }
 
     fn crash(&mut self, rig: Rig) -> Rig {
-        let new = match self.chance.below(3) {
+        let new = match self.random.below(3) {
             0 => rig.restart(None),
-            1 => rig.restart(Some(self.chance.bits())),
-            _ => rig.promote(self.chance.pick(&rig.cuts(self.floor)).unwrap()),
+            1 => rig.restart(Some(self.random.bits())),
+            _ => rig.promote(self.random.one_of(&rig.cuts(self.floor)).unwrap()),
         };
         let end = new.broker.store.written();
         self.fates.retain(|_, fate| fate.stored <= end);

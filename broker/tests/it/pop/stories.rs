@@ -198,8 +198,10 @@ fn a_checkpoint_of_several_records_counts_whole_or_not_at_all() {
 #[test]
 fn groups_whose_retry_topics_have_one_name_do_not_get_each_others_messages() {
     let mut rig = Rig::new(&[]);
-    let other =
-        protocol::bodies::topic_config::TopicConfig { topic_name: "X_T".to_owned(), ..crate::pop::rig::topic() };
+    let other = protocol::bodies::topic_config::TopicConfig {
+        topic_name: "X_T".to_owned(),
+        ..crate::pop::rig::topic()
+    };
     rig.broker.put_topic(other).unwrap();
     rig.fill(0..1);
     rig.pop(&request("G_X"));

@@ -20,7 +20,7 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use super::support::{DEADLINE, Wire, soon, until, until_unlocked};
+use super::{DEADLINE, Wire, soon, until, until_unlocked};
 
 /// A member that runs.
 pub struct Member {

@@ -3,19 +3,19 @@
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
 
 use rustix::process::{Signal, kill_process};
 use serde_json::Value;
+use testkit::wait::until;
 
-use crate::place::{DEADLINE, Place, Up, gantry, outcome, pid};
 use crate::edits::secured::{SECURED, manifest, with_admin};
+use crate::place::{Place, Up, gantry, outcome, pid};
 
 #[test]
 fn a_run_on_a_secured_cluster_leaves_it_as_it_was_however_it_ends() {
     let text = manifest(SECURED, "groups: 2, replicasPerGroup: 1")
         .replace("config: {", "config: { maxMessageSize: 64KiB,");
-    let place = Place::with_ports_of(&text, &text);
+    let place = Place::new(&text);
     let mut up = Up::start(with_admin(&place));
     let ca = up.event("cluster_ready")["ca"].as_str().unwrap().to_owned();
     let anonymous = |line: &str| {
@@ -62,13 +62,10 @@ fn a_run_on_a_secured_cluster_leaves_it_as_it_was_however_it_ends() {
         assert!(status == Some(1) && said.contains(words) && !said.contains("may be left"), "{said}");
     }
 
-    let begun = Instant::now();
-    while let Some(list) =
-        ["topic list", "group list"].map(|line| printed(admin(line))).iter().find(|list| names_a_run(list))
-    {
-        assert!(begun.elapsed() < DEADLINE, "{list}");
-        std::thread::sleep(Duration::from_millis(200));
-    }
+    until("the topics and groups of the runs to be deleted", || {
+        let lists = ["topic list", "group list"].map(|line| printed(admin(line)));
+        lists.into_iter().find(|list| names_a_run(list)).map_or(Ok(()), Err)
+    });
     let kept = printed(admin("consume gantry-bench-0"));
     assert!(kept.ends_with(" mine\n") && kept.lines().count() == 1, "{kept}");
     assert!(up.stop(Signal::TERM).0.success());

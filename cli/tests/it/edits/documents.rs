@@ -57,7 +57,7 @@ fn applied(place: &Place, up: &mut Up, text: &str, awaited: &str) -> String {
 #[test]
 fn documents_are_applied_before_ready_then_adopt_correct_rotate_and_delete() {
     let many: String = (0..101).map(|index| topic(&format!("t{index}"), "")).collect();
-    let place = Place::with_ports_of(&example(), &(example() + &many));
+    let place = Place::new(&(example() + &many));
     let mut up = Up::start(place.command());
     let mut events = up.events_until("cluster_ready");
     let first = place.kept("checkout-credentials/password");
@@ -115,7 +115,7 @@ fn documents_are_applied_before_ready_then_adopt_correct_rotate_and_delete() {
 #[test]
 fn gantry_access_changes_every_master_over_tls_and_applies_an_imported_file_once() {
     let tls = "  tls: {}\n  listeners: [{ name: internal, type: PodIP, port: 10911, tls: { mode: Required } }]\n  acl:";
-    let place = Place::with_ports_of(&example(), &example().replace("  acl:", tls));
+    let place = Place::new(&example().replace("  acl:", tls));
     let mut up = Up::start(place.command());
     let ca = up.event("cluster_ready")["ca"].take();
     let write = |file: &str, text: &str| fs::write(place.file().with_file_name(file), text).unwrap();

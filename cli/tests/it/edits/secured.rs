@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 use client::message::Message;
 use client::producer::{Producer, ProducerOptions};
@@ -12,9 +11,10 @@ use client::{Client, ClientOptions, Connections, Credentials, Signer, users};
 use protocol::bodies::acl::{ALLOW, AclInfo, EntryInfo, PolicyInfo, UserInfo, subject};
 use rustix::process::Signal;
 use serde_json::Value;
+use testkit::wait::{DEADLINE, until};
 
 use crate::edits::block_on;
-use crate::place::{DEADLINE, Place, Up};
+use crate::place::{Place, Up};
 
 pub const SECURED: &str = "tls: { internal: Required }, acl: { enabled: true, superUserSecretRef: { name: admin } }, \
                        listeners: [{ name: internal, type: PodService, port: 10911, tls: { mode: Required } }],";
@@ -27,7 +27,7 @@ fn a_cluster_with_slaves_and_controllers_is_closed_and_opened_again_without_a_re
             "groups: 1, replicasPerGroup: 2, replication: { mode: Controller, minInSyncReplicas: 2 }";
         manifest(&format!("{more} controllers: {{ replicas: 3 }},"), brokers)
     };
-    let place = Place::with_ports_of(&text(""), &text(""));
+    let place = Place::new(&text(""));
     let mut up = Up::start(with_admin(&place));
     up.event("cluster_ready");
     until_sent(&place, ClientOptions::default());
@@ -54,7 +54,7 @@ fn a_group_that_joins_gets_the_users_and_they_outlive_the_runner() {
     let text = |groups: u32| {
         manifest(SECURED, &format!("groups: {groups}, replicasPerGroup: 1, topicInheritance: None"))
     };
-    let place = Place::with_ports_of(&text(2), &text(1));
+    let place = Place::new(&text(1));
     let (status, said) = place.refused();
     assert!(
         status != Some(0) && said.contains("there is no Secret admin") && said.contains("--secret"),
@@ -152,20 +152,16 @@ fn send(place: &Place, options: ClientOptions) -> Result<(), String> {
 }
 
 fn until_sent(place: &Place, options: ClientOptions) {
-    until(place, &options, Result::is_ok);
+    until_send(place, &options, Result::is_ok);
 }
 
 fn until_refused(place: &Place, options: ClientOptions, words: &str) {
-    until(place, &options, |sent| sent.as_ref().is_err_and(|why| why.contains(words)));
+    until_send(place, &options, |sent| sent.as_ref().is_err_and(|why| why.contains(words)));
 }
 
-fn until(place: &Place, options: &ClientOptions, is_expected: impl Fn(&Result<(), String>) -> bool) {
-    let started = Instant::now();
-    loop {
-        match send(place, options.clone()) {
-            sent if is_expected(&sent) => return,
-            sent => assert!(started.elapsed() < DEADLINE, "{sent:?}"),
-        }
-        std::thread::sleep(Duration::from_millis(100));
-    }
+fn until_send(place: &Place, options: &ClientOptions, is_expected: impl Fn(&Result<(), String>) -> bool) {
+    until("the expected result of a send", || match send(place, options.clone()) {
+        sent if is_expected(&sent) => Ok(()),
+        sent => Err(format!("{sent:?}")),
+    });
 }

@@ -9,6 +9,7 @@ use planner::object::{Kind, ObjectRef};
 use planner::rehearse::settled;
 use rustix::process::Signal;
 use serde_json::{Value, json};
+use testkit::wait::DEADLINE;
 
 use crate::kubernetes::api_server::{ApiServer, CLUSTERS};
 use crate::place::{Place, Up};
@@ -21,7 +22,7 @@ fn start(more: &str) -> (Up, ApiServer, Place) {
          brokers: {{ groups: 2, replicasPerGroup: 1, storage: {{ size: 1Gi }} }} }}\n",
         env!("CARGO_PKG_VERSION")
     );
-    let place = Place::with_ports_of(&text, &text);
+    let place = Place::new(&text);
     let mut up = Up::start(place.command());
     let events = up.events_until("cluster_ready");
     let manifest = manifest::load(&text).unwrap();
@@ -132,7 +133,7 @@ fn the_link_to_a_console_in_kubernetes_logs_in_whoever_may_read_its_password() {
     let logs_in = || {
         let (_forward, port, path) = Console::start(&server, &["dev"]);
         let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
-        stream.set_read_timeout(Some(crate::place::DEADLINE)).unwrap();
+        stream.set_read_timeout(Some(DEADLINE)).unwrap();
         write!(stream, "GET /{path} HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\n\r\n").unwrap();
         let head: Vec<String> =
             BufReader::new(stream).lines().map(Result::unwrap).take_while(|line| !line.is_empty()).collect();

@@ -5,8 +5,9 @@ use std::net::{TcpListener, TcpStream};
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
+use testkit::wait::{DEADLINE, poll, until};
 
-use crate::place::{DEADLINE, Place, Up, gantry, manifest, pid, wait_until_gone};
+use crate::place::{Place, Up, gantry, manifest, pid, wait_until_gone};
 
 fn with_proxy(fields: &str) -> String {
     manifest(1).replace("brokers:", &format!("proxy: {{ {fields} }}, brokers:"))
@@ -79,7 +80,7 @@ fn proxy_and_console_move_when_their_ports_are_taken() {
 fn a_gateway_replaces_the_ports_that_are_taken_and_status_says_where_it_is() {
     let text = with_proxy("enabled: true, replicas: 1")
         .replace("brokers:", "gateway: { enabled: true, replicas: 1 }, brokers:");
-    let place = Place::with_ports_of(&text, &text);
+    let place = Place::new(&text);
     let _taken = [1883, 5671, 5672].map(|port| TcpListener::bind(("127.0.0.1", port + place.offset)));
     let mut up = Up::start(place.command());
     let ready = up.event("cluster_ready");
@@ -98,13 +99,15 @@ fn a_gateway_replaces_the_ports_that_are_taken_and_status_says_where_it_is() {
          MQTT clients connect to {mqtt}, AMQP clients to {amqp}; 1 of 1 gateways ready\n"
     );
     let run = |command| gantry().args([command, "-n", &place.name_server()]).output().unwrap();
-    let started = std::time::Instant::now();
-    while !run("status").stderr.starts_with(expected.as_bytes())
-        || !run("explain").stdout.starts_with(b"dev: it is ready")
-    {
-        assert!(started.elapsed() < DEADLINE, "{:?}", ["status", "explain"].map(run));
-        std::thread::sleep(std::time::Duration::from_millis(200));
-    }
+    until("status and explain to report both", || {
+        let [status, explain] = ["status", "explain"].map(run);
+        match status.stderr.starts_with(expected.as_bytes())
+            && explain.stdout.starts_with(b"dev: it is ready")
+        {
+            true => Ok(()),
+            false => Err(format!("{status:?} {explain:?}")),
+        }
+    });
     assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
 }
 
@@ -139,7 +142,7 @@ fn edits_add_proxies_replace_them_one_by_one_and_remove_them() {
 fn all_reach_a_cluster_that_requires_tls_and_viewers_log_in_as_its_users() {
     let text = include_str!("../../../../deploy/security/secured.yaml")
         .replace("  acl:", "  proxy: { enabled: true, replicas: 1 }\n  gateway: { enabled: true }\n  acl:");
-    let (place, secret) = (Place::with_ports_of(&text, &text), tempfile::tempdir().unwrap());
+    let (place, secret) = (Place::new(&text), tempfile::tempdir().unwrap());
     // As Notepad and PowerShell save them.
     let password = Vec::from_iter("\u{feff}open-sesame-1234\r\n".encode_utf16().flat_map(u16::to_le_bytes));
     std::fs::write(secret.path().join("username"), "\u{feff}admin\r\n").unwrap();
@@ -151,10 +154,8 @@ fn all_reach_a_cluster_that_requires_tls_and_viewers_log_in_as_its_users() {
     let link = up.event("cluster_ready")["console"].as_str().unwrap().to_owned();
     let log_in = |form| starts_session(link.split('/').nth(2).unwrap(), "POST /login", form);
     assert!(!logs_in(&link) && !log_in("user=admin&password=wrong"));
-    let started = std::time::Instant::now();
-    while !log_in("user=admin&password=open-sesame-1234") {
-        assert!(started.elapsed() < DEADLINE, "the super user cannot log in");
-        std::thread::sleep(std::time::Duration::from_secs(1));
-    }
+    // Failed logins are rate limited.
+    let interval = std::time::Duration::from_secs(1);
+    poll("the super user to log in", DEADLINE, interval, || log_in("user=admin&password=open-sesame-1234"));
     assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
 }

@@ -11,8 +11,8 @@ use protocol::header::{FLAG_RESPONSE, Serialization};
 use protocol::json::JsonBody;
 use protocol::requests::Fields;
 use serde_json::Value;
+use testkit::wait::DEADLINE;
 
-use crate::place::DEADLINE;
 use crate::whole_cluster::{A, B, Cluster};
 
 const GROUP: &str = "app";

@@ -1,12 +1,12 @@
 //! `gantry up` in mode `Controller`, and the commands that are about its masters and controllers.
 
 use std::process::Stdio;
-use std::time::{Duration, Instant};
 
 use rustix::process::{Signal, kill_process};
 use serde_json::{Value, json};
+use testkit::wait::until;
 
-use crate::place::{DEADLINE, Place, Up, gantry, pid};
+use crate::place::{Place, Up, gantry, pid};
 
 #[test]
 fn masters_change_by_command_and_by_death_and_lost_controllers_are_rebuilt() {
@@ -28,7 +28,7 @@ fn masters_change_by_command_and_by_death_and_lost_controllers_are_rebuilt() {
     assert_eq!((&died["member"], &died["restart_in_ms"]), (&json!("dev-broker-0-2"), &json!(0)));
     while up.event("elected")["epoch"].as_u64() <= switched["epoch"].as_u64() {}
     eventually(&place, "produce orders --body third");
-    until(|| {
+    until("the command to give the expected result", || {
         let rows: Vec<Value> =
             run(&place, "status --output json")?.lines().map(|row| row.parse().unwrap()).collect();
         let has_its_id = |row: &Value| row["id"] == 0 || row["id"] == row["member"].as_i64().unwrap() + 1;
@@ -98,7 +98,9 @@ fn a_lost_store_and_silent_controllers_are_reported_and_an_interrupted_switchove
     let mut command = gantry();
     command.args(["switchover", "0", "--timeout", "3600", "-n", &place.name_server()]);
     let mut command = command.stderr(Stdio::null()).spawn().unwrap();
-    until(|| asks_for_switchover(&place).then_some(()).ok_or("no request".to_owned()));
+    until("the command to give the expected result", || {
+        asks_for_switchover(&place).then_some(()).ok_or("no request".to_owned())
+    });
     kill_process(pid(command.id().into()), Signal::INT).unwrap();
     assert_eq!((command.wait().unwrap().code(), asks_for_switchover(&place)), (Some(1), false));
     drop(controller);
@@ -135,7 +137,7 @@ fn manifest(controllers: &str, replicas: u32, mode: &str) -> String {
 }
 
 fn place(controllers: &str, replicas: u32, mode: &str) -> Place {
-    Place::with_ports_of(&manifest("", 3, "Controller"), &manifest(controllers, replicas, mode))
+    Place::new(&manifest(controllers, replicas, mode))
 }
 
 fn start(place: &Place) -> (Up, Vec<Value>) {
@@ -183,7 +185,9 @@ fn run(place: &Place, line: &str) -> Result<String, String> {
 
 /// On a busy machine an election may be under way at any moment.
 fn eventually(place: &Place, line: &str) -> String {
-    until(|| run(place, line).map_err(|why| format!("{line}: {why}")))
+    until("the command to give the expected result", || {
+        run(place, line).map_err(|why| format!("{line}: {why}"))
+    })
 }
 
 fn json(place: &Place, line: &str) -> Value {
@@ -191,7 +195,7 @@ fn json(place: &Place, line: &str) -> Value {
 }
 
 fn wait_for_complaint(place: &Place, line: &str, words: &str) {
-    until(|| match run(place, line) {
+    until("the command to give the expected result", || match run(place, line) {
         Err(said) if said.contains(words) => Ok(()),
         other => Err(format!("{line}: {other:?}")),
     });
@@ -204,19 +208,8 @@ fn asks_for_switchover(place: &Place) -> bool {
 }
 
 fn wait_for_bodies(place: &Place, bodies: &[&str]) {
-    until(|| {
+    until("the command to give the expected result", || {
         let read = run(place, "consume orders --from earliest")?;
         bodies.iter().all(|body| read.contains(body)).then_some(()).ok_or(read)
     });
-}
-
-fn until<T>(attempt: impl Fn() -> Result<T, String>) -> T {
-    let started = Instant::now();
-    loop {
-        match attempt() {
-            Ok(value) => return value,
-            Err(why) => assert!(started.elapsed() < DEADLINE, "{why}"),
-        }
-        std::thread::sleep(Duration::from_millis(100));
-    }
 }

@@ -6,8 +6,9 @@ use std::time::Instant;
 use protocol::bodies::controller_status::Order;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
+use testkit::wait::asynchronous::until;
 
-use crate::controllers::rig::{Broker, Seat, TOKEN, leader, until};
+use crate::controllers::rig::{Broker, Seat, TOKEN, leader};
 
 fn list(seats: &[Seat], listed: &[usize]) {
     let addresses: Vec<_> = listed.iter().map(|at| seats[*at].address()).collect();

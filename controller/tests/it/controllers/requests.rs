@@ -6,8 +6,10 @@ use protocol::bodies::controller_status::{ControllerStatus, Order};
 use protocol::bodies::failover::{AlterSet, HandOver, Register};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
+use testkit::wait::DEADLINE;
+use testkit::wait::asynchronous::until;
 
-use crate::controllers::rig::{Broker, PATIENCE, Seat, TOKEN, leader, registration, until};
+use crate::controllers::rig::{Broker, Seat, TOKEN, leader, registration};
 
 async fn one() -> [Seat; 1] {
     let mut seats = [Seat::new()];
@@ -26,7 +28,7 @@ async fn a_failover_reaches_brokers_watchers_and_metrics_and_survives_a_restart(
     slave.beat(&seats).await;
     drop(master);
     until("the slave is told", async || {
-        tokio::time::timeout(PATIENCE, slave.notified.notified()).await.unwrap();
+        tokio::time::timeout(DEADLINE, slave.notified.notified()).await.unwrap();
         slave.beat(&seats).await.lease.then_some(())
     })
     .await;

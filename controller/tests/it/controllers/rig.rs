@@ -4,7 +4,6 @@ use std::fs;
 use std::net::TcpListener;
 use std::sync::Arc;
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
 
 use controller::{Config, Listeners};
 use daemon::signals::Shutdown;
@@ -15,22 +14,12 @@ use protocol::json::JsonBody;
 use protocol::requests::Fields;
 use remoting::{Client, ClientOptions, OnRequest, Response};
 use tempfile::TempDir;
+use testkit::wait::DEADLINE;
+use testkit::wait::asynchronous::until;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::Notify;
 
 pub const TOKEN: &str = "sesame";
-pub const PATIENCE: Duration = Duration::from_secs(90);
-
-pub async fn until<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
-        if let Some(found) = look().await {
-            return found;
-        }
-        assert!(Instant::now() < deadline, "waited in vain until {what}");
-        tokio::time::sleep(Duration::from_millis(30)).await;
-    }
-}
 
 /// The place of one controller. Its ports stay bound while it is down, so to others it is silent then.
 pub struct Seat {
@@ -106,7 +95,7 @@ impl Seat {
             let mut stream = tokio::net::TcpStream::connect(port.local_addr().unwrap()).await.ok()?;
             stream.write_all(format!("{head}\r\n\r\n{body}").as_bytes()).await.ok()?;
             let mut answer = String::new();
-            tokio::time::timeout(PATIENCE, stream.read_to_string(&mut answer)).await.ok()?.ok()?;
+            tokio::time::timeout(DEADLINE, stream.read_to_string(&mut answer)).await.ok()?.ok()?;
             Some((answer.get(9..12)?.parse().ok()?, answer.split_once("\r\n\r\n")?.1.trim().to_owned()))
         })
         .await
@@ -136,12 +125,12 @@ impl Seat {
     }
 
     pub async fn call(&self, code: RequestCode, fields: &[(&str, &str)], body: &[u8]) -> Response {
-        self.connect(Arc::default()).await.call(code, &Fields(fields), body, PATIENCE).await.unwrap()
+        self.connect(Arc::default()).await.call(code, &Fields(fields), body, DEADLINE).await.unwrap()
     }
 
     async fn connect(&self, notified: Arc<Notify>) -> Client {
         let on_request = Some(OnRequest::new(move |_| notified.notify_one()));
-        let options = ClientOptions { connect_timeout: PATIENCE, on_request, ..ClientOptions::default() };
+        let options = ClientOptions { connect_timeout: DEADLINE, on_request, ..ClientOptions::default() };
         Client::connect(&self.address(), options).await.unwrap()
     }
 }
@@ -214,7 +203,7 @@ impl Broker {
                 Some(client) => client,
                 None => seats[leader(seats).await.0].connect(self.notified.clone()).await,
             };
-            let answer = client.call(code, &Fields(&[("token", TOKEN)]), &body.encode(), PATIENCE).await.ok();
+            let answer = client.call(code, &Fields(&[("token", TOKEN)]), &body.encode(), DEADLINE).await.ok();
             answer
                 .filter(|it| it.code != ResponseCode::CONTROLLER_NOT_LEADER)
                 .inspect(|_| self.client = Some(client))

@@ -171,7 +171,8 @@ fn a_doubtful_member_leads_only_when_all_of_the_set_are_back() {
 fn a_member_that_returns_with_less_than_was_acknowledged_is_noticed() {
     let mut story = Story::led(2);
     for (physical, lost) in [(99, true), (100, false)] {
-        let request = Register { log: LogEnd { epoch: 1, physical }, ..crate::controllers::rig::registration(1) };
+        let request =
+            Register { log: LogEnd { epoch: 1, physical }, ..crate::controllers::rig::registration(1) };
         assert_eq!(story.with(|liveness, view| liveness.has_lost_messages(view.group, &request)), lost);
     }
 }
@@ -267,6 +268,8 @@ fn another_store_is_refused_until_the_old_one_is_forgotten_and_the_last_copy_nev
 
 #[test]
 fn a_member_that_has_seen_a_later_epoch_shows_that_the_controllers_are_outdated() {
-    let why = Story::led(1).register(Register { promised: 2, ..crate::controllers::rig::registration(1) }).unwrap_err();
+    let why = Story::led(1)
+        .register(Register { promised: 2, ..crate::controllers::rig::registration(1) })
+        .unwrap_err();
     assert!(why.to_string().ends_with("rebuild them"), "{why}");
 }

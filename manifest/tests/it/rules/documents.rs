@@ -25,7 +25,10 @@ fn secret(name: &str, fields: &str) -> String {
 
 #[test]
 fn the_committed_definitions_and_their_page_are_current() {
-    assert!(include_str!("../../../crds/documents.yaml") == documents::definitions_yaml(), "run make generate");
+    assert!(
+        include_str!("../../../crds/documents.yaml") == documents::definitions_yaml(),
+        "run make generate"
+    );
     assert!(
         include_str!("../../../../docs/document-fields.md") == manifest::reference::of_documents(),
         "run make generate"

@@ -32,7 +32,7 @@ fn members_reach_each_other_whatever_is_switched_and_however_late_each_hears_of_
     let edits = edits.map(|(mode, more)| manifest(mode, more));
     let first = running("Disabled", "");
     for seed in 1..=std::env::var("MODEL_SEEDS").map_or(4, |seeds| 4 + seeds.parse::<u64>().unwrap() / 10) {
-        let (mut world, mut random) = (first.clone(), Random(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1));
+        let (mut world, mut random) = (first.clone(), Random::new(seed));
         let mut newest = Mounted { record: world.access().unwrap(), trusted: BTreeSet::new() };
         let mut pods: BTreeMap<String, Mounted> =
             world.pods.keys().map(|pod| (pod.clone(), newest.clone())).collect();
@@ -201,7 +201,7 @@ fn edit(world: &mut World, mode: &str, more: &str) {
 /// Time passes, and the operator looks once.
 fn pass(world: &mut World, seconds: i64) {
     world.now = Timestamp::from_second(world.now.as_second() + seconds).unwrap();
-    reconcile(world, &mut Random(1), false).unwrap();
+    reconcile(world, &mut Random::with_state(1), false).unwrap();
 }
 
 fn secret(name: &str) -> ObjectRef {

@@ -431,7 +431,7 @@ impl World {
     }
 
     pub fn live_plan(&self) -> Plan {
-        planner::plan(&self.manifest, &self.facts(&mut Random(1), false), self.now)
+        planner::plan(&self.manifest, &self.facts(&mut Random::with_state(1), false), self.now)
     }
 
     /// Whether every pod is there and runs.

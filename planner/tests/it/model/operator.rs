@@ -75,7 +75,7 @@ pub fn reconcile(world: &mut World, random: &mut Random, faults: bool) -> Result
 
 /// Reconciles until nothing is left to do and every pod runs.
 pub fn settle(world: &mut World) {
-    let mut random = Random(11);
+    let mut random = Random::with_state(11);
     for _ in 0..300 {
         world.tick(&mut random, false);
         if reconcile(world, &mut random, false).unwrap() && world.is_quiet() {

@@ -1,13 +1,19 @@
-//! Numbers that look random, and are the same for the same seed.
+//! The model's choices. They use all 64 bits of each number, unlike `testkit`'s, because the stories and the schedules in
+//! `seeds.txt` were recorded that way.
 
-pub struct Random(pub u64);
+pub struct Random(testkit::random::Random);
 
 impl Random {
+    pub fn new(seed: u64) -> Random {
+        Random(testkit::random::Random::new(seed))
+    }
+
+    pub fn with_state(state: u64) -> Random {
+        Random(testkit::random::Random::with_state(state))
+    }
+
     pub fn below(&mut self, end: u64) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        self.0.wrapping_mul(0x2545_f491_4f6c_dd1d) % end
+        self.0.bits() % end
     }
 
     pub fn one_in(&mut self, times: u64) -> bool {

@@ -92,7 +92,7 @@ fn a_settled_cluster_asks_for_no_write_not_even_of_its_status() {
         let plan = world.live_plan();
         assert_eq!((plan.steps, plan.waiting), (Vec::new(), Vec::new()));
         assert_eq!(plan.status, world.cluster.status);
-        world.tick(&mut Random(7), false);
+        world.tick(&mut Random::with_state(7), false);
     }
     let status = world.live_plan().status;
     let brokers = &status.brokers;
@@ -237,7 +237,7 @@ fn the_only_name_server_is_there_while_producers_are_sent_away() {
     let mut world = settled(&one);
     world.manifest = manifest::load(&one.replace("version: 0.1.0", "version: 0.1.1")).unwrap();
     world.history.clear();
-    let mut random = Random(11);
+    let mut random = Random::with_state(11);
     let mut quiet = 0;
     while world.cluster.status.version.as_deref() != Some("0.1.1") {
         world.tick(&mut random, false);
@@ -316,9 +316,9 @@ fn name_servers_wait_while_other_clusters_restart_and_their_own_restart_takes_a_
     let warmer = TWO_BY_TWO.replace("replicas: 3", "replicas: 3, warmUp: 11s");
     world.manifest = manifest::load(&warmer).unwrap();
     run(&mut world, 1);
-    world.tick(&mut Random(11), false);
+    world.tick(&mut Random::with_state(11), false);
     let plan = |world: &World, may_roll: bool| {
-        let mut facts = world.facts(&mut Random(1), false);
+        let mut facts = world.facts(&mut Random::with_state(1), false);
         facts.operator.others_first = if may_roll { vec![] } else { vec!["habits/a".to_owned()] };
         planner::plan(&world.manifest, &facts, world.now)
     };
@@ -337,7 +337,7 @@ fn name_servers_wait_while_other_clusters_restart_and_their_own_restart_takes_a_
     run(&mut world, 1);
     assert_eq!(restarts_now(&plan(&world, false)).as_deref(), Some("mq-namesrv-0"));
     for _ in 0..10 {
-        world.tick(&mut Random(11), false);
+        world.tick(&mut Random::with_state(11), false);
     }
     assert_eq!(restarts_now(&plan(&world, false)).as_deref(), Some("mq-namesrv-1"));
 }
@@ -370,7 +370,7 @@ fn a_group_goes_only_when_its_members_run_with_what_they_were_told_last() {
             _ => false,
         })
     };
-    let mut random = Random(17);
+    let mut random = Random::with_state(17);
     while !goes(&world) {
         reconcile(&mut world, &mut random, false).unwrap();
         world.tick(&mut random, false);
@@ -476,7 +476,7 @@ fn groups_that_are_quiet_together_go_on_when_fewer_may_be() {
         };
         masters.filter(is_quiet).count()
     };
-    let mut random = Random(13);
+    let mut random = Random::with_state(13);
     for _ in 0..200 {
         if (0..4).all(|group| world.pods.contains_key(&format!("mq-broker-{group}-0"))) && quiet(&world) == 2
         {
@@ -501,7 +501,7 @@ fn volumes_of_members_that_do_not_come_back_from_a_stop_are_kept_until_the_maste
     world.objects.get_mut(&ObjectRef::new(Kind::StatefulSet, "mq-broker-0")).unwrap().deleting = true;
     world.manifest = manifest::load(&two.replace("replicasPerGroup: 2", "replicasPerGroup: 1")).unwrap();
     for _ in 0..5 {
-        reconcile(&mut world, &mut Random(13), false).unwrap();
+        reconcile(&mut world, &mut Random::with_state(13), false).unwrap();
     }
     assert_eq!(world.claims.len(), 4);
     run(&mut world, 40);
@@ -516,9 +516,9 @@ fn a_stateful_set_is_taken_away_only_after_a_last_look() {
     let deletes = |step: &Step| matches!(&step.action, Action::Delete { object, .. } if *object == set);
     let mut seen = 0;
     for _ in 0..60 {
-        world.tick(&mut Random(13), false);
+        world.tick(&mut Random::with_state(13), false);
         let steps = world.live_plan().steps;
-        reconcile(&mut world, &mut Random(13), false).unwrap();
+        reconcile(&mut world, &mut Random::with_state(13), false).unwrap();
         let found: Vec<&Step> = steps.iter().filter(|step| deletes(step)).collect();
         assert!(found.iter().all(|step| step.looks_again()));
         seen += found.len();
@@ -612,8 +612,8 @@ fn an_object_of_someone_else_is_left_alone() {
         .objects
         .insert(service.clone(), Observed { json: json.clone(), foreign: true, ..Observed::default() });
     for _ in 0..20 {
-        world.tick(&mut Random(3), false);
-        reconcile(&mut world, &mut Random(3), false).unwrap();
+        world.tick(&mut Random::with_state(3), false);
+        reconcile(&mut world, &mut Random::with_state(3), false).unwrap();
     }
     assert_eq!(world.objects[&service].json, json);
     assert_eq!(reason(&world.live_plan(), "SpecAccepted"), "NameCollision");
@@ -841,7 +841,7 @@ fn a_rollout_that_stands_still_names_the_pod_that_stops_it() {
     // A pod that nobody lets be made has no word of its own.
     world.manifest = manifest::load(TWO_BY_TWO).unwrap();
     settle(&mut world);
-    let mut facts = world.facts(&mut Random(1), false);
+    let mut facts = world.facts(&mut Random::with_state(1), false);
     facts.pods.retain(|pod| pod.name != "mq-broker-1-1");
     let status = planner::plan(&world.manifest, &facts, world.now).status;
     assert_eq!(said(&status, "Stuck"), "False NoPod");
@@ -924,7 +924,7 @@ fn pods_that_lost_their_stateful_set_go_with_their_cluster() {
 fn nothing_that_is_seen_late_lets_a_cluster_go_before_its_pods() {
     let mut world = settled(TWO_BY_TWO);
     world.cluster.deleting = true;
-    let mut early = world.facts(&mut Random(1), false);
+    let mut early = world.facts(&mut Random::with_state(1), false);
     (early.objects, early.pods, early.claims) = (BTreeMap::new(), Vec::new(), Vec::new());
     let steps = planner::plan(&world.manifest, &early, world.now).steps;
     assert!(
@@ -941,7 +941,7 @@ fn new(manifest: &str) -> World {
 fn a_full_disk_is_named_before_anything_that_follows_from_it() {
     let world = settled(TWO_BY_TWO);
     let with_disk = |percent: u32| {
-        let mut facts = world.facts(&mut Random(1), false);
+        let mut facts = world.facts(&mut Random::with_state(1), false);
         let Some(Answer::Known(master)) = facts.members.get_mut("mq-broker-1-0") else { panic!("no answer") };
         master.disk_used_percent = Some(percent);
         planner::plan(&world.manifest, &facts, world.now).status
@@ -958,7 +958,7 @@ fn what_members_do_not_say_is_unknown_and_not_out_of_sync() {
     let sync = TWO_BY_TWO.replace("groups: 2", "groups: 2\n    replication: { mode: Sync }");
     let mut world = settled(&sync);
     let cut_off_from = |world: &World, pods: &[&str], drains: bool| {
-        let mut facts = world.facts(&mut Random(1), false);
+        let mut facts = world.facts(&mut Random::with_state(1), false);
         for (pod, answer) in &mut facts.members {
             if pods.iter().any(|end| pod.ends_with(end)) {
                 *answer = Answer::Unknown;
@@ -1013,17 +1013,17 @@ fn a_refused_manifest_changes_nothing_but_what_is_said_of_it() {
     let bad = TWO_BY_TWO.replace("storage:", "config: { brokerID: \"7\", listenPort: \"1\" }\n    storage:");
     let problems = manifest::load(&bad).unwrap_err();
     world.cluster.generation += 1;
-    let status = planner::refused(&problems, &world.facts(&mut Random(1), false), world.now);
+    let status = planner::refused(&problems, &world.facts(&mut Random::with_state(1), false), world.now);
     // Of several kinds the plain one.
     assert_eq!(said(&status, "SpecAccepted"), "False InvalidSpec");
     assert_eq!(said(&status, "Ready"), "False InvalidSpec");
     assert_eq!(said(&status, "Available"), "True AllGroupsWritable");
     assert_eq!((status.observed_generation, &status.brokers), (Some(2), &before.brokers));
     let unknown = manifest::load(&bad.replace(", listenPort: \"1\"", "")).unwrap_err();
-    let again = planner::refused(&unknown, &world.facts(&mut Random(1), false), world.now);
+    let again = planner::refused(&unknown, &world.facts(&mut Random::with_state(1), false), world.now);
     assert_eq!(said(&again, "SpecAccepted"), "False UnknownConfigKey");
     let forbidden = manifest::load(&bad.replace("brokerID: \"7\", ", "")).unwrap_err();
-    let again = planner::refused(&forbidden, &world.facts(&mut Random(1), false), world.now);
+    let again = planner::refused(&forbidden, &world.facts(&mut Random::with_state(1), false), world.now);
     assert_eq!(said(&again, "SpecAccepted"), "False ForbiddenConfigKey");
     // Mended, it is as before.
     change(&mut world, TWO_BY_TWO);
@@ -1039,7 +1039,8 @@ fn a_manifest_that_became_bad_does_not_keep_its_cluster_from_going() {
         json!({ "metadata": { "name": "mq" }, "spec": { "brokers": 7, "deletion": { "policy": "Delete" } } });
     assert!(manifest::read(&object).is_err());
     world.manifest = manifest::read_for_deletion(&object).unwrap();
-    let steps = planner::plan(&world.manifest, &world.facts(&mut Random(1), false), world.now).steps;
+    let steps =
+        planner::plan(&world.manifest, &world.facts(&mut Random::with_state(1), false), world.now).steps;
     assert!(steps[0].reason.contains("mq-broker-0 stops"), "{steps:?}");
 }
 
@@ -1062,7 +1063,7 @@ fn change(world: &mut World, manifest: &str) {
 }
 
 fn run(world: &mut World, ticks: usize) {
-    let mut random = Random(13);
+    let mut random = Random::with_state(13);
     for _ in 0..ticks {
         world.tick(&mut random, false);
         reconcile(world, &mut random, false).unwrap();
@@ -1096,7 +1097,7 @@ fn a_group_that_drains_for_long_is_upgraded_with_the_others() {
         .replace("version: 0.1.0", "version: 0.1.1");
     world.manifest = manifest::load(&edited).unwrap();
     world.history.clear();
-    let mut random = Random(13);
+    let mut random = Random::with_state(13);
     for _ in 0..80 {
         world.unread.insert(0, 1_000);
         world.tick(&mut random, false);
@@ -1115,7 +1116,7 @@ fn a_slave_that_every_message_waits_for_restarts_only_when_producers_have_left()
         let mut world = settled(before);
         world.manifest = manifest::load(&before.replace("version: 0.1.0", "version: 0.1.1")).unwrap();
         world.history.clear();
-        let mut random = Random(11);
+        let mut random = Random::with_state(11);
         let mut sent_to = Vec::new();
         while world.cluster.status.version.as_deref() != Some("0.1.1") {
             world.tick(&mut random, false);
@@ -1156,7 +1157,7 @@ fn a_listener_that_no_client_can_be_led_to_is_reported_with_the_way_out() {
     let nodes = |external| Answer::Known(BTreeMap::from([("n1".to_owned(), node(external))]));
     let status_of = |manifest: &str, nodes: Answer<BTreeMap<String, NodeFacts>>| {
         let world = settled(manifest);
-        let mut facts = world.facts(&mut Random(1), false);
+        let mut facts = world.facts(&mut Random::with_state(1), false);
         facts.nodes = nodes;
         facts.pods.iter_mut().for_each(|pod| pod.node = Some("n1".to_owned()));
         for (reference, service) in &mut facts.objects {
@@ -1241,7 +1242,7 @@ fn a_topic_that_only_the_group_has_that_goes_is_made_on_the_others_before() {
 #[test]
 fn peers_of_a_listener_that_limit_name_servers_only_are_named() {
     let world = new(TWO_BY_TWO);
-    let facts = world.facts(&mut Random(1), false);
+    let facts = world.facts(&mut Random::with_state(1), false);
     let listeners = |peers: &str| {
         let two = format!(
             "  listeners:\n    - {{ name: internal, type: PodService, port: 10911{peers} }}\n    - {{ name: out, type: NodePort, \

@@ -12,8 +12,8 @@ use proxy::v2::telemetry_command::Command;
 use proxy::v2::*;
 use proxy::{Config, Listeners, RunError};
 use serde_json::{Map, Value, json};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
+use testkit::wait::asynchronous::{until_within, within};
+use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 
 use crate::grpc::scripted::{Asked, Facts, Scripted};
@@ -163,12 +163,9 @@ impl World {
     }
 
     pub async fn until_shown(&self, path: &str, text: &str) {
-        until(async || {
-            let (mut socket, mut page) = (TcpStream::connect(&self.http).await.unwrap(), String::new());
-            socket.write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes()).await.unwrap();
-            socket.read_to_string(&mut page).await.is_ok() && page.contains(text)
-        })
-        .await;
+        let port = self.http.parse::<std::net::SocketAddr>().unwrap().port();
+        until(async || testkit::http::get_async(port, path).await.is_some_and(|page| page.contains(text)))
+            .await;
     }
 }
 
@@ -179,17 +176,14 @@ pub async fn connect(addr: &str) -> Channel {
 }
 
 /// Shorter than any call's deadline, so that nothing passes by waiting for that.
+const DEADLINE: Duration = Duration::from_secs(45);
+
 pub async fn soon<T>(work: impl Future<Output = T>) -> T {
-    tokio::time::timeout(Duration::from_secs(45), work).await.expect("it happens in time")
+    within("the call ends", DEADLINE, work).await
 }
 
-pub async fn until(mut holds: impl AsyncFnMut() -> bool) {
-    soon(async {
-        while !holds().await {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    })
-    .await;
+pub async fn until(holds: impl AsyncFnMut() -> bool) {
+    until_within("the condition holds", DEADLINE, holds).await;
 }
 
 pub fn name(name: &str) -> Option<Resource> {

@@ -13,7 +13,7 @@ impl Life {
         // The first step may cut off the topics, which the judge has to know of.
         self.judge.read(&self.broker.store, self.now);
         let begin = self.broker.store.begin();
-        match self.chance.below(100) {
+        match self.random.below(100) {
             0..25 => self.send_timer(),
             25..33 => self.recall(),
             33..45 => self.deliver_timers(),
@@ -26,7 +26,7 @@ impl Life {
                 self.did(format!("runs kept: {kept:?}"));
             }
             52..58 => {
-                let ms = self.chance.pick(&[1, 499, 600_000, 7_200_000]).unwrap();
+                let ms = self.random.one_of(&[1, 499, 600_000, 7_200_000]).unwrap();
                 self.advance(ms);
             }
             58..66 => self.look_after_space(),
@@ -56,7 +56,7 @@ impl Life {
     }
 
     fn send_timer(&mut self) {
-        let (topic, ahead) = (self.chance.pick(&TOPICS).unwrap(), self.chance.pick(&AHEAD).unwrap());
+        let (topic, ahead) = (self.random.one_of(&TOPICS).unwrap(), self.random.one_of(&AHEAD).unwrap());
         let (id, answer) = self.put(topic, &format!("TIMER_DELIVER_MS\u{1}{}\u{2}", self.now + ahead));
         self.did(format!("timer {id} for {topic} in {ahead} ms: {}", answer.remark));
         if answer.is_ok() {
@@ -68,7 +68,7 @@ impl Life {
     }
 
     fn recall(&mut self) {
-        let Some((id, topic, handle)) = self.chance.pick(&self.handles) else { return };
+        let Some((id, topic, handle)) = self.random.one_of(&self.handles) else { return };
         let end = self.broker.store.written();
         let answer = self.user.recall(topic, &handle);
         self.did(format!("recalled {id}: {}", answer.remark));

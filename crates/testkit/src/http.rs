@@ -1,27 +1,34 @@
-//! The HTTP port of a member: probes and metrics, asked as plainly as can be.
+//! Plain HTTP requests to a server on loopback: probes, metrics and the admin API.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::time::Duration;
 
-/// Returns status line, headers and body as they come; `None` when nobody answers.
+use crate::wait::DEADLINE;
+
+/// Returns the whole response, with status line and headers; `None` when there is none.
 pub fn get(port: u16, path: &str) -> Option<String> {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).ok()?;
-    stream.set_read_timeout(Some(Duration::from_secs(5))).ok()?;
+    stream.set_read_timeout(Some(DEADLINE)).ok()?;
     write!(stream, "GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n").ok()?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).ok()?;
-    Some(answer)
+    let mut response = String::new();
+    stream.read_to_string(&mut response).ok()?;
+    Some(response)
+}
+
+/// As [`get`], for a test whose server runs on the same Tokio runtime.
+pub async fn get_async(port: u16, path: &str) -> Option<String> {
+    let path = path.to_owned();
+    tokio::task::spawn_blocking(move || get(port, &path)).await.ok()?
 }
 
 /// Calls an admin port, with `request` such as `GET /admin/v1/status`, and returns the body of a success.
 ///
 /// # Errors
-/// Any other answer, or why there was none.
+/// Any other response, or why there was none.
 pub fn admin(port: u16, token: &str, request: &str, body: &str) -> Result<String, String> {
     let exchange = || {
         let mut stream = TcpStream::connect(("127.0.0.1", port))?;
-        stream.set_read_timeout(Some(Duration::from_secs(15)))?;
+        stream.set_read_timeout(Some(DEADLINE))?;
         let text = format!(
             "{request} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nAuthorization: Bearer {token}\r\n\
              Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
@@ -30,20 +37,20 @@ pub fn admin(port: u16, token: &str, request: &str, body: &str) -> Result<String
         stream.write_all(text.as_bytes())?;
         std::io::read_to_string(stream)
     };
-    let answer = exchange().map_err(|e| format!("{request} at port {port}: {e}"))?;
-    let (head, body) = answer.split_once("\r\n\r\n").unwrap_or((&answer, ""));
+    let response = exchange().map_err(|e| format!("{request} at port {port}: {e}"))?;
+    let (head, body) = response.split_once("\r\n\r\n").unwrap_or((&response, ""));
     match head.starts_with("HTTP/1.1 200 ") {
         true => Ok(body.to_owned()),
         false => Err(format!("{}: {body}", head.lines().next().unwrap_or_default())),
     }
 }
 
-/// Says whether a member answers its readiness probe with yes.
+/// Returns whether the readiness probe succeeds.
 pub fn is_ready(port: u16) -> bool {
-    get(port, "/readyz").is_some_and(|answer| answer.contains(" 200 "))
+    get(port, "/readyz").is_some_and(|response| response.contains(" 200 "))
 }
 
-/// Returns the sum of a metric over all labels that contain `labels`; `None` when nobody answers or has it.
+/// Returns the sum of a metric over all labels that contain `labels`; `None` without a response or such a metric.
 pub fn metric(port: u16, name: &str, labels: &str) -> Option<f64> {
     sum(&get(port, "/metrics")?, name, labels)
 }

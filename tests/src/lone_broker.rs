@@ -1,8 +1,9 @@
 //! A broker alone, without a name server, with settings and limits of its own.
 
 use tempfile::TempDir;
-use tests::ports::Slot;
-use tests::server::{Program, Server};
+use testkit::ports::Slot;
+
+use crate::server::{Program, Server};
 
 /// The broker; its folder and ports go with it.
 pub struct LoneBroker {

@@ -1,15 +1,12 @@
 //! Brokers that may have few files open: the usual limit of a shell or a container, and one that cannot be raised.
 
-use std::time::Duration;
-
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::NoFields;
 use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit, setrlimit};
+use testkit::wait::until;
 use tests::ledger::Ledger;
+use tests::lone_broker::LoneBroker;
 use tests::talk::Talk;
-use tests::wait::until;
-
-use crate::wire::lone_broker::LoneBroker;
 
 /// Files of the log that hold two messages of [`BODY`] bytes each.
 const SMALL_FILES: [(&str, &str); 2] = [("mappedFileSizeCommitLog", "131072"), ("maxMessageSize", "61440")];
@@ -61,7 +58,7 @@ fn where_files_are_few_clients_are_refused_in_words_and_sends_go_on() {
     let mut sender = Talk::connect(&addr).expect("the broker takes connections");
     assert!(ledger.send(&mut sender, "Files", 0, BODY).expect("a send is answered"));
     let mut crowd = Vec::new();
-    until("clients are refused in words", Duration::from_secs(30), || {
+    until("clients are refused in words", || {
         crowd.extend(Talk::connect(&addr));
         broker.server.log().contains("clients refused: ").then_some(())
     });
@@ -77,7 +74,7 @@ fn where_files_are_few_clients_are_refused_in_words_and_sends_go_on() {
     }
     drop(crowd);
     // The broker sees them go one by one.
-    until("clients are taken again", Duration::from_secs(30), || {
+    until("clients are taken again", || {
         let mut client = Talk::connect(&addr).ok()?;
         client.call(RequestCode::GET_BROKER_RUNTIME_INFO, &NoFields, b"").ok()
     });

@@ -1,0 +1,17 @@
+//! Helpers for the tests of every crate. It depends on no crate of Gantry, and only tests depend on it.
+//!
+//! - [`wait`]: polling for a condition, with one default deadline
+//! - [`timed`]: upper bounds on wall-clock time, which only `make timed` enforces
+//! - [`random`]: the seeded generator
+//! - [`ports`]: port ranges for tests that run side by side
+//! - [`http`]: probes, metrics and admin requests
+//! - [`setting`]: sizes and seeds from the environment
+//! - [`tools`]: the programs that `tests/setup` installs
+
+pub mod http;
+pub mod ports;
+pub mod random;
+pub mod setting;
+pub mod timed;
+pub mod tools;
+pub mod wait;

@@ -1,0 +1,11 @@
+//! Unmodified clients, tools and browsers against Gantry. `tests/compat/build` fetches and compiles them beforehand.
+#![allow(clippy::unwrap_used)]
+
+mod browser;
+mod clients;
+mod filters;
+mod grpc;
+mod jms;
+mod languages;
+mod sdks;
+mod security;

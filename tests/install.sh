@@ -1,0 +1,48 @@
+# Sources of programs, and progress output, for tests/setup and tests/kube. Sourced; the caller sets $log.
+
+failed=
+# missing WHAT REMEDY: reports it and sets $failed, so that one run names everything.
+missing() { echo "missing: $1. install with: $2" >&2; failed=1; }
+
+# step TITLE COMMAND...: runs COMMAND with its output in $log. Prints a dot every five seconds, and the log's end on failure.
+step() {
+  local title=$1 start=$SECONDS status dots; shift
+  printf 'setup: %s ' "$title" >&2
+  while sleep 5 >/dev/null 2>&1 && kill -0 $$ 2>/dev/null; do printf . >&2; done &
+  dots=$!
+  "$@" >"$log" 2>&1 && status=0 || status=$?
+  kill $dots
+  if [ $status = 0 ]; then echo " $((SECONDS - start)) s" >&2; else { echo " failed:"; tail -n 15 "$log"; } >&2; fi
+  return $status
+}
+
+# from_conda DIRECTORY PACKAGE=VERSION... -- PROGRAM...: copies prebuilt programs of conda-forge. Fails without micromamba.
+from_conda() (
+  to=$1 specs=(); shift
+  while [ "$1" != -- ]; do specs+=("$1"); shift; done; shift
+  command -v micromamba >/dev/null || exit
+  work=$(mktemp -d) && trap 'rm -rf "$work"' EXIT
+  micromamba create --yes --no-deps --override-channels --channel conda-forge --prefix "$work/env" "${specs[@]}" || exit
+  for program; do install "$work/env/bin/$program" "$to" || exit; done
+)
+
+# from_debian DIRECTORY PROGRAM PACKAGE: copies one program out of a Debian package without installing it.
+from_debian() (
+  work=$(mktemp -d) && trap 'rm -rf "$work"' EXIT
+  cd "$work" && mkdir -p lists/partial || exit
+  # Private package lists need no privileges, and the system's may be empty or out of date.
+  apt=(apt-get -o "Dir::State::lists=$work/lists" -o "Dir::Cache=$work")
+  apt-get download "$3" || { "${apt[@]}" update; "${apt[@]}" download "$3"; } || exit
+  dpkg-deb --extract ./*.deb root && install "$(find root -path "*/bin/$2" | head -n 1)" "$1"
+)
+
+# recent_go ARGUMENTS...: Go 1.24 or newer, which Helm and Kubernetes need. Debian 12 has 1.19, which cannot switch toolchains
+# by itself but can download one as a module.
+recent_go() (
+  export CGO_ENABLED=0
+  [ "$(go env GOVERSION | sed 's/^go1\.\([0-9]*\).*/\1/')" -lt 24 ] || exec go "$@"
+  toolchain=golang.org/toolchain@v0.0.1-go1.24.9.linux-$(go env GOARCH)
+  (cd / && go mod download "$toolchain") || exit
+  export GOROOT; GOROOT=$(go env GOMODCACHE)/$toolchain
+  chmod -R +x "$GOROOT/bin" "$GOROOT/pkg/tool" && exec "$GOROOT/bin/go" "$@"
+)

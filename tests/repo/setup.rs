@@ -1,0 +1,79 @@
+//! `tests/setup` and `tests/lint` on a machine that lacks programs. Its package managers are stubs, so nothing is installed.
+
+use std::fs;
+use std::os::unix::fs::{PermissionsExt, symlink};
+
+use tempfile::TempDir;
+use tests::command::script;
+
+/// A directory that replaces `PATH`, and an empty cache.
+struct Machine(TempDir);
+
+impl Machine {
+    /// Returns a machine with every program of this one except `removed`, on which every installation fails.
+    fn without(removed: &[&str]) -> Machine {
+        let machine = Machine(tempfile::tempdir().unwrap());
+        let bin = machine.0.path().join("bin");
+        fs::create_dir(&bin).unwrap();
+        for installer in ["apt-get", "micromamba"] {
+            machine.stub(installer, &format!("echo \"$*\" >>\"$GANTRY_CACHE/{installer}\"; exit 100"));
+        }
+        machine.stub("go", "[ \"$1\" = version -o \"$1\" = env ] && echo go1.26.0");
+        machine.stub("sudo", "shift; exec \"$@\"");
+        for directory in std::env::split_paths(&std::env::var_os("PATH").unwrap()) {
+            for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
+                // The first program of a name wins, as in PATH.
+                let _ = symlink(entry.path(), bin.join(entry.file_name()));
+            }
+        }
+        for name in removed {
+            let _ = fs::remove_file(bin.join(name));
+        }
+        machine
+    }
+
+    fn stub(&self, name: &str, body: &str) {
+        let path = self.0.path().join("bin").join(name);
+        fs::write(&path, format!("#!/bin/sh\n{body}\n")).unwrap();
+        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+    }
+
+    /// Runs a script that must fail, and returns its errors.
+    fn fails(&self, name: &str, arguments: &[&str]) -> String {
+        let mut command = script(name);
+        command
+            .args(arguments)
+            .env("PATH", self.0.path().join("bin"))
+            .env("GANTRY_CACHE", self.0.path().join("cache"));
+        let output = command.env_remove("CHROMIUM").output().unwrap();
+        assert_eq!(output.status.code(), Some(1), "{output:?}");
+        String::from_utf8(output.stderr).unwrap()
+    }
+}
+
+#[test]
+fn all_missing_packages_go_into_one_installation_and_are_named_when_it_fails() {
+    let machine = Machine::without(&["shellcheck", "chromium", "javac"]);
+    let errors = machine.fails("setup", &["test"]);
+    let install = "install -y --no-install-recommends shellcheck default-jdk-headless chromium";
+    let calls = fs::read_to_string(machine.0.path().join("cache/apt-get")).unwrap();
+    assert_eq!(calls, format!("update\n{install}\n"));
+    let expected = format!(
+        "missing: shellcheck, a JDK 17 or newer, Chromium. install with: sudo sh -c 'apt-get update && apt-get {install}'\n"
+    );
+    assert!(errors.ends_with(&expected), "{errors}");
+}
+
+#[test]
+fn a_pinned_tool_that_cannot_be_installed_is_named() {
+    let errors = Machine::without(&["helm"]).fails("setup", &["generate"]);
+    assert!(errors.contains("missing: helm 3."), "{errors}");
+}
+
+#[test]
+fn a_missing_linter_fails_the_lint_and_is_named() {
+    let errors = Machine::without(&["shellcheck", "yamllint"]).fails("lint", &[]);
+    for linter in ["shellcheck", "yamllint", "eslint"] {
+        assert!(errors.contains(linter), "{linter}: {errors}");
+    }
+}

@@ -1,0 +1,11 @@
+//! Gantry as real processes, under faults and load, observed from outside.
+#![allow(clippy::unwrap_used)]
+
+mod cluster;
+mod crash;
+mod failover;
+mod migrate;
+mod mqtt;
+mod replication;
+mod scheduled;
+mod wire;
