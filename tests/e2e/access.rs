@@ -22,7 +22,7 @@ pub fn access(kube: &Kube, namespace: &str) -> String {
     let cluster = Cluster::ready(kube, namespace, &Manifest { more: MORE, ..Manifest::named("safe") });
     let (first_end, pods) = (certificate_end(&cluster), cluster.identities(""));
     let login = Login { client_config: "safe-client", user: "admin", password: PASSWORD };
-    let load = cluster.load(&Options { login: Some(login), ..Options::default() });
+    let load = cluster.load(&Options { login: Some(login), ..Options::light() });
     let before = load.mark();
     // The command finds the authority by itself.
     let describe = |more: &[&str]| {

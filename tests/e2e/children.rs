@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use testkit::timed::bound;
 
 use crate::cluster::{Cluster, LONG, Manifest, pod_name, uid};
 use crate::kube::{Kube, until};
@@ -28,7 +29,7 @@ const KINDS: &[(&str, &str)] = &[
 /// Deletes every child and changes some.
 pub fn children(kube: &Kube, namespace: &str) -> String {
     let manifest = Manifest { name_servers: 2, ..Manifest::named("kids") };
-    let (cluster, load) = Cluster::under_load(kube, namespace, &manifest, &Options::default());
+    let (cluster, load) = Cluster::under_load(kube, namespace, &manifest, &Options::light());
     let mut slowest = (Duration::ZERO, String::new());
     let mut count = 0;
     for (kind, api) in KINDS {
@@ -54,7 +55,7 @@ pub fn children(kube: &Kube, namespace: &str) -> String {
         assert_eq!(self::addresses(&cluster), addresses, "clients know them");
     }
     lost_address(&cluster);
-    assert!(slowest.0 < BACK, "{} was back after {:?} only", slowest.1, slowest.0);
+    assert!(slowest.0 < bound(BACK), "{} was back after {:?} only", slowest.1, slowest.0);
     let edits = edits(&cluster);
     new_secret(&cluster);
     load.until("messages flow", LONG, |ledger| ledger.missing < 100);
@@ -183,7 +184,7 @@ fn edits(cluster: &Cluster<'_>) -> usize {
         kube.ctl(&format!("annotate {kind} -n {namespace} {name} example.com/mine=yes"));
         let mut command = kube.kubectl();
         crate::kube::run(command.args(["patch", kind, "-n", namespace, name, "--type=json", "-p", edit]));
-        until(&format!("{field} of {kind} {name} is as it was"), BACK, || {
+        until(&format!("{field} of {kind} {name} is as it was"), bound(BACK), || {
             let now = kube.get(&path).ok_or("it is not there")?;
             (owned(&now, field) == owned(&before, field))
                 .then_some(())

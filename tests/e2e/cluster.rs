@@ -260,7 +260,7 @@ impl<'a> Cluster<'a> {
         self.checks_at(&self.name_servers(), "checks", client, &options)
     }
 
-    /// Checks that a waiting consumer gets a message at once. Only for a scenario that is alone on the machine.
+    /// Checks that a waiting consumer gets a message; with `TIMED=1`, at once.
     ///
     /// # Panics
     /// When it takes too long; with what the check printed.
@@ -274,10 +274,11 @@ impl<'a> Cluster<'a> {
     /// When one fails; with what it printed.
     pub fn checks_at(&self, servers: &str, name: &str, client: &str, options: &[&str]) -> String {
         let Cluster { kube, namespace, .. } = self;
-        let pod = format!("{}-{name}", self.name);
+        let (pod, timed) = (format!("{}-{name}", self.name), u8::from(testkit::timed::is_timed()));
         let options = options.iter().map(|option| format!("\"{option}\"")).collect::<Vec<_>>().join(", ");
         let more = format!(
             "    name: checks
+    env: [ {{ name: TIMED, value: \"{timed}\" }} ]
     command: [ clients, {client}, --namesrv, \"{servers}\", --patience, \"{PATIENCE_MS}\", {options} ]
 "
         );

@@ -4,6 +4,7 @@ use std::io::Write;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
+use testkit::timed::bound;
 
 use crate::cluster::{Cluster, LONG, Manifest};
 use crate::kube::{Kube, until};
@@ -44,7 +45,7 @@ pub fn documents(kube: &Kube, namespace: &str) -> String {
     kube.ctl(&format!("delete namespace {other} --wait=false"));
     delete(&home);
     let took = many(&home);
-    assert!(took <= DECLARED_WITHIN, "{TOPICS} topics took {took:?}");
+    assert!(took <= bound(DECLARED_WITHIN), "{TOPICS} topics took {took:?}");
     format!(
         "{TOPICS} topics Ready {took:.1?} after kubectl began; adoption, drift, rotation, deletion, another namespace"
     )

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use testkit::timed::bound;
+
 use crate::cluster::{Cluster, LONG, Manifest, pod_name};
 use crate::kube::{Kube, run, until};
 use crate::load::Options;
@@ -39,7 +41,7 @@ pub fn drains(kube: &Kube, namespace: &str) -> String {
         let ledger = load.status();
         say!("drains", "{node} with {hit:?}: silence {} ms", ledger.silence.as_millis());
         assert!(
-            ledger.silence < SILENCE,
+            ledger.silence < bound(SILENCE),
             "{:?} without SEND_OK while {node} was drained: {ledger:?}",
             ledger.silence
         );

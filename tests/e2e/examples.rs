@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use testkit::timed::bound;
+
 use crate::cluster::{Cluster, LONG};
 use crate::install::root;
 use crate::kube::Kube;
@@ -42,11 +44,11 @@ fn names() -> Vec<String> {
     names
 }
 
-/// Three groups with a slave each, alone on the machine.
+/// Three groups with a slave each.
 pub fn ready(kube: &Kube, namespace: &str) -> String {
     let manifest = example("2m-2s-async").replace("groups: 2", "groups: 3");
     let cluster = Cluster::apply(kube, namespace, &manifest);
-    let time = cluster.wait_ready(READY);
+    let time = cluster.wait_ready(bound(READY));
     cluster.patch(r#"{"brokers": {"autoCreateTopics": true}}"#);
     cluster.until_settled(LONG);
     cluster.check_latency("5.3.3");

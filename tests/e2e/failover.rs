@@ -61,8 +61,7 @@ pub fn failover(kube: &Kube, namespace: &str) -> String {
 /// A group in mode `Sync` gets controllers; what it had acknowledged before is read from a master that was its slave.
 pub fn migration(kube: &Kube, namespace: &str) -> String {
     let manifest = Manifest { more: "    replication: { mode: Sync }\n", ..Manifest::named("moved") };
-    let (cluster, load) =
-        Cluster::under_load(kube, namespace, &manifest, &Options { rate: 50, ..Options::default() });
+    let (cluster, load) = Cluster::under_load(kube, namespace, &manifest, &Options::light());
     load.hold_consumer();
     load.mark();
     cluster.patch(r#"{"controllers": {"replicas": 1}, "brokers": {"replication": {"mode": "Controller"}}}"#);

@@ -3,8 +3,9 @@
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::thread;
 use std::time::{Duration, Instant};
+
+use tests::command::program;
 
 use crate::kube::{Kube, run, script};
 use crate::say;
@@ -18,39 +19,19 @@ pub const NEXT_VERSION: &str = "0.1.1";
 /// What images are called before their own names: nodes find those that are loaded by it, and pull none.
 pub const PREFIX: &str = "docker.io/library/";
 
-/// Why there can be no Kubernetes here, in one line.
-pub fn why_not() -> Option<String> {
-    let can = script().arg("can").output().expect("tests/kube/kube starts");
-    (!can.status.success()).then(|| String::from_utf8_lossy(&can.stdout).trim().to_owned())
-}
-
-/// Builds everything, starts the nodes and installs the operator; with `keep`, all of it stays.
+/// Builds the images, starts the nodes and installs the operator; with `keep`, all of it stays.
 pub fn up(keep: bool) -> (Kube, Down) {
     let down = Down::new(keep);
     if std::env::var_os("E2E_AS_IS").is_some() {
         return (Kube::connect(), down);
     }
-    let images = build();
+    let images = timed("images", images);
     timed("nodes", || println!("{}", run(script().args(["up", "3"]).env("KUBE_OWNER", down.owner())).trim()));
     let kube = Kube::connect();
     timed("load images", || run(script().arg("load").args(&images)));
     timed("volumes", || kube.volumes());
     timed("operator", || operator(&kube, &images[0]));
     (kube, down)
-}
-
-/// Builds Kubernetes and all images, and returns their archives: the operator's first.
-pub fn build() -> Vec<PathBuf> {
-    thread::scope(|scope| {
-        // Compiled once per machine, some minutes: beside the images, which are compiled too but link alone.
-        let setup = scope.spawn(|| run(script().arg("setup")));
-        let clients =
-            scope.spawn(|| PathBuf::from(run(&mut Command::new(here().join("kube/client-image"))).trim()));
-        let mut images = timed("images", images);
-        setup.join().expect("tests/kube/kube setup");
-        images.push(clients.join().expect("tests/kube/client-image"));
-        images
-    })
 }
 
 /// Installs the chart as the README says, or brings what is installed up to date; the plain YAML would be taken too.
@@ -81,36 +62,34 @@ pub fn helm(words: &str) {
     run(script().arg("helm").args(words.split_whitespace()).current_dir(root()));
 }
 
-/// Builds the images, the same binaries under two versions, and returns the archives: the operator's first.
+/// Packs the programs of this build into images, and returns the archives: the operator's first. `E2E_IMAGES=release` builds
+/// the images that are shipped instead, which takes a release build.
 fn images() -> Vec<PathBuf> {
-    let build = |version: &str, binaries: Option<&Path>| {
-        let folder = root().join("target/images-e2e").join(version);
-        let mut command = Command::new(root().join("deploy/images"));
-        command.arg(&folder).envs([("PROFILE", "e2e"), ("VERSION", version)]);
-        if let Some(binaries) = binaries {
-            command.env("BINARIES", binaries);
-        }
-        run(&mut command);
-        folder
+    let directory = root().join("target/images-e2e");
+    let is_release = match std::env::var("E2E_IMAGES").as_deref() {
+        Ok("release") => true,
+        Ok(other) => panic!("E2E_IMAGES={other}: the only value is release"),
+        Err(_) => false,
     };
-    let first = build(VERSION, None);
-    let second = build(NEXT_VERSION, Some(&binaries()));
-    let archive = |folder: &Path, name: &str| folder.join(format!("{name}.tar"));
-    let members = ["gantry-broker", "gantry-namesrv", "gantry-controller"];
-    let of_both = [&first, &second].into_iter().flat_map(|folder| members.map(|name| archive(folder, name)));
-    ["gantry-operator", "gantry", "gantry-proxy", "gantry-gateway"]
-        .map(|name| archive(&first, name))
-        .into_iter()
-        .chain(of_both)
-        .collect()
-}
-
-/// Returns the folder with the binaries that are in the images.
-pub fn binaries() -> PathBuf {
-    let version = run(Command::new("rustc").arg("-vV"));
-    let host = version.lines().find_map(|line| line.strip_prefix("host: ")).expect("rustc knows its host");
-    let target = std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root().join("target"), PathBuf::from);
-    target.join(host).join("e2e")
+    let upgraded = ["gantry-broker", "gantry-namesrv", "gantry-controller"];
+    let all = [&["gantry-operator", "gantry", "gantry-proxy", "gantry-gateway"][..], &upgraded].concat();
+    let mut archives = Vec::new();
+    for (version, names) in [(VERSION, &all[..]), (NEXT_VERSION, &upgraded)] {
+        let directory = directory.join(version);
+        if is_release {
+            run(Command::new(root().join("deploy/images")).arg(&directory).env("VERSION", version));
+        }
+        for name in names {
+            let archive = directory.join(format!("{name}.tar"));
+            if !is_release {
+                let mut pack = Command::new(here().join("kube/program-image"));
+                run(pack.arg(program(name)).arg(format!("library/{name}:{version}")).arg(&archive));
+            }
+            archives.push(archive);
+        }
+    }
+    archives.push(run(&mut Command::new(here().join("kube/client-image"))).trim().into());
+    archives
 }
 
 /// Takes everything down when it is dropped, and also when this process ends in any other way: a shell waits for the

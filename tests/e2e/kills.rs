@@ -4,6 +4,7 @@
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use testkit::timed::is_timed;
 
 use crate::cluster::{Cluster, LONG, Manifest, is_ready, pod_name, restarts};
 use crate::install::SYSTEM;
@@ -22,7 +23,7 @@ pub fn kills(kube: &Kube, namespace: &str) -> String {
     let manifest = Manifest { name_servers: 2, groups: 2, more, ..Manifest::named("kills") };
     let (cluster, load) = Cluster::under_load(kube, namespace, &manifest, &Options::default());
     let mut figures = Vec::new();
-    for _ in 0..tests::setting::setting("E2E_ROUNDS", 1) {
+    for _ in 0..testkit::setting::setting("E2E_ROUNDS", 1) {
         for (what, hit) in [
             ("master process", process as fn(&Cluster<'_>)),
             ("slave process", slave),
@@ -111,8 +112,8 @@ fn node(cluster: &Cluster<'_>) {
 fn operator(cluster: &Cluster<'_>, load: &Load) -> String {
     let marked = load.mark();
     cluster.scale(3);
-    let mut random = tests::random::Random::new(tests::setting::setting("E2E_SEED", 1));
-    let times = 4 + tests::setting::setting("E2E_ROUNDS", 1);
+    let mut random = testkit::random::Random::new(testkit::setting::setting("E2E_SEED", 1));
+    let times = 4 + testkit::setting::setting("E2E_ROUNDS", 1);
     for _ in 0..times {
         std::thread::sleep(Duration::from_millis(random.below(3000) as u64));
         kill_operator(cluster.kube);
@@ -151,7 +152,7 @@ fn api_server(cluster: &Cluster<'_>, load: &Load) -> String {
     assert!(operators.iter().filter(kill).count() > 0, "an operator was there to be killed");
     during("clients do not notice", API_AWAY, || {
         let now = load.status();
-        match now.failed == marked.failed && now.silence < UNNOTICED {
+        match now.failed == marked.failed && now.silence < max_silence() {
             true => Ok(()),
             false => Err(format!("{now:?}")),
         }
@@ -166,10 +167,15 @@ fn api_server(cluster: &Cluster<'_>, load: &Load) -> String {
     )
 }
 
+/// On a busy machine too, it is well below the time for which the API server is stopped.
+fn max_silence() -> Duration {
+    if is_timed() { UNNOTICED } else { API_AWAY / 2 }
+}
+
 fn unnoticed(load: &Load, marked: &Ledger, what: &str) {
     let now = load.status();
     assert_eq!(now.failed, marked.failed, "sends failed while {what}: {:?}", now.failures);
-    assert!(now.silence < UNNOTICED, "no acknowledgement for {:?} while {what}", now.silence);
+    assert!(now.silence < max_silence(), "no acknowledgement for {:?} while {what}", now.silence);
 }
 
 /// Waits until every pod is ready and the cluster says so, of what is now.

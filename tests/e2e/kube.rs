@@ -2,17 +2,16 @@
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
+pub use tests::command::output as run;
 
 /// Between two looks; a look costs the API server a few milliseconds.
-const LOOK_EVERY: Duration = Duration::from_millis(150);
-/// Long waits back off to this, so that polling leaves the CPU to what is waited for.
-const LOOK_AT_LEAST_EVERY: Duration = Duration::from_millis(600);
+const LOOK_EVERY: Duration = Duration::from_millis(250);
 
 /// A running cluster of nodes.
 pub struct Kube {
@@ -26,18 +25,7 @@ pub struct Kube {
 
 /// Returns the command `tests/kube/kube`.
 pub fn script() -> Command {
-    Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("kube/kube"))
-}
-
-/// Runs a command to its end and returns what it printed.
-///
-/// # Panics
-/// When it fails; with its complaint.
-pub fn run(command: &mut Command) -> String {
-    let output = command.output().unwrap_or_else(|e| panic!("{command:?} does not start: {e}"));
-    let complaint = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{command:?} failed: {complaint}");
-    String::from_utf8_lossy(&output.stdout).into_owned()
+    tests::command::script("kube/kube")
 }
 
 impl Kube {
@@ -224,15 +212,9 @@ impl Drop for Kube {
 ///
 /// # Panics
 /// When it does not within `limit`; the message names `what`, and what was so the last time.
-pub fn until<T>(what: &str, limit: Duration, mut condition: impl FnMut() -> Result<T, String>) -> T {
-    let begin = Instant::now();
-    loop {
-        match condition() {
-            Ok(value) => return value,
-            Err(why) => assert!(begin.elapsed() < limit, "waited {limit:?} in vain: {what}; {why}"),
-        }
-        std::thread::sleep((begin.elapsed() / 30).clamp(LOOK_EVERY, LOOK_AT_LEAST_EVERY));
-    }
+#[track_caller]
+pub fn until<T>(what: &str, limit: Duration, condition: impl FnMut() -> Result<T, String>) -> T {
+    testkit::wait::poll(what, limit, LOOK_EVERY, condition)
 }
 
 /// Looks for `time`, and returns when nothing changed.

@@ -24,7 +24,7 @@ pub fn leftovers(kube: &Kube, namespace: &str) -> String {
     };
     let cluster = Cluster::ready(kube, namespace, &manifest);
     let clean = templates(&cluster);
-    let rounds = 10 * tests::setting::setting("E2E_ROUNDS", 1);
+    let rounds = 10 * testkit::setting::setting("E2E_ROUNDS", 1);
     for _ in 0..rounds {
         cluster.patch(WITH);
         until("a StatefulSet has the container", LONG, || {

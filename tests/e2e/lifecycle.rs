@@ -14,7 +14,7 @@ const STAYS: Duration = Duration::from_secs(10);
 /// From apply to the end, with messages that outlive a stop.
 pub fn lifecycle(kube: &Kube, namespace: &str) -> String {
     let manifest = Manifest { more: "  deletion: { protection: true }\n", ..Manifest::named("life") };
-    let (cluster, load) = Cluster::under_load(kube, namespace, &manifest, &Options::default());
+    let (cluster, load) = Cluster::under_load(kube, namespace, &manifest, &Options::light());
 
     let created = as_the_manual_says(namespace);
     assert!(created.contains("by-hand"), "a topic is made from outside: {created}");

@@ -61,6 +61,13 @@ impl Default for Options<'_> {
     }
 }
 
+impl Options<'_> {
+    /// For scenarios that run side by side: their sends would otherwise take half of the CPU time.
+    pub fn light() -> Self {
+        Options { rate: 50, ..Options::default() }
+    }
+}
+
 /// A running pod.
 pub struct Load {
     address: String,

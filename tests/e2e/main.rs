@@ -1,10 +1,9 @@
-//! Gantry on a real Kubernetes: three nodes on this host (tests/kube), images and charts as they are shipped, and the
-//! official Java clients in pods. Each scenario has a namespace of its own; those of one round run side by side.
+//! Gantry on a real Kubernetes: three nodes on this host (`tests/kube`), the shipped charts, and the official Java clients in
+//! pods. Each scenario has its own namespace. Run it with `make e2e`.
 //!
-//! `E2E=name` runs one scenario (or several, with commas), `E2E_KEEP=1` leaves everything up. What is up already is used
-//! and left. With `up` as argument nothing is run: the nodes and the operator stay, for trying things by hand, and with
-//! `E2E_AS_IS=1` scenarios run on what is there, without building or installing anything.
-//! With `build` as argument the images are only built; `E2E=none` does nothing at all.
+//! `E2E=name` runs one scenario, or several with commas. `E2E_KEEP=1` leaves everything up. A Kubernetes that is already up is
+//! used and left running; with `E2E_AS_IS=1` nothing is built or installed on it. The argument `up` starts the nodes and the
+//! operator and runs no scenario.
 
 mod access;
 mod addresses;
@@ -39,6 +38,7 @@ use std::sync::{Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 use kube::Kube;
+use testkit::timed::is_timed;
 
 /// What is shown, and how.
 struct Scenario {
@@ -49,33 +49,33 @@ struct Scenario {
     run: fn(&Kube, &str) -> String,
 }
 
-/// How many run side by side: they wait most of the time, but each starts a Java program or two.
-const AT_ONCE: usize = 4;
+/// How many run side by side. Three keep two cores busy; with more, sends run into their clients' default timeout.
+const AT_ONCE: usize = 3;
 
 const SCENARIOS: &[Scenario] = &[
+    Scenario { name: "examples", round: 1, run: examples::checks },
+    Scenario { name: "rolling", round: 1, run: rolling::rolling },
+    Scenario { name: "scaling", round: 1, run: scaling::groups },
+    Scenario { name: "access", round: 1, run: access::access },
+    Scenario { name: "volumes", round: 1, run: volumes::volumes },
+    Scenario { name: "lifecycle", round: 1, run: lifecycle::lifecycle },
+    Scenario { name: "refusals", round: 1, run: refusals::refusals },
+    Scenario { name: "proxy", round: 1, run: proxy::proxy },
+    Scenario { name: "children", round: 1, run: children::children },
+    Scenario { name: "documents", round: 1, run: documents::documents },
+    Scenario { name: "migration", round: 1, run: failover::migration },
+    Scenario { name: "gateway", round: 1, run: gateway::gateway },
+    Scenario { name: "addresses", round: 1, run: addresses::addresses },
+    Scenario { name: "leftovers", round: 1, run: leftovers::leftovers },
+    Scenario { name: "rules", round: 1, run: rules::rules },
     Scenario { name: "ready", round: 1, run: examples::ready },
-    Scenario { name: "access", round: 7, run: access::access },
-    Scenario { name: "proxy", round: 8, run: proxy::proxy },
-    Scenario { name: "gateway", round: 8, run: gateway::gateway },
-    Scenario { name: "children", round: 2, run: children::children },
-    Scenario { name: "rules", round: 2, run: rules::rules },
-    Scenario { name: "examples", round: 3, run: examples::checks },
-    Scenario { name: "rolling", round: 3, run: rolling::rolling },
-    Scenario { name: "volumes", round: 3, run: volumes::volumes },
-    Scenario { name: "scaling", round: 3, run: scaling::groups },
-    Scenario { name: "lifecycle", round: 3, run: lifecycle::lifecycle },
-    Scenario { name: "refusals", round: 3, run: refusals::refusals },
-    Scenario { name: "migration", round: 3, run: failover::migration },
-    Scenario { name: "addresses", round: 3, run: addresses::addresses },
-    Scenario { name: "leftovers", round: 3, run: leftovers::leftovers },
-    Scenario { name: "tools", round: 3, run: tools::tools },
-    Scenario { name: "failover", round: 6, run: failover::failover },
-    Scenario { name: "migrate", round: 9, run: migrate::migrate },
-    Scenario { name: "takeover", round: 9, run: takeover::takeover },
-    Scenario { name: "documents", round: 10, run: documents::documents },
-    Scenario { name: "kills", round: 4, run: kills::kills },
-    Scenario { name: "operators", round: 5, run: operators::two },
-    Scenario { name: "drains", round: 5, run: drains::drains },
+    Scenario { name: "tools", round: 1, run: tools::tools },
+    Scenario { name: "kills", round: 2, run: kills::kills },
+    Scenario { name: "operators", round: 3, run: operators::two },
+    Scenario { name: "drains", round: 3, run: drains::drains },
+    Scenario { name: "failover", round: 4, run: failover::failover },
+    Scenario { name: "migrate", round: 5, run: migrate::migrate },
+    Scenario { name: "takeover", round: 5, run: takeover::takeover },
 ];
 
 /// Too long for every run: `E2E` has to name them.
@@ -89,24 +89,26 @@ struct Outcome {
 }
 
 fn main() -> ExitCode {
+    let has_argument = |word: &str| std::env::args().any(|argument| argument == word);
+    if has_argument("--list") {
+        let listed = SCENARIOS
+            .iter()
+            .filter(|scenario| !has_argument("--ignored") || ON_REQUEST.contains(&scenario.name));
+        listed.for_each(|scenario| println!("{}: test", scenario.name));
+        return ExitCode::SUCCESS;
+    }
     let chosen = std::env::var("E2E").unwrap_or_default();
-    if chosen == "none" || std::env::args().any(|argument| argument == "--list") {
-        return ExitCode::SUCCESS;
+    let chosen: Vec<&str> = chosen.split(',').map(str::trim).filter(|name| !name.is_empty()).collect();
+    let names: Vec<&str> = SCENARIOS.iter().map(|scenario| scenario.name).collect();
+    if let Some(unknown) = chosen.iter().find(|name| !names.contains(name)) {
+        eprintln!("E2E: there is no scenario {unknown}; choose from {}", names.join(", "));
+        return ExitCode::FAILURE;
     }
-    if let Some(why) = install::why_not() {
-        println!("the scenarios on Kubernetes were skipped: {why}");
-        return ExitCode::SUCCESS;
-    }
-    if std::env::args().any(|argument| argument == "build") {
-        install::build();
-        return ExitCode::SUCCESS;
-    }
-    let stay = std::env::args().any(|argument| argument == "up");
+    let stay = has_argument("up");
     let (kube, down) = install::up(stay || std::env::var_os("E2E_KEEP").is_some());
     if stay {
         return ExitCode::SUCCESS;
     }
-    let chosen: Vec<&str> = chosen.split(',').filter(|name| !name.is_empty()).collect();
     let mut outcomes = Vec::new();
     for round in 1..=SCENARIOS.iter().map(|scenario| scenario.round).max().unwrap_or(0) {
         let wanted = |scenario: &&Scenario| {
@@ -132,7 +134,7 @@ fn side_by_side(kube: &Kube, scenarios: impl Iterator<Item = &'static Scenario> 
     let next = || left.lock().unwrap_or_else(|e| e.into_inner()).next();
     std::thread::scope(|scope| {
         let lane = || std::iter::from_fn(next).map(|scenario| pass(kube, scenario)).collect::<Vec<_>>();
-        let lanes: Vec<_> = (0..AT_ONCE).map(|_| scope.spawn(lane)).collect();
+        let lanes: Vec<_> = (0..if is_timed() { 1 } else { AT_ONCE }).map(|_| scope.spawn(lane)).collect();
         lanes.into_iter().flat_map(|lane| lane.join().expect("a scenario's panic is caught")).collect()
     })
 }

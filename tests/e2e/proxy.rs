@@ -7,7 +7,7 @@ use std::process::{Child, Command, Stdio};
 use serde_json::Value;
 
 use crate::cluster::{Cluster, LONG, Manifest};
-use crate::install::{binaries, root};
+use crate::install::root;
 use crate::kube::{Kube, run, script, until};
 use crate::tools::{gantry, words};
 
@@ -71,7 +71,7 @@ fn console(cluster: &Cluster) {
     let (head, _) = get(&service, "brokers", "");
     assert!(head.starts_with("HTTP/1.1 401"), "without a login: {head}");
 
-    let mut command = Command::new(binaries().join("gantry"));
+    let mut command = Command::new(tests::command::gantry());
     command.args(["console", "mq", "--listen=127.0.0.1:0", "--namespace", &cluster.namespace]);
     command.env("KUBECONFIG", run(script().arg("config")).trim()).stdout(Stdio::piped());
     let mut forward = Forward(command.spawn().expect("gantry starts"));

@@ -91,7 +91,7 @@ impl Refusal<'_> {
 
 /// Asks a running cluster for something impossible together with something good: neither happens, all goes on.
 fn edit(cluster: &Cluster<'_>) {
-    let load = cluster.load(&Options { rate: 50, ..Options::default() });
+    let load = cluster.load(&Options::light());
     let before = cluster.uids("");
     cluster.patch(r#"{"nameServers": {"replicas": 2}, "brokers": {"config": {"maxMesageSize": "8MiB"}}}"#);
     let message = cluster.until_condition("SpecAccepted", "False", "UnknownConfigKey", LONG);

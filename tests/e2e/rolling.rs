@@ -20,7 +20,7 @@ const ROLL: Duration = Duration::from_secs(600);
 /// A live setting, an upgrade, and a setting that needs a restart.
 pub fn rolling(kube: &Kube, namespace: &str) -> String {
     let manifest = Manifest { name_servers: 2, groups: 2, ..Manifest::named("roll") };
-    let (cluster, load) = Cluster::under_load(kube, namespace, &manifest, &Options::default());
+    let (cluster, load) = Cluster::under_load(kube, namespace, &manifest, &Options::light());
 
     let before = cluster.identities("");
     cluster.patch(r#"{"brokers": {"autoCreateTopics": true, "storage": {"fileReservedTime": "48h"}}}"#);

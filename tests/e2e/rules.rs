@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use crate::kube::Kube;
 
 #[path = "../../manifest/tests/it/rules/cases.rs"]
+#[allow(clippy::unwrap_used)]
 mod cases;
 
 use cases::{Change, cases, cluster};

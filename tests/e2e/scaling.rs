@@ -17,7 +17,7 @@ const MIN_DRAIN: Duration = Duration::from_secs(35);
 pub fn groups(kube: &Kube, namespace: &str) -> String {
     let more = "    scaleIn: { minDrainTime: 35s }\n";
     let manifest = Manifest { name_servers: 2, more, ..Manifest::named("scale") };
-    let (cluster, load) = Cluster::under_load(kube, namespace, &manifest, &Options::default());
+    let (cluster, load) = Cluster::under_load(kube, namespace, &manifest, &Options::light());
 
     cluster.scale(3);
     cluster.until_settled(LONG);

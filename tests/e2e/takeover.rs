@@ -28,7 +28,7 @@ pub fn takeover(kube: &Kube, namespace: &str) -> String {
         kube.get(&format!("{pods}/takeover-0")).filter(is_ready).ok_or(String::new())
     });
     let metric = |pod: &str, name: &str| {
-        tests::http::sum(&kube.ctl(&format!("get --raw {pods}/{pod}:5557/proxy/metrics")), name, "")
+        testkit::http::sum(&kube.ctl(&format!("get --raw {pods}/{pod}:5557/proxy/metrics")), name, "")
     };
     // The manual asks for this pause between the last new topic and the end of the master.
     let pending = Pending::on(&java, || std::thread::sleep(std::time::Duration::from_secs(11)));

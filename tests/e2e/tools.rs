@@ -4,7 +4,6 @@ use std::fs;
 use std::process::{Command, Output};
 
 use crate::cluster::{Cluster, LONG, Manifest};
-use crate::install::binaries;
 use crate::kube::{Kube, run, script};
 use crate::say;
 
@@ -47,7 +46,7 @@ pub fn tools(kube: &Kube, namespace: &str) -> String {
     "plan (0, 2, 1), status and explain".to_owned()
 }
 
-/// Runs the command line as it is in the image.
+/// Runs the command line.
 pub fn gantry(namespace: &str, words: &[&str]) -> Output {
     command(namespace, words).output().expect("gantry starts")
 }
@@ -55,7 +54,7 @@ pub fn gantry(namespace: &str, words: &[&str]) -> Output {
 /// Prepares the same.
 pub fn command(namespace: &str, words: &[&str]) -> Command {
     let config = run(script().arg("config"));
-    let mut command = Command::new(binaries().join("gantry"));
+    let mut command = Command::new(tests::command::gantry());
     command.args(words).args(["--namespace", namespace]).env("KUBECONFIG", config.trim());
     command
 }

@@ -16,7 +16,7 @@ const STAYS: Duration = Duration::from_secs(15);
 pub fn volumes(kube: &Kube, namespace: &str) -> String {
     let storage = "size: 1Gi, storageClassName: expandable";
     let manifest = Manifest { groups: 2, storage, ..Manifest::named("vols") };
-    let options = Options { rate: 50, ..Options::default() };
+    let options = Options::light();
     let (cluster, load) = Cluster::under_load(kube, namespace, &manifest, &options);
     let swapped = swapped(&cluster);
     let lost = lost(&cluster);

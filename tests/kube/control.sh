@@ -69,7 +69,7 @@ apiserver_up() {
     --client-ca-file="$run/pki/ca.crt" --service-account-issuer=https://kubernetes.default.svc --service-account-key-file="$run/pki/sa.pub" \
     --service-account-signing-key-file="$run/pki/sa.key" --kubelet-client-certificate="$run/pki/apiserver-kubelet.crt" \
     --kubelet-client-key="$run/pki/apiserver-kubelet.key" --kubelet-preferred-address-types=InternalIP \
-    --authorization-mode=Node,RBAC --service-cluster-ip-range=$services.0.0/16 --allow-privileged=true
+    --authorization-mode=Node,RBAC --service-cluster-ip-range=$services.0.0/16 --allow-privileged=true --enable-priority-and-fairness=false
   wait_for "the API server" 120 kubectl get --raw=/readyz
 }
 
@@ -81,10 +81,11 @@ control_up() {
   for user in admin controller-manager scheduler proxy coredns; do kubeconfig $user "$run/$user.kubeconfig"; done
   start etcd control control etcd --data-dir "$run/etcd" --unsafe-no-fsync
   apiserver_up
-  # A node that is cut off is NotReady after 20 s instead of 40.
+  # A node that is cut off is NotReady after 20 s instead of 40. Nothing here reads the deprecated Endpoints objects.
   start kube-controller-manager control control "$bin/kube-controller-manager" --kubeconfig="$run/controller-manager.kubeconfig" \
     --service-account-private-key-file="$run/pki/sa.key" --root-ca-file="$run/pki/ca.crt" --use-service-account-credentials --leader-elect=false \
-    --bind-address=127.0.0.1 --node-monitor-grace-period=20s --node-monitor-period=2s --flex-volume-plugin-dir="$run/flex"
+    --bind-address=127.0.0.1 --node-monitor-grace-period=20s --node-monitor-period=2s --flex-volume-plugin-dir="$run/flex" \
+    --controllers='*,-endpoints-controller,-endpointslice-mirroring-controller'
   start kube-scheduler control control "$bin/kube-scheduler" --kubeconfig="$run/scheduler.kubeconfig" --leader-elect=false --bind-address=127.0.0.1
   names_up
 }

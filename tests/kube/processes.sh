@@ -24,6 +24,8 @@ make_group() {
       fi
       above=$above/$part
     done
+    # v1: all pods together would otherwise weigh as much as one daemon, and their clients would time out while daemons are busy.
+    [ ! -f "$dir/gantry-kube/cpu.shares" ] || echo 8192 >"$dir/gantry-kube/cpu.shares"
   done
 }
 # v2: a group has the controllers its parent hands on, and a parent that does has no processes of its own. The root of a
@@ -42,6 +44,8 @@ start() {
   local name=$1 group=$2 network=$3; shift 3
   mkdir -p "$(tracking)/gantry-kube/$group"
   ( exec 9>&-; echo $BASHPID >"$(tracking)/gantry-kube/$group/cgroup.procs"
+    # A dozen Go daemons share few cores: one thread each and fewer collections cost far less CPU time.
+    export GOMAXPROCS=1 GOGC=400 GOMEMLIMIT=1GiB
     exec setsid nsenter --net="/run/netns/gantry-$network" "$@" ) >>"$run/log/$name.log" 2>&1 </dev/null &
   echo $! >"$run/pid/$name"
   disown # the shell has nothing to say about its end
