@@ -3,6 +3,7 @@
 #   mkdir admin && echo admin > admin/username && openssl rand -hex 16 > admin/password
 #   kubectl create secret generic admin --from-file=admin && kubectl apply -f secured.yaml
 #   gantry up secured.yaml --secret admin=admin      # the same on this machine
+#   make run MANIFEST=deploy/security/secured.yaml ARGS="--secret admin=admin"      # or in a clone
 #
 # Clients trust ca.crt of the ConfigMap secured-client. To secure a cluster that has clients, see docs/security.md.
 apiVersion: gantry.rs/v1alpha1

@@ -17,8 +17,8 @@ pub enum StartError {
     Version { wanted: String, own: &'static str },
     /// The manifest asks for controllers, and the feature `controller` is off; the user takes the whole command.
     #[error(
-        "spec.brokers.replication.mode: Controller: this gantry was compiled without controllers, as make run does; \
-         cargo install --locked --path cli gives the whole one"
+        "spec.brokers.replication.mode: Controller: this gantry was built without the feature `controller`; \
+         build it with `make run FEATURES=controller MANIFEST=FILE` or `cargo install --locked --path cli`"
     )]
     WithoutControllers,
     /// The manifest cannot follow what the data folder holds; the user changes it, or takes another folder.

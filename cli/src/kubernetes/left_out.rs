@@ -19,7 +19,7 @@ impl Place {
     /// Says how to get a command that can.
     pub async fn kubernetes(&self, _usual: Option<&str>) -> anyhow::Result<Kubernetes> {
         anyhow::bail!(
-            "this gantry was compiled without Kubernetes, as make run does; cargo install --locked --path cli gives the whole one"
+            "this gantry was built without the feature `kubernetes`; build it with `cargo install --locked --path cli`"
         )
     }
 }
