@@ -129,7 +129,9 @@ pub fn rehearse(validated: &Validated, facts: &Facts, now: Timestamp) -> Rehears
             break;
         } else {
             idle += look;
-            let longest = if stage.is_stuck() { LONGEST_WHILE_STUCK } else { LONGEST };
+            // What depends on an object that cannot be created waits as long as the collision lasts.
+            let collides = notes.waiting.iter().any(|waiting| waiting.reason == "NameCollision");
+            let longest = if stage.is_stuck() || collides { LONGEST_WHILE_STUCK } else { LONGEST };
             if idle > longest {
                 break;
             }
