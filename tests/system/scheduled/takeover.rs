@@ -68,6 +68,8 @@ fn a_takeover_is_refused_until_pops_have_moved_from_rocksdb_to_the_log() {
     let (slave, mut java) = (group.slave(), Talk::connect(&group.master.addr()).expect("the master listens"));
     send(&mut java, "Work", 7, "");
     until("a message to pop", || pop_once(&mut java, 3_600_000).1.pop());
+    // With pops in RocksDB, Java commits the consumer offset past a batch only at the next pop.
+    assert!(pop_once(&mut java, 3_600_000).1.is_empty());
     let follow_until = |words| {
         slave.start();
         position_with(slave, words);
@@ -84,6 +86,11 @@ fn a_takeover_is_refused_until_pops_have_moved_from_rocksdb_to_the_log() {
     java.call(RequestCode::UPDATE_BROKER_CONFIG, &NoFields, b"popConsumerKVServiceEnable=false")
         .expect("an answer");
     follow_until(r#"popConsumerKVServiceEnable":"false"#);
+    // A position that is newer than the moved pop, as it is when a person takes over.
+    let first = position_with(slave, "settings");
+    slave.start();
+    until("a newer position", || (position_with(slave, "settings") != first).then_some(()));
+    assert!(slave.stop());
     group.master.kill();
 
     let cluster = promote(&group);
