@@ -6,14 +6,13 @@ missing() { echo "missing: $1. install with: $2" >&2; failed=1; }
 
 # step TITLE COMMAND...: runs COMMAND with its output in $log. Prints a dot every five seconds, and the log's end on failure.
 step() {
-  local title=$1 start=$SECONDS status dots; shift
+  local title=$1 start=$SECONDS status; shift
   printf 'setup: %s ' "$title" >&2
-  while sleep 5 >/dev/null 2>&1 && kill -0 $$ 2>/dev/null; do printf . >&2; done &
-  dots=$!
-  "$@" >"$log" 2>&1 && status=0 || status=$?
-  kill $dots
-  if [ $status = 0 ]; then echo " $((SECONDS - start)) s" >&2; else { echo " failed:"; tail -n 15 "$log"; } >&2; fi
-  return $status
+  # `read` returns more than 128 when it times out.
+  status=$({ "$@" >"$log" 2>&1 && echo 0 || echo $?; } |
+    { until read -rt 5 code; [ $? -le 128 ]; do printf . >&2; done; echo "${code:-1}"; })
+  if [ "$status" = 0 ]; then echo " $((SECONDS - start)) s" >&2; else { echo " failed:"; tail -n 15 "$log"; } >&2; fi
+  return "$status"
 }
 
 # from_conda DIRECTORY PACKAGE=VERSION... -- PROGRAM...: copies prebuilt programs of conda-forge. Fails without micromamba.

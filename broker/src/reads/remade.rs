@@ -61,7 +61,8 @@ mod tests {
 
     #[test]
     fn each_group_is_told_once_that_its_queue_is_another_one() {
-        let store = Store::open(StoreConfig::new("/store"), Arc::new(MemoryDisk::new(4 << 30))).unwrap();
+        let config = StoreConfig { segment_bytes: 8 << 20, ..StoreConfig::new("/store") };
+        let store = Store::open(config, Arc::new(MemoryDisk::new(64 << 20))).unwrap();
         let queue = |topic, id| store.queue_or_create(topic, id).unwrap();
         let mut remade = Remade::default();
         for (topic, id, group) in [("T", 0, "G"), ("T", 1, "G"), ("T", 0, "H"), ("U", 0, "G")] {
