@@ -123,6 +123,15 @@ fn the_unit_tests_of_every_crate_are_built() {
     assert_eq!(Vec::from_iter(dropped), Vec::<String>::new());
 }
 
+/// `cargo test` builds a package's program only for an integration test of that package. Without one, the tests of other
+/// packages would find no program, or the one of an earlier build.
+#[test]
+fn the_program_of_every_crate_is_built() {
+    let unbuilt =
+        workspace().into_iter().filter(|member| member.has_program && !member.has_integration_tests);
+    assert_eq!(Vec::from_iter(unbuilt.map(|member| member.name)), Vec::<String>::new());
+}
+
 #[test]
 fn arrows_between_crates_point_down() {
     assert_eq!(wrong_arrows(&workspace()), Vec::<String>::new(), "arrows that the design does not have");
@@ -263,6 +272,8 @@ struct Member {
     shipped_dependencies: BTreeSet<String>,
     /// Whether its library, or its program where it has no library, is built as a test.
     has_unit_tests: bool,
+    has_integration_tests: bool,
+    has_program: bool,
 }
 
 /// The members of the workspace as their `Cargo.toml` files declare them.
@@ -298,6 +309,8 @@ fn member(package: &serde_json::Value) -> Member {
         dependencies: names(false),
         shipped_dependencies: names(true),
         has_unit_tests: target("lib").or(target("bin")).unwrap()["test"] == true,
+        has_integration_tests: target("test").is_some(),
+        has_program: target("bin").is_some(),
     }
 }
 
@@ -311,6 +324,8 @@ fn invented(name: &str, dependencies: &[&str]) -> Member {
         dependencies,
         shipped_dependencies,
         has_unit_tests: true,
+        has_integration_tests: false,
+        has_program: false,
     }
 }
 
