@@ -16,7 +16,7 @@ use testkit::setting::setting;
 use testkit::wait::until_within;
 
 /// How long anything may take on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(400);
+const TIMEOUT: Duration = Duration::from_secs(400);
 const ORDERED: &str = "--ordered ordered-4,ordered-5";
 
 /// Adds what names the new cluster to the words of a command, and returns the command.
@@ -113,7 +113,7 @@ impl<'a> Migration<'a> {
     fn all_is_consumed(&mut self) {
         self.tell("mark");
         for application in &mut self.applications {
-            until_within("every group to get every message", PATIENCE, || {
+            until_within("every group to get every message", TIMEOUT, || {
                 match &application.tell("report")["missing"] {
                     missing if missing == "" => Ok(()),
                     missing => Err(format!("missing: {missing}")),
@@ -124,7 +124,7 @@ impl<'a> Migration<'a> {
 
     fn grows(&mut self, key: &str) {
         let before = self.counts(key);
-        until_within(&format!("more messages of `{key}`"), PATIENCE, || {
+        until_within(&format!("more messages of `{key}`"), TIMEOUT, || {
             let now = self.counts(key);
             now.iter()
                 .zip(&before)
@@ -144,7 +144,7 @@ impl<'a> Migration<'a> {
 
     fn command(&self, line: &str) -> Command {
         println!("[{:5.1}] gantry migrate {line}", self.start.elapsed().as_secs_f64());
-        let (from, route, timeout) = (self.old.name_server(), self.route_seconds, PATIENCE.as_secs());
+        let (from, route, timeout) = (self.old.name_server(), self.route_seconds, TIMEOUT.as_secs());
         let line = format!("migrate {line} --from {from} --route-time {route}s --timeout {timeout}s");
         (self.gantry)(&line.split(' ').collect::<Vec<_>>())
     }

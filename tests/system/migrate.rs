@@ -15,7 +15,7 @@ use tests::command::gantry;
 use tests::migration::{Migration, OldCluster, SETTINGS};
 use tests::options::Options;
 
-const PATIENCE: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 const SMALL: (&str, &str) = ("mappedFileSizeCommitLog", "64MiB");
 
 #[test]
@@ -40,9 +40,9 @@ fn a_killed_broker_leaves_the_old_name_server_and_returns(old: &OldCluster, new:
     // Else it would be back before anybody has looked.
     new.gantry().signal(Signal::STOP);
     new.process(&new.broker_member(0)).unwrap().signal(Signal::KILL);
-    until_within("the name server to drop it", PATIENCE, || (!is_known()).then_some(()));
+    until_within("the name server to drop it", TIMEOUT, || (!is_known()).then_some(()));
     new.gantry().signal(Signal::CONT);
-    until_within("it to register again", PATIENCE, || is_known().then_some(()));
+    until_within("it to register again", TIMEOUT, || is_known().then_some(()));
 }
 
 #[test]
@@ -59,7 +59,7 @@ fn definitions_are_copied_from_an_export() {
         String::from_utf8(output.stdout).unwrap()
     };
     said(&["migrate", "copy", "--definitions", file.to_str().unwrap()]);
-    until_within("the topic to be listed", PATIENCE, || {
+    until_within("the topic to be listed", TIMEOUT, || {
         said(&["topic", "list"]).contains("orders").then_some(())
     });
     assert!(said(&["group", "list"]).contains("billing"));

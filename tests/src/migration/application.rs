@@ -6,7 +6,7 @@ use std::sync::mpsc::{self, Receiver};
 
 use serde_json::Value;
 
-use super::{OldCluster, PATIENCE};
+use super::{OldCluster, TIMEOUT};
 use crate::java;
 
 pub struct Application {
@@ -60,7 +60,7 @@ impl Application {
     /// When a send has failed, or a message has come out of order, or twice without a reason.
     pub fn tell(&mut self, command: &str) -> Value {
         writeln!(self.process.stdin.as_ref().expect("a pipe"), "{command}").expect("the application runs");
-        let ledger = self.ledgers.recv_timeout(PATIENCE).expect("the application answers");
+        let ledger = self.ledgers.recv_timeout(TIMEOUT).expect("the application answers");
         assert_eq!(ledger["faults"], "", "{ledger}");
         ledger
     }

@@ -13,7 +13,7 @@ use tempfile::TempDir;
 use testkit::ports::Slot;
 use testkit::wait::until_within;
 
-use super::PATIENCE;
+use super::TIMEOUT;
 use crate::talk::Talk;
 
 /// Settings for the brokers of both clusters: retries and checks of transactions come within seconds.
@@ -66,7 +66,7 @@ impl OldCluster {
         up.env("NS_PORT", (9876 + old.slot.offset).to_string())
             .env("BROKER_PORT", (10911 + old.slot.offset).to_string());
         assert!(up.status().is_ok_and(|status| status.success()), "the Java cluster starts");
-        until_within("the Java brokers to register", PATIENCE, || {
+        until_within("the Java brokers to register", TIMEOUT, || {
             (old.brokers().len() == brokers).then_some(())
         });
         old
@@ -103,7 +103,7 @@ impl OldCluster {
             ("order", "false"),
         ];
         self.call_masters(RequestCode::UPDATE_AND_CREATE_TOPIC, &fields, "");
-        until_within("a route to both masters", PATIENCE, || {
+        until_within("a route to both masters", TIMEOUT, || {
             let route = call(&self.name_server(), RequestCode::GET_ROUTEINFO_BY_TOPIC, &fields[..1], "");
             (TopicRouteData::decode(&route).ok()?.queue_datas.len() == 2).then_some(())
         });
@@ -157,7 +157,7 @@ impl Drop for OldCluster {
 }
 
 fn call(address: &str, code: RequestCode, fields: &[(&str, &str)], body: &str) -> Vec<u8> {
-    until_within(&format!("{address} to serve {}", code.name()), PATIENCE, || {
+    until_within(&format!("{address} to serve {}", code.name()), TIMEOUT, || {
         let answer =
             Talk::connect(address).and_then(|mut talk| talk.call(code, &Fields(fields), body.as_bytes()));
         match answer.map_err(|error| error.to_string())? {

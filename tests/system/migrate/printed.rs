@@ -10,7 +10,7 @@ use tests::cluster::Cluster;
 use tests::command::gantry;
 use tests::options::Options;
 
-use crate::migrate::{PATIENCE, SMALL};
+use crate::migrate::{SMALL, TIMEOUT};
 
 #[test]
 fn printed_edits_lead_into_mode_controller_and_back_across_a_failover() {
@@ -19,7 +19,7 @@ fn printed_edits_lead_into_mode_controller_and_back_across_a_failover() {
     let (old, new) = (Cluster::start("old", &plain), Cluster::start("new", &elected));
     let migrate = |stage| migrate(stage, &old, &new, &elected.manifest("new"));
     // Clients know only the old name server.
-    let client = |line| until_within(line, PATIENCE, || run(line, &old));
+    let client = |line| until_within(line, TIMEOUT, || run(line, &old));
     client("topic create orders");
 
     assert_eq!(migrate("check") + migrate("copy"), 0);
@@ -30,11 +30,11 @@ fn printed_edits_lead_into_mode_controller_and_back_across_a_failover() {
     migrate("drain");
     client("produce orders --body before");
 
-    let master = until_within("a master", PATIENCE, || new.routed_master(0));
+    let master = until_within("a master", TIMEOUT, || new.routed_master(0));
     master.signal(Signal::KILL);
     client("produce orders --body after");
     migrate("finish");
-    let stored = until_within("the messages", PATIENCE, || run("consume orders", &new));
+    let stored = until_within("the messages", TIMEOUT, || run("consume orders", &new));
     assert!(stored.contains("before") && stored.contains("after"), "{stored}");
 }
 
@@ -44,7 +44,7 @@ fn migrate(stage: &str, old: &Cluster, new: &Cluster, manifest: &str) -> usize {
     let [next, file] = ["next", "cluster.yaml"].map(|name| new.data().with_file_name(name));
     let mut edits = Vec::new();
     // A stage that begins during an election fails, and is repeated.
-    until_within(&line, PATIENCE, || {
+    until_within(&line, TIMEOUT, || {
         let mut child = command(&line, new).stdout(Stdio::piped()).spawn().unwrap();
         let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map(|line| line.unwrap() + "\n");
         while lines.any(|line| line == "spec:\n") {

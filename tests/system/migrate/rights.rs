@@ -71,7 +71,7 @@ fn users_keep_their_passwords_and_rights() {
     let undo = format!("migrate drain --undo --from {from} --from-profile {profile}");
     let undo = command(&new, &undo.split(' ').collect::<Vec<_>>());
     assert!(new.stop());
-    until_within("the new broker to leave", crate::migrate::PATIENCE, || {
+    until_within("the new broker to leave", crate::migrate::TIMEOUT, || {
         (old.brokers().len() == 1).then_some(())
     });
     run("admin", undo).unwrap();

@@ -86,7 +86,7 @@ fn a_takeover_is_refused_until_pops_have_moved_from_rocksdb_to_the_log() {
     java.call(RequestCode::UPDATE_BROKER_CONFIG, &NoFields, b"popConsumerKVServiceEnable=false")
         .expect("an answer");
     follow_until(r#"popConsumerKVServiceEnable":"false"#);
-    // A position that is newer than the moved pop, as it is when a person takes over.
+    // In production the slave saves further positions between the move of the pops and the takeover.
     let first = position_with(slave, "settings");
     slave.start();
     until("a newer position", || (position_with(slave, "settings") != first).then_some(()));
