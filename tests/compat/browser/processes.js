@@ -30,7 +30,7 @@ async function eventually(check) {
 
 async function step(name, check) {
   await check();
-  console.log(`ok  ${name}`);
+  console.log(`ok  ${name} (at ${Math.round(process.uptime())} s)`);
 }
 
 function folder(files = {}) {

@@ -2,7 +2,7 @@
 const assert = require('node:assert/strict');
 const { once } = require('node:events');
 const net = require('node:net');
-const { defer } = require('./processes');
+const { DEADLINE_MS, defer } = require('./processes');
 
 function write(socket, header, body = '') {
   const head = Buffer.from(JSON.stringify({ language: 'JAVA', version: 475, flag: 0, ...header }));
@@ -31,15 +31,26 @@ function onFrames(socket, take) {
 // Returns a function that sends a request and demands success. `runningInfo` is what a consumer says of itself.
 function connect(address, runningInfo) {
   const [host, port] = address.split(':');
-  const [socket, waiting] = [net.connect(port, host), []];
-  defer(() => socket.destroy());
-  onFrames(socket, (frame) => {
-    if (frame.flag & 1) waiting[frame.opaque](frame);
-    else if (frame.code === 307) write(socket, { code: 0, flag: 1, opaque: frame.opaque }, runningInfo);
-  });
+  let socket;
+  let opaque = 0;
+  const open = () => {
+    const opened = net.connect(port, host);
+    defer(() => opened.destroy());
+    onFrames(opened, (frame) => {
+      if (frame.flag & 1) opened.emit(`response ${frame.opaque}`, frame);
+      else if (frame.code === 307) write(opened, { code: 0, flag: 1, opaque: frame.opaque }, runningInfo);
+    });
+    return opened;
+  };
   return async (code, fields, body) => {
     const extFields = Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, String(value)]));
-    const answer = await new Promise((resolve) => write(socket, { code, extFields, opaque: waiting.push(resolve) - 1 }, body));
+    // A broker closes a connection that was idle for two minutes, and on a busy machine one step can last that long.
+    if (!socket?.writable) socket = open();
+    opaque += 1;
+    write(socket, { code, extFields, opaque }, body);
+    const [answer] = await once(socket, `response ${opaque}`, { signal: AbortSignal.timeout(DEADLINE_MS) }).catch((cause) => {
+      throw new Error(`request ${code} got no response from ${address}: ${cause.cause ?? cause}`);
+    });
     assert.equal(answer.code, 0, `request ${code}: ${answer.remark}`);
     return answer.extFields;
   };
