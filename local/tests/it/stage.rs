@@ -91,8 +91,9 @@ pub fn read(path: &Path) -> BTreeMap<String, String> {
 fn command(folder: &Path, before: &str) -> PathBuf {
     let path = folder.join("stand-in");
     let this = std::env::current_exe().unwrap();
+    // Without --quiet, libtest on a single core leaves an unfinished line in the member's log.
     let script = format!(
-        "#!/bin/sh\n{before}\n{CONFIG}=\"$4\" {LIVE}=\"$6\" exec {} --ignored --exact stage::stand_in_member --nocapture\n",
+        "#!/bin/sh\n{before}\n{CONFIG}=\"$4\" {LIVE}=\"$6\" exec {} --ignored --exact stage::stand_in_member --nocapture --quiet\n",
         this.display()
     );
     std::fs::write(&path, script).unwrap();

@@ -32,6 +32,8 @@ impl Application {
             format!("-Duser.home={}", home.display()),
             "-Drocketmq.client.logLevel=WARN".to_owned(),
             "-Drocketmq.log.level=WARN".to_owned(),
+            // With one processor, client 5.x cannot report its running info; see docs/migration.md.
+            "-XX:ActiveProcessorCount=2".to_owned(),
         ];
         let mut command =
             java::program_with("Application", if client == 4 { "lib-4.9" } else { "lib" }, &flags);
