@@ -69,9 +69,7 @@ fn change_under_load(rig: &Rig, loaded: &Server, halves: [&[&Server]; 2]) {
     let registered = registrations();
 
     switch(Permissive);
-    rig.servers()
-        .for_each(|server| wait_for(server, "gantry_connections", "port=\"clients\",tls=\"false\"", 0.0));
-    wait_for(&rig.brokers[0], "gantry_connections", "port=\"members\",tls=\"true\"", 1.0);
+    wait_until_members_use_tls(rig);
     switch(Enforcing);
     rig.servers().for_each(|server| wait_for(server, "gantry_connections", "tls=\"false\"", 0.0));
     rig.issue(2300);
@@ -90,6 +88,12 @@ fn change_under_load(rig: &Rig, loaded: &Server, halves: [&[&Server]; 2]) {
     assert_identical(&Vec::from_iter(rig.brokers.iter().map(Server::replica)));
     assert_eq!(rig.epoch(), epoch, "there was an election");
     assert_eq!(registrations(), registered, "a broker was missing from the routes");
+}
+
+fn wait_until_members_use_tls(rig: &Rig) {
+    rig.servers()
+        .for_each(|server| wait_for(server, "gantry_connections", "port=\"clients\",tls=\"false\"", 0.0));
+    wait_for(&rig.brokers[0], "gantry_connections", "port=\"members\",tls=\"true\"", 1.0);
 }
 
 /// Returns the code of the answer to an empty request, if there is one.
@@ -169,7 +173,11 @@ fn a_stranger_gets_neither_the_log_nor_the_admin_port_nor_a_place_in_the_routes(
 #[test]
 fn controllers_talk_to_members_only_and_a_restarted_broker_finds_its_group() {
     let rig = Rig::start(1);
-    rig.switch(&Vec::from_iter(rig.servers()), Enforcing);
+    let servers = Vec::from_iter(rig.servers());
+    // Enforcing closes plain connections, and the controller replaces a master whose connection closes.
+    rig.switch(&servers, Permissive);
+    wait_until_members_use_tls(&rig);
+    rig.switch(&servers, Enforcing);
     let controller = &rig.controllers[0];
     for (number, (tls, is_member)) in callers(&rig).into_iter().enumerate() {
         let answer = answer(&rig, controller, 0, &tls, RequestCode::CONTROLLER_GET_METADATA_INFO);
