@@ -10,6 +10,7 @@ use protocol::bodies::topic_config::TopicConfig;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
 use protocol::requests::{EncodeExt, Fields, NoFields};
+use testkit::ports::reserve;
 use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::ledger::Ledger;
@@ -54,18 +55,24 @@ fn a_group_is_held_by_who_has_not_read_and_by_name_servers_that_lead_to_it() {
 
     commit(&mut broker, 1, 2);
     assert_eq!(held(), DrainFacts::default());
+    // `gantry up` delivers the store's id after the start, and each delivery resets settings changed by request.
+    until("the broker to receive its store id", || {
+        let config = succeed(&mut broker, RequestCode::GET_BROKER_CONFIG, &NoFields, b"").body;
+        let is_set = |line: &str| line.strip_prefix("expectedStoreId=").is_some_and(|id| !id.is_empty());
+        String::from_utf8_lossy(&config).lines().any(is_set).then_some(())
+    });
     succeed(&mut broker, RequestCode::UPDATE_BROKER_CONFIG, &NoFields, b"brokerPermission=4");
     until("name servers to lead nobody there", || held().routes_are_read_only.then_some(()));
 
     let mut with_silent = draining.clone();
-    with_silent.name_servers.push(closed_port());
+    with_silent.name_servers.push(reserve().to_string());
     let facts = asker.drain(&with_silent);
     assert_eq!(
         facts,
         Answer::Known(DrainFacts::default()),
         "a name server that does not answer may lead there"
     );
-    let other_is_gone = Master { address: closed_port(), ..draining.other_masters[0].clone() };
+    let other_is_gone = Master { address: reserve().to_string(), ..draining.other_masters[0].clone() };
     let facts = asker.drain(&Draining { other_masters: vec![other_is_gone], ..draining.clone() });
     assert_eq!(facts, Answer::Unknown, "readers may be connected there");
     let elsewhere = Master { address: cluster.broker(1), ..draining.master.clone() };
@@ -239,10 +246,4 @@ fn succeed(talk: &mut Talk, code: RequestCode, ext: &impl EncodeExt, body: &[u8]
     let answer = talk.call(code, ext, body).expect("the broker answers");
     assert_eq!(answer.code, ResponseCode::SUCCESS, "{code:?}: {}", answer.remark);
     answer
-}
-
-/// Returns an address at which nobody listens.
-fn closed_port() -> String {
-    let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
-    listener.local_addr().expect("its address").to_string()
 }
