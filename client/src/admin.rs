@@ -429,7 +429,7 @@ mod tests {
             }
         })
         .await;
-        let gone = scripted::closed_port().await;
+        let gone = testkit::ports::reserve().to_string();
         Admin::new(Routes::new(Connections::default(), &format!("{gone};{name_server}")))
     }
 

@@ -83,7 +83,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_slave_is_read_while_the_master_does_not_answer_and_a_refusal_is_an_answer() {
-        let gone = scripted::closed_port().await;
+        let gone = testkit::ports::reserve().to_string();
         let slave = scripted::start(|_| Answer::fields(&[("offset", "5")])).await;
         let refusing = scripted::start(|_| Answer::refuse(ResponseCode::NO_PERMISSION, "no")).await;
         let of = |addresses: &[&String]| Readers { addresses: addresses.iter().copied().cloned().collect() };

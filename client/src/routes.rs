@@ -262,7 +262,7 @@ mod tests {
             }
         })
         .await;
-        let gone = scripted::closed_port().await;
+        let gone = testkit::ports::reserve().to_string();
         let routes = Routes::new(Connections::default(), &format!("{gone}; {server}"));
         let expected = RoutedQueue { broker_name: "a".into(), addr: "a:1".into(), queue_id: 0 };
         assert_eq!(routes.get("T").await.unwrap().write, [expected]);

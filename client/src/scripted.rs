@@ -86,12 +86,6 @@ pub async fn start(script: impl Fn(&Asked) -> Answer + Clone + Send + Sync + 'st
     addr
 }
 
-/// Returns an address at which nobody listens.
-pub async fn closed_port() -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    listener.local_addr().unwrap().to_string()
-}
-
 /// Returns the body of a route to one broker.
 pub fn route(broker_name: &str, addr: &str, queues: i32) -> Vec<u8> {
     routes(&[(broker_name, addr, queues)])

@@ -340,7 +340,7 @@ mod tests {
 
     #[tokio::test]
     async fn what_others_have_is_found_though_a_master_or_a_whole_group_is_away() {
-        let gone = scripted::closed_port().await;
+        let gone = testkit::ports::reserve().to_string();
         let slave = scripted::start(|_| Answer::body(record(7, "UNIQ_KEY\u{1}K"))).await;
         let other = scripted::start(|_| Answer::refuse(ResponseCode::QUERY_NOT_FOUND, "none")).await;
         let search = search(&[("a", &[&gone, &slave]), ("b", &[&other]), ("c", &[&gone])]).await;

@@ -77,9 +77,7 @@ mod tests {
     async fn every_member_that_can_be_reached_is_told_one_way() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let reachable = listener.local_addr().unwrap().to_string();
-        let gone = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let unreachable = gone.local_addr().unwrap().to_string();
-        drop(gone);
+        let unreachable = testkit::ports::reserve().to_string();
         let (changes, waiting) = mpsc::channel(1);
         let task = tokio::spawn(run(waiting, Connector::default(), Signer::default()));
         let change = MinBrokerIdChange {

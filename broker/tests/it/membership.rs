@@ -250,9 +250,7 @@ async fn addresses_and_permission_are_told_at_once_and_the_routes_are_never_with
 #[tokio::test(flavor = "multi_thread")]
 async fn a_name_server_that_comes_late_or_again_is_told_soon_and_keeps_nothing_from_others() {
     let mut name_server = NameServer::start().await;
-    let place = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let late = place.local_addr().unwrap().to_string();
-    drop(place);
+    let late = testkit::ports::reserve().to_string();
     let servers = format!("no-such-name.invalid:9876;{late};{}", name_server.addr);
     let member = Member::start(&[("namesrvAddr", &servers)]).await;
     name_server.registered().await;
