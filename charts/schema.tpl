@@ -5,6 +5,7 @@
 {{- if and (hasKey . "properties") (not (get . "x-kubernetes-preserve-unknown-fields")) }}{{ $_ := set . "additionalProperties" false }}{{ end }}
 {{- if get . "x-kubernetes-int-or-string" }}{{ $_ := set . "type" (list "integer" "string") }}{{ end }}
 {{- if and (get . "x-kubernetes-preserve-unknown-fields") (not (hasKey . "type")) }}{{ $_ := set . "type" (list "number" "string") }}{{ end }}
+{{- $_ := unset . "nullable" }}
 {{- range $word := keys . }}{{ if hasPrefix "x-kubernetes-" $word }}{{ $_ := unset $schema $word }}{{ end }}{{ end }}
 {{- range .properties }}{{ include "closed" . }}{{ end }}
 {{- with .items }}{{ include "closed" . }}{{ end }}

@@ -935,6 +935,7 @@ spec:
                   config:
                     additionalProperties:
                       maxLength: 1024
+                      nullable: true
                       x-kubernetes-int-or-string: true
                     default: {}
                     description: More settings of the broker by key, at most 128. Live or restart, by key.
@@ -1062,6 +1063,7 @@ spec:
                       limits:
                         additionalProperties:
                           maxLength: 32
+                          nullable: true
                           x-kubernetes-preserve-unknown-fields: true
                         description: What it may use at most.
                         maxProperties: 64
@@ -1069,6 +1071,7 @@ spec:
                       requests:
                         additionalProperties:
                           maxLength: 32
+                          nullable: true
                           x-kubernetes-preserve-unknown-fields: true
                         description: "What is set aside for it: amounts by resource, such as `cpu: 500m`."
                         maxProperties: 64
@@ -1208,6 +1211,7 @@ spec:
                       nodeSelector:
                         additionalProperties:
                           maxLength: 1024
+                          nullable: true
                           type: string
                         description: Labels that a node must have.
                         maxProperties: 64
@@ -1480,6 +1484,7 @@ spec:
                       limits:
                         additionalProperties:
                           maxLength: 32
+                          nullable: true
                           x-kubernetes-preserve-unknown-fields: true
                         description: What it may use at most.
                         maxProperties: 64
@@ -1487,6 +1492,7 @@ spec:
                       requests:
                         additionalProperties:
                           maxLength: 32
+                          nullable: true
                           x-kubernetes-preserve-unknown-fields: true
                         description: "What is set aside for it: amounts by resource, such as `cpu: 500m`."
                         maxProperties: 64
@@ -1511,6 +1517,7 @@ spec:
                       nodeSelector:
                         additionalProperties:
                           maxLength: 1024
+                          nullable: true
                           type: string
                         description: Labels that a node must have.
                         maxProperties: 64
@@ -1573,6 +1580,7 @@ spec:
                   config:
                     additionalProperties:
                       maxLength: 1024
+                      nullable: true
                       type: string
                     default: {}
                     description: More settings of the controller by key, at most 128. Live or restart, by key.
@@ -1649,6 +1657,7 @@ spec:
                       limits:
                         additionalProperties:
                           maxLength: 32
+                          nullable: true
                           x-kubernetes-preserve-unknown-fields: true
                         description: What it may use at most.
                         maxProperties: 64
@@ -1656,6 +1665,7 @@ spec:
                       requests:
                         additionalProperties:
                           maxLength: 32
+                          nullable: true
                           x-kubernetes-preserve-unknown-fields: true
                         description: "What is set aside for it: amounts by resource, such as `cpu: 500m`."
                         maxProperties: 64
@@ -1682,6 +1692,7 @@ spec:
                       nodeSelector:
                         additionalProperties:
                           maxLength: 1024
+                          nullable: true
                           type: string
                         description: Labels that a node must have.
                         maxProperties: 64
@@ -1827,6 +1838,7 @@ spec:
                   config:
                     additionalProperties:
                       maxLength: 1024
+                      nullable: true
                       x-kubernetes-int-or-string: true
                     default: {}
                     description: More settings by key, at most 128. Restart.
@@ -1863,6 +1875,7 @@ spec:
                       limits:
                         additionalProperties:
                           maxLength: 32
+                          nullable: true
                           x-kubernetes-preserve-unknown-fields: true
                         description: What it may use at most.
                         maxProperties: 64
@@ -1870,6 +1883,7 @@ spec:
                       requests:
                         additionalProperties:
                           maxLength: 32
+                          nullable: true
                           x-kubernetes-preserve-unknown-fields: true
                         description: "What is set aside for it: amounts by resource, such as `cpu: 500m`."
                         maxProperties: 64
@@ -1896,6 +1910,7 @@ spec:
                       nodeSelector:
                         additionalProperties:
                           maxLength: 1024
+                          nullable: true
                           type: string
                         description: Labels that a node must have.
                         maxProperties: 64
@@ -1957,6 +1972,7 @@ spec:
                       annotations:
                         additionalProperties:
                           maxLength: 1024
+                          nullable: true
                           type: string
                         description: Annotations of their service. Live.
                         maxProperties: 64
@@ -2077,6 +2093,7 @@ spec:
                         annotations:
                           additionalProperties:
                             maxLength: 1024
+                            nullable: true
                             type: string
                           description: Annotations of its service, with the words of `advertised.hostTemplate`. Live.
                           maxProperties: 64
@@ -2210,6 +2227,7 @@ spec:
                   targets:
                     additionalProperties:
                       maxLength: 1024
+                      nullable: true
                       type: string
                     description: Levels of single parts, by their name. Live.
                     maxProperties: 64
@@ -2256,6 +2274,7 @@ spec:
                       labels:
                         additionalProperties:
                           maxLength: 1024
+                          nullable: true
                           type: string
                         description: Labels by which a Prometheus finds it. Live.
                         maxProperties: 64
@@ -2272,6 +2291,7 @@ spec:
                       labels:
                         additionalProperties:
                           maxLength: 1024
+                          nullable: true
                           type: string
                         description: Labels by which a Prometheus finds them. Live.
                         maxProperties: 64
@@ -2285,6 +2305,7 @@ spec:
                   config:
                     additionalProperties:
                       maxLength: 1024
+                      nullable: true
                       x-kubernetes-int-or-string: true
                     default: {}
                     description: More settings of the name server by key, at most 128. Live or restart, by key.
@@ -2331,6 +2352,7 @@ spec:
                       limits:
                         additionalProperties:
                           maxLength: 32
+                          nullable: true
                           x-kubernetes-preserve-unknown-fields: true
                         description: What it may use at most.
                         maxProperties: 64
@@ -2338,6 +2360,7 @@ spec:
                       requests:
                         additionalProperties:
                           maxLength: 32
+                          nullable: true
                           x-kubernetes-preserve-unknown-fields: true
                         description: "What is set aside for it: amounts by resource, such as `cpu: 500m`."
                         maxProperties: 64
@@ -2364,6 +2387,7 @@ spec:
                       nodeSelector:
                         additionalProperties:
                           maxLength: 1024
+                          nullable: true
                           type: string
                         description: Labels that a node must have.
                         maxProperties: 64
@@ -2480,6 +2504,7 @@ spec:
                   config:
                     additionalProperties:
                       maxLength: 1024
+                      nullable: true
                       x-kubernetes-int-or-string: true
                     default: {}
                     description: More settings by key, at most 128. Restart.
@@ -2516,6 +2541,7 @@ spec:
                       limits:
                         additionalProperties:
                           maxLength: 32
+                          nullable: true
                           x-kubernetes-preserve-unknown-fields: true
                         description: What it may use at most.
                         maxProperties: 64
@@ -2523,6 +2549,7 @@ spec:
                       requests:
                         additionalProperties:
                           maxLength: 32
+                          nullable: true
                           x-kubernetes-preserve-unknown-fields: true
                         description: "What is set aside for it: amounts by resource, such as `cpu: 500m`."
                         maxProperties: 64
@@ -2549,6 +2576,7 @@ spec:
                       nodeSelector:
                         additionalProperties:
                           maxLength: 1024
+                          nullable: true
                           type: string
                         description: Labels that a node must have.
                         maxProperties: 64
@@ -2610,6 +2638,7 @@ spec:
                       annotations:
                         additionalProperties:
                           maxLength: 1024
+                          nullable: true
                           type: string
                         description: Annotations of their service. Live.
                         maxProperties: 64
@@ -3096,6 +3125,7 @@ spec:
                         maxLength: 1024
                         type: string
                       maxItems: 64
+                      nullable: true
                       type: array
                     default: {}
                     description: Name servers by listener.
@@ -3138,6 +3168,62 @@ spec:
                 type: object
               lastFailover:
                 description: The last change of a master, in mode `Controller`.
+                properties:
+                  at:
+                    default: ""
+                    description: When the master was missed, RFC 3339.
+                    maxLength: 1024
+                    type: string
+                  cause:
+                    default: ""
+                    description: "`MasterEnded`, `MasterSilent`, `MasterUnfit`, `MasterIsolated`, `Switchover`, `Unclean` or `Rebuilt`."
+                    maxLength: 1024
+                    type: string
+                  detected:
+                    description: "Not reported: `elected` includes the time until it was noticed."
+                    maxLength: 1024
+                    type: string
+                  elected:
+                    default: ""
+                    description: How long from then until another was elected, a duration.
+                    maxLength: 1024
+                    type: string
+                  epoch:
+                    default: 0
+                    description: The epoch that began.
+                    format: int64
+                    type: integer
+                  from:
+                    default: ""
+                    description: The pod that led.
+                    maxLength: 1024
+                    type: string
+                  group:
+                    default: 0
+                    description: The group's number.
+                    format: int32
+                    type: integer
+                  possibleLoss:
+                    default: false
+                    description: Whether the new master may lack acknowledged messages.
+                    type: boolean
+                  to:
+                    default: ""
+                    description: The pod that leads.
+                    maxLength: 1024
+                    type: string
+                  writable:
+                    default: ""
+                    description: >-
+                      How long from then until the group took messages again, a duration; empty until
+                      it does.
+                    maxLength: 1024
+                    type: string
+                type: object
+              lossyFailover:
+                description: >-
+                  The latest failover of the last hour that may have lost acknowledged messages.
+                  A later, clean one does not replace it.
                 properties:
                   at:
                     default: ""
@@ -3388,6 +3474,46 @@ spec:
       "spec.deletion.protection is true: set it to false first: kubectl patch rktmq " + oldObject.metadata.name
       + " -n " + request.namespace + " --type merge -p '{\"spec\":{\"deletion\":{\"protection\":false}}}'"
 ---
+# YAML reads `{mode:Sync}` as the key `mode:Sync` without a value. Client-side `kubectl apply` removes such keys before field
+# validation sees them, so this policy looks for them in kubectl's copy of the file. An unchanged copy passes, so that objects
+# which already have such a key can still be updated and deleted.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: gantry-key-validation
+  annotations:
+    meta.helm.sh/release-name: gantry-operator
+    meta.helm.sh/release-namespace: gantry-system
+  labels:
+    app.kubernetes.io/managed-by: Helm
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - apiGroups: [gantry.rs]
+      apiVersions: ["*"]
+      operations: [CREATE, UPDATE]
+      resources: ["*"]
+  variables:
+  - name: applied
+    expression: >-
+      object.metadata.?annotations[?'kubectl.kubernetes.io/last-applied-configuration'].orValue('')
+  - name: previous
+    expression: >-
+      oldObject == null ? '' :
+      oldObject.metadata.?annotations[?'kubectl.kubernetes.io/last-applied-configuration'].orValue('')
+  - name: key
+    expression: >-
+      variables.applied.find(r'[{,]"[\w./-]*[:：= ](?:[^"\\]|\\.)*":null[,}]')
+  validations:
+  - expression: variables.key == '' || variables.applied == variables.previous
+    reason: Invalid
+    message: "unknown field without a value; write key: value, with an ASCII colon and a space after it"
+    # Only the part before the separator is shown, because the rest may be a password.
+    messageExpression: >-
+      'unknown field that begins with ' + variables.key.find(r'"[\w./-]*[:：= ]')
+      + '" and has no value; write key: value, with an ASCII colon and a space after it'
+---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
@@ -3399,4 +3525,17 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 spec:
   policyName: gantry-deletion-protection
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: gantry-key-validation
+  annotations:
+    meta.helm.sh/release-name: gantry-operator
+    meta.helm.sh/release-namespace: gantry-system
+  labels:
+    app.kubernetes.io/managed-by: Helm
+spec:
+  policyName: gantry-key-validation
   validationActions: [Deny]

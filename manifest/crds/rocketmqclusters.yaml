@@ -126,6 +126,7 @@ spec:
                   config:
                     additionalProperties:
                       maxLength: 1024
+                      nullable: true
                       x-kubernetes-int-or-string: true
                     default: {}
                     description: More settings of the broker by key, at most 128. Live or restart, by key.
@@ -253,6 +254,7 @@ spec:
                       limits:
                         additionalProperties:
                           maxLength: 32
+                          nullable: true
                           x-kubernetes-preserve-unknown-fields: true
                         description: What it may use at most.
                         maxProperties: 64
@@ -260,6 +262,7 @@ spec:
                       requests:
                         additionalProperties:
                           maxLength: 32
+                          nullable: true
                           x-kubernetes-preserve-unknown-fields: true
                         description: "What is set aside for it: amounts by resource, such as `cpu: 500m`."
                         maxProperties: 64
@@ -399,6 +402,7 @@ spec:
                       nodeSelector:
                         additionalProperties:
                           maxLength: 1024
+                          nullable: true
                           type: string
                         description: Labels that a node must have.
                         maxProperties: 64
@@ -671,6 +675,7 @@ spec:
                       limits:
                         additionalProperties:
                           maxLength: 32
+                          nullable: true
                           x-kubernetes-preserve-unknown-fields: true
                         description: What it may use at most.
                         maxProperties: 64
@@ -678,6 +683,7 @@ spec:
                       requests:
                         additionalProperties:
                           maxLength: 32
+                          nullable: true
                           x-kubernetes-preserve-unknown-fields: true
                         description: "What is set aside for it: amounts by resource, such as `cpu: 500m`."
                         maxProperties: 64
@@ -702,6 +708,7 @@ spec:
                       nodeSelector:
                         additionalProperties:
                           maxLength: 1024
+                          nullable: true
                           type: string
                         description: Labels that a node must have.
                         maxProperties: 64
@@ -764,6 +771,7 @@ spec:
                   config:
                     additionalProperties:
                       maxLength: 1024
+                      nullable: true
                       type: string
                     default: {}
                     description: More settings of the controller by key, at most 128. Live or restart, by key.
@@ -840,6 +848,7 @@ spec:
                       limits:
                         additionalProperties:
                           maxLength: 32
+                          nullable: true
                           x-kubernetes-preserve-unknown-fields: true
                         description: What it may use at most.
                         maxProperties: 64
@@ -847,6 +856,7 @@ spec:
                       requests:
                         additionalProperties:
                           maxLength: 32
+                          nullable: true
                           x-kubernetes-preserve-unknown-fields: true
                         description: "What is set aside for it: amounts by resource, such as `cpu: 500m`."
                         maxProperties: 64
@@ -873,6 +883,7 @@ spec:
                       nodeSelector:
                         additionalProperties:
                           maxLength: 1024
+                          nullable: true
                           type: string
                         description: Labels that a node must have.
                         maxProperties: 64
@@ -1018,6 +1029,7 @@ spec:
                   config:
                     additionalProperties:
                       maxLength: 1024
+                      nullable: true
                       x-kubernetes-int-or-string: true
                     default: {}
                     description: More settings by key, at most 128. Restart.
@@ -1054,6 +1066,7 @@ spec:
                       limits:
                         additionalProperties:
                           maxLength: 32
+                          nullable: true
                           x-kubernetes-preserve-unknown-fields: true
                         description: What it may use at most.
                         maxProperties: 64
@@ -1061,6 +1074,7 @@ spec:
                       requests:
                         additionalProperties:
                           maxLength: 32
+                          nullable: true
                           x-kubernetes-preserve-unknown-fields: true
                         description: "What is set aside for it: amounts by resource, such as `cpu: 500m`."
                         maxProperties: 64
@@ -1087,6 +1101,7 @@ spec:
                       nodeSelector:
                         additionalProperties:
                           maxLength: 1024
+                          nullable: true
                           type: string
                         description: Labels that a node must have.
                         maxProperties: 64
@@ -1148,6 +1163,7 @@ spec:
                       annotations:
                         additionalProperties:
                           maxLength: 1024
+                          nullable: true
                           type: string
                         description: Annotations of their service. Live.
                         maxProperties: 64
@@ -1268,6 +1284,7 @@ spec:
                         annotations:
                           additionalProperties:
                             maxLength: 1024
+                            nullable: true
                             type: string
                           description: Annotations of its service, with the words of `advertised.hostTemplate`. Live.
                           maxProperties: 64
@@ -1401,6 +1418,7 @@ spec:
                   targets:
                     additionalProperties:
                       maxLength: 1024
+                      nullable: true
                       type: string
                     description: Levels of single parts, by their name. Live.
                     maxProperties: 64
@@ -1447,6 +1465,7 @@ spec:
                       labels:
                         additionalProperties:
                           maxLength: 1024
+                          nullable: true
                           type: string
                         description: Labels by which a Prometheus finds it. Live.
                         maxProperties: 64
@@ -1463,6 +1482,7 @@ spec:
                       labels:
                         additionalProperties:
                           maxLength: 1024
+                          nullable: true
                           type: string
                         description: Labels by which a Prometheus finds them. Live.
                         maxProperties: 64
@@ -1476,6 +1496,7 @@ spec:
                   config:
                     additionalProperties:
                       maxLength: 1024
+                      nullable: true
                       x-kubernetes-int-or-string: true
                     default: {}
                     description: More settings of the name server by key, at most 128. Live or restart, by key.
@@ -1522,6 +1543,7 @@ spec:
                       limits:
                         additionalProperties:
                           maxLength: 32
+                          nullable: true
                           x-kubernetes-preserve-unknown-fields: true
                         description: What it may use at most.
                         maxProperties: 64
@@ -1529,6 +1551,7 @@ spec:
                       requests:
                         additionalProperties:
                           maxLength: 32
+                          nullable: true
                           x-kubernetes-preserve-unknown-fields: true
                         description: "What is set aside for it: amounts by resource, such as `cpu: 500m`."
                         maxProperties: 64
@@ -1555,6 +1578,7 @@ spec:
                       nodeSelector:
                         additionalProperties:
                           maxLength: 1024
+                          nullable: true
                           type: string
                         description: Labels that a node must have.
                         maxProperties: 64
@@ -1671,6 +1695,7 @@ spec:
                   config:
                     additionalProperties:
                       maxLength: 1024
+                      nullable: true
                       x-kubernetes-int-or-string: true
                     default: {}
                     description: More settings by key, at most 128. Restart.
@@ -1707,6 +1732,7 @@ spec:
                       limits:
                         additionalProperties:
                           maxLength: 32
+                          nullable: true
                           x-kubernetes-preserve-unknown-fields: true
                         description: What it may use at most.
                         maxProperties: 64
@@ -1714,6 +1740,7 @@ spec:
                       requests:
                         additionalProperties:
                           maxLength: 32
+                          nullable: true
                           x-kubernetes-preserve-unknown-fields: true
                         description: "What is set aside for it: amounts by resource, such as `cpu: 500m`."
                         maxProperties: 64
@@ -1740,6 +1767,7 @@ spec:
                       nodeSelector:
                         additionalProperties:
                           maxLength: 1024
+                          nullable: true
                           type: string
                         description: Labels that a node must have.
                         maxProperties: 64
@@ -1801,6 +1829,7 @@ spec:
                       annotations:
                         additionalProperties:
                           maxLength: 1024
+                          nullable: true
                           type: string
                         description: Annotations of their service. Live.
                         maxProperties: 64
@@ -2287,6 +2316,7 @@ spec:
                         maxLength: 1024
                         type: string
                       maxItems: 64
+                      nullable: true
                       type: array
                     default: {}
                     description: Name servers by listener.
@@ -2329,6 +2359,62 @@ spec:
                 type: object
               lastFailover:
                 description: The last change of a master, in mode `Controller`.
+                properties:
+                  at:
+                    default: ""
+                    description: When the master was missed, RFC 3339.
+                    maxLength: 1024
+                    type: string
+                  cause:
+                    default: ""
+                    description: "`MasterEnded`, `MasterSilent`, `MasterUnfit`, `MasterIsolated`, `Switchover`, `Unclean` or `Rebuilt`."
+                    maxLength: 1024
+                    type: string
+                  detected:
+                    description: "Not reported: `elected` includes the time until it was noticed."
+                    maxLength: 1024
+                    type: string
+                  elected:
+                    default: ""
+                    description: How long from then until another was elected, a duration.
+                    maxLength: 1024
+                    type: string
+                  epoch:
+                    default: 0
+                    description: The epoch that began.
+                    format: int64
+                    type: integer
+                  from:
+                    default: ""
+                    description: The pod that led.
+                    maxLength: 1024
+                    type: string
+                  group:
+                    default: 0
+                    description: The group's number.
+                    format: int32
+                    type: integer
+                  possibleLoss:
+                    default: false
+                    description: Whether the new master may lack acknowledged messages.
+                    type: boolean
+                  to:
+                    default: ""
+                    description: The pod that leads.
+                    maxLength: 1024
+                    type: string
+                  writable:
+                    default: ""
+                    description: >-
+                      How long from then until the group took messages again, a duration; empty until
+                      it does.
+                    maxLength: 1024
+                    type: string
+                type: object
+              lossyFailover:
+                description: >-
+                  The latest failover of the last hour that may have lost acknowledged messages.
+                  A later, clean one does not replace it.
                 properties:
                   at:
                     default: ""

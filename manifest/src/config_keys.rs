@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use crate::nearest::nearest;
+use crate::null_keys::UNKNOWN;
 use crate::problem::{Problem, Problems, Reason, child};
 use crate::units::ByteSize;
 
@@ -169,6 +170,8 @@ pub const BROKER_KEYS: &[ConfigKey] = &[
     key("mappedFileSizeCommitLog", Immutable(Bytes(128 << 10, 1 << 30))),
     key("maxBufferedBytes", Restart(Bytes(16 << 20, 1 << 40))),
     key("maxConnections", Restart(Number(1, 1_000_000))),
+    key("maxConsumerGroups", Restart(Number(100, 500_000))),
+    key("maxConsumerOffsets", Restart(Number(100, 10_000_000))),
     key("maxHaConnections", Restart(Number(1, 1_024))),
     key("maxLiteSubscriptionCount", Restart(Number(1, 10_000_000))),
     key("maxLmqConsumeQueueNum", Restart(Number(1, 65_536))),
@@ -177,6 +180,7 @@ pub const BROKER_KEYS: &[ConfigKey] = &[
     key("maxPopInflightMessages", Restart(Number(1, 10_000_000))),
     key("maxPopPollingSize", Restart(Number(1, 10_000_000))),
     key("maxRelayed", Restart(Number(1, 1_000_000))),
+    key("maxTopics", Restart(Number(100, 1_000_000))),
     key("maxTransferBytesOnMessageInMemory", Restart(Bytes(4 << 10, 16 << 20))),
     key("maxTransferCountOnMessageInMemory", Restart(Number(1, 1_024))),
     key("maxUnansweredBytes", Restart(Bytes(1 << 10, 1 << 30))),
@@ -196,10 +200,12 @@ pub const BROKER_KEYS: &[ConfigKey] = &[
     key("recallMessageEnable", Restart(Flag)),
     key("regionId", Restart(Text)),
     key("registerNameServerPeriod", Restart(Number(10_000, 60_000))),
+    key("scrubBytesPerSecond", Restart(Bytes(0, 1 << 30))),
     key("secureListenPort", Forbidden),
     key("serverChannelMaxIdleTimeSeconds", Restart(Number(1, 86_400))),
     key("slaveReadEnable", Field("spec.brokers.slaveRead")),
     key("slaveTimeout", Live(Number(1, 60_000))),
+    key("startWithoutRepair", Restart(Flag)),
     key("storePathCommitLog", Forbidden),
     key("storePathRootDir", Forbidden),
     key("storeSpaceBytes", Field("spec.brokers.storage.size")),
@@ -352,6 +358,26 @@ pub(crate) fn check_together(path: &str, config: &BTreeMap<String, String>) -> P
         Some(Problem::with_value(&child(path, blamed), &Value::from(config.get(blamed)?.as_str()), text))
     };
     Problems(AT_LEAST.iter().filter_map(check).collect())
+}
+
+/// The keys of each `config` map, by the field of the spec that has it.
+pub(crate) const BY_ROLE: [(&str, &[ConfigKey]); 4] = [
+    ("nameServers", NAME_SERVER_KEYS),
+    ("brokers", BROKER_KEYS),
+    ("proxy", PROXY_KEYS),
+    ("gateway", GATEWAY_KEYS),
+];
+
+/// Rejects an unknown key without a value, if the map at `path` is a `config` map.
+pub(crate) fn check_null(path: &str, name: &str) -> Option<Problem> {
+    let role = path.strip_prefix("spec.")?.strip_suffix(".config")?;
+    let (_, keys) = BY_ROLE.iter().find(|(known, _)| *known == role)?;
+    keys.iter().all(|key| key.name != name).then(|| {
+        let guess = nearest(name, keys.iter().map(|key| key.name));
+        let remedy = guess.map_or("; remove it".to_owned(), |guess| format!(", did you mean {guess}?"));
+        Problem::with_value(&child(path, name), &Value::Null, format!("{UNKNOWN}{remedy}"))
+            .because(Reason::UnknownConfigKey)
+    })
 }
 
 /// Finds what is wrong with a `config` map.

@@ -115,11 +115,15 @@ fn complete_defaults(schema: &mut Value) {
     }
 }
 
-/// Takes out `nullable`: without it the API server reads null as not given, as `gantry up` does.
+/// Takes out `nullable`: without it the API server reads null as not given, as `gantry up` does. Values of maps
+/// get it: the API server would silently drop `{disk:ssd}`, and now keeps it for the operator to reject.
 pub(crate) fn strip(schema: &mut Value) {
     let Some(node) = schema.as_object_mut() else { return };
     node.remove("nullable");
     each_child(node, &mut strip);
+    if let Some(Value::Object(values)) = node.get_mut("additionalProperties") {
+        values.insert("nullable".to_owned(), Value::Bool(true));
+    }
 }
 
 fn each_child(node: &mut Map<String, Value>, visit: &mut dyn FnMut(&mut Value)) {

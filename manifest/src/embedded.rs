@@ -1,10 +1,14 @@
 //! Kubernetes objects inside a manifest, such as tolerations: read as Kubernetes' own types, so that what it would drop
 //! or refuse later is refused here, with its place.
 
+use k8s_openapi::api::core::v1::{Affinity, PodTemplateSpec, Toleration, TopologySpreadConstraint};
+use k8s_openapi::api::networking::v1::NetworkPolicyPeer;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
+use crate::null_keys::{self, UNKNOWN};
 use crate::problem::{Problem, child};
 
 /// Lists that may be absent where only a part of an object is given.
@@ -26,14 +30,59 @@ const CHOICES: &[(&str, &[&str])] = &[
 /// Finds what is wrong with an object of the type `T`.
 pub(crate) fn check<T: Serialize + DeserializeOwned>(path: &str, given: &Map<String, Value>) -> Vec<Problem> {
     let given = Value::Object(given.clone());
+    let mut problems = Vec::new();
+    unknown_nulls::<T>(path, &given, &|value| value, &mut problems);
+    if !problems.is_empty() {
+        return problems;
+    }
     let known = match serde_json::from_value::<T>(given.clone()) {
         Ok(read) => json!(read),
         Err(_) => return vec![mistyped::<T>(path, &given)],
     };
-    let mut problems = Vec::new();
     compare(path, &given, &known, &mut problems);
     choices(path, &given, &mut problems);
     problems
+}
+
+/// Whether one of the embedded types has a field of this name.
+pub(crate) fn is_top_level_field(name: &str) -> bool {
+    let types = [
+        has_field::<Affinity>,
+        has_field::<LabelSelector>,
+        has_field::<NetworkPolicyPeer>,
+        has_field::<PodTemplateSpec>,
+        has_field::<Toleration>,
+        has_field::<TopologySpreadConstraint>,
+    ];
+    types.iter().any(|has_field| has_field(name, &|value| value))
+}
+
+/// Whether `T` has a field in the object that `embed` puts in its place. The types do not list their fields, but they
+/// ignore an unknown one whatever its value, and no known one ignores a nested list.
+fn has_field<T: Serialize + DeserializeOwned>(name: &str, embed: &dyn Fn(Value) -> Value) -> bool {
+    let read = |object| serde_json::from_value::<T>(embed(object)).ok().map(|read| json!(read));
+    read(json!({})).is_none_or(|without| read(json!({ name: [[true]] })) != Some(without))
+}
+
+/// Finds the keys without a value that `T` does not have. `embed` builds a `T` around a value at `path`.
+fn unknown_nulls<T: Serialize + DeserializeOwned>(
+    path: &str,
+    given: &Value,
+    embed: &dyn Fn(Value) -> Value,
+    problems: &mut Vec<Problem>,
+) {
+    for (place, entry) in given.as_array().into_iter().flatten().enumerate() {
+        unknown_nulls::<T>(&format!("{path}[{place}]"), entry, &|value| embed(json!([value])), problems);
+    }
+    for (name, entry) in given.as_object().into_iter().flatten() {
+        if !entry.is_null() {
+            unknown_nulls::<T>(&child(path, name), entry, &|value| embed(json!({ name: value })), problems);
+        } else if let Some(joined) = null_keys::joined(path, name) {
+            problems.push(joined);
+        } else if !has_field::<T>(name, embed) {
+            problems.push(Problem::with_value(&child(path, name), entry, format!("{UNKNOWN}; remove it")));
+        }
+    }
 }
 
 /// Finds the innermost place that cannot be read: of what holds it, all else is taken away, level by level.
@@ -144,8 +193,6 @@ fn choices(path: &str, given: &Value, problems: &mut Vec<Problem>) {
 
 #[cfg(test)]
 mod tests {
-    use k8s_openapi::api::core::v1::{Affinity, PodTemplateSpec, Toleration, TopologySpreadConstraint};
-
     use super::*;
 
     fn texts<T: Serialize + DeserializeOwned>(value: Value) -> Vec<String> {

@@ -46,6 +46,7 @@ mod listener_rules;
 pub mod marks;
 mod members;
 mod nearest;
+mod null_keys;
 mod parse;
 mod pod_template;
 mod problem;
@@ -67,7 +68,8 @@ pub use changes::{FieldChange, changes};
 pub use cluster::RocketMQCluster;
 pub use listener_rules::has_secure_port;
 pub use members::{BrokerRole, REFUSING_AFTER_FORCED, Role, broker, controller};
-pub use parse::{API_VERSION, Bundle, KIND, load, load_all, read, read_for_deletion, to_yaml};
+pub use null_keys::{LAST_APPLIED, has_null};
+pub use parse::{API_VERSION, Bundle, KIND, dropped_keys, load, load_all, read, read_for_deletion, to_yaml};
 pub use problem::{Problem, Problems, Reason};
 pub use resolve::{
     Effective, EffectiveBrokers, EffectiveControllers, EffectiveNameServers, group_name, resolve,

@@ -5,6 +5,7 @@ use serde_json::{Map, Value, json};
 use crate::cluster::RocketMQCluster;
 use crate::crd;
 use crate::documents::{self, Documents};
+use crate::null_keys;
 use crate::problem::{Problem, Problems};
 use crate::spelling;
 use crate::structure;
@@ -65,6 +66,11 @@ pub fn read(object: &Value) -> Result<Validated, Problems> {
         ),
         "spec": object["spec"],
     }))
+}
+
+/// Returns the unknown keys that `kubectl apply` dropped from a cluster on its way to the API server.
+pub fn dropped_keys(object: &Value) -> Problems {
+    null_keys::dropped(object, |applied| read(applied).err().unwrap_or_default())
 }
 
 /// Reads of a cluster that is being deleted only what its end needs, so that no mistake in the rest keeps it.

@@ -4,9 +4,7 @@
 use serde_json::Value;
 
 use crate::cluster::schema::{QUANTITY_PATTERN, is_amount, is_text_or_number};
-use crate::config_keys::{
-    BROKER_KEYS, ConfigKey, GATEWAY_KEYS, NAME_SERVER_KEYS, PROXY_KEYS, in_servers_words,
-};
+use crate::config_keys::{BY_ROLE, ConfigKey, in_servers_words};
 
 /// Settles the spelling of everything below a place of the schema.
 pub(crate) fn settle(schema: &Value, value: &mut Value) {
@@ -30,12 +28,7 @@ pub(crate) fn settle(schema: &Value, value: &mut Value) {
 
 /// Settles the spelling of the `config` maps of a spec.
 pub(crate) fn settle_configs(spec: &mut Value) {
-    for (role, keys) in [
-        ("nameServers", NAME_SERVER_KEYS),
-        ("brokers", BROKER_KEYS),
-        ("proxy", PROXY_KEYS),
-        ("gateway", GATEWAY_KEYS),
-    ] {
+    for (role, keys) in BY_ROLE {
         let config =
             spec.get_mut(role).and_then(|role| role.get_mut("config")).and_then(Value::as_object_mut);
         for (name, value) in config.into_iter().flatten() {

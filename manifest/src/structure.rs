@@ -9,11 +9,11 @@ use std::sync::LazyLock;
 use serde_json::{Map, Value, json};
 
 use crate::cluster::schema::{DURATION_PATTERN, QUANTITY_PATTERN, is_text_or_number};
-use crate::crd;
 use crate::nearest::nearest;
 use crate::problem::{Problem, Problems, child};
 use crate::support::{self, RESERVED};
 use crate::units::{DURATION_FORM, QUANTITY_FORM, parse_duration, parse_quantity};
+use crate::{config_keys, crd, embedded, null_keys};
 
 /// Fields that Kubernetes fills in.
 const SERVER_SIDE: &[&str] = &[
@@ -98,10 +98,9 @@ pub(crate) fn check_value(schema: &Value, path: &str, value: &mut Value, problem
 }
 
 fn check_object(schema: &Value, path: &str, object: &mut Map<String, Value>, problems: &mut Problems) {
-    // As the API server reads it: a field set to null was not given.
-    object.retain(|_, value| !value.is_null());
     if schema["x-kubernetes-preserve-unknown-fields"] == true {
-        return;
+        // Other keys without a value stay, for `embedded::check` to reject.
+        return object.retain(|name, value| !value.is_null() || !embedded::is_top_level_field(name));
     }
     if let Some(entries) = schema.get("additionalProperties") {
         return check_map(schema, entries, path, object, problems);
@@ -110,9 +109,14 @@ fn check_object(schema: &Value, path: &str, object: &mut Map<String, Value>, pro
     let required: Vec<&str> =
         schema["required"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
     object.retain(|name, value| {
-        let path = child(path, name);
+        let (parent, path) = (path, child(path, name));
+        // As the API server reads it: a known field set to null was not given.
+        if value.is_null() && (fields.get(name).is_some() || SERVER_SIDE.contains(&path.as_str())) {
+            return false;
+        }
         let Some(field) = fields.get(name) else {
-            problems.0.push(Problem::with_value(&path, value, unknown_field(fields, &path, name)));
+            let unknown = || Problem::with_value(&path, value, unknown_field(fields, &path, name));
+            problems.0.push(null_keys::joined(parent, name).unwrap_or_else(unknown));
             return false;
         };
         let before = problems.0.len();
@@ -144,6 +148,10 @@ fn check_map(
     map: &mut Map<String, Value>,
     problems: &mut Problems,
 ) {
+    for (key, _) in map.iter().filter(|(_, value)| value.is_null()) {
+        problems.0.extend(null_keys::joined(path, key).or_else(|| config_keys::check_null(path, key)));
+    }
+    map.retain(|_, value| !value.is_null());
     check_count(&schema["maxProperties"], path, map.len(), problems);
     map.retain(|key, value| {
         let before = problems.0.len();
@@ -263,6 +271,10 @@ fn wrong_type(schema: &Value, value: &Value) -> String {
         _ if schema.get("additionalProperties").is_some() => "a map of text to text",
         _ => "a map of fields",
     };
+    let joined = value.as_str().filter(|text| kind == "object" && text.contains([':', '：']));
+    if let Some((_, hint)) = joined.and_then(null_keys::hint) {
+        return format!("must be {expected}; {hint}");
+    }
     let remedy = match (kind, value) {
         ("string", Value::Number(_) | Value::Bool(_)) => "; put it in quotes",
         ("integer", Value::String(text)) if text.parse::<i32>().is_ok() => "; remove the quotes",

@@ -1,2 +1,3 @@
 deletionProtection: { enabled: false }
+keyValidation: { enabled: false }
 roles: { enabled: false }

@@ -54,6 +54,9 @@ pub struct ClusterStatus {
     /// The last change of a master, in mode `Controller`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_failover: Option<LastFailover>,
+    /// The latest failover of the last hour that may have lost acknowledged messages. A later, clean one does not replace it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lossy_failover: Option<LastFailover>,
     /// The operator that wrote this.
     pub operator: OperatorStatus,
 }

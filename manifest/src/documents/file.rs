@@ -14,6 +14,24 @@ use crate::problem::{Problem, Problems, child};
 const SECRET: &str = "Secret";
 const SECRET_FIELDS: [&str; 7] =
     ["apiVersion", "kind", "metadata", "type", "immutable", "data", "stringData"];
+/// Kubernetes' `ObjectMeta`, so that the output of `kubectl get secret -o yaml` can be used.
+const SECRET_METADATA: [&str; 15] = [
+    "annotations",
+    "creationTimestamp",
+    "deletionGracePeriodSeconds",
+    "deletionTimestamp",
+    "finalizers",
+    "generateName",
+    "generation",
+    "labels",
+    "managedFields",
+    "name",
+    "namespace",
+    "ownerReferences",
+    "resourceVersion",
+    "selfLink",
+    "uid",
+];
 
 /// Reads the documents of a file for a cluster that is already running; a `RocketMQCluster` in it is skipped.
 ///
@@ -84,6 +102,10 @@ fn secret(value: &Value, problems: &mut Vec<Problem>) -> SecretData {
         if !SECRET_FIELDS.contains(&field.as_str()) {
             refuse(field, "unknown field; values go into stringData or data");
         }
+    }
+    let metadata = value["metadata"].as_object().into_iter().flatten();
+    for (field, _) in metadata.filter(|(field, _)| !SECRET_METADATA.contains(&field.as_str())) {
+        refuse(&child("metadata", field), "unknown field; is a space missing after a colon?");
     }
     let mut data = SecretData::new();
     // As in Kubernetes, stringData wins.

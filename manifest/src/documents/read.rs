@@ -12,8 +12,8 @@ use super::{CleanupPolicy, Document, Kind, PlacementType, ROTATE, Spec, Status, 
 use crate::kubernetes_rules::{NAME_FORM, is_name, is_range};
 use crate::parse::API_VERSION;
 use crate::problem::{Problem, Problems};
-use crate::structure;
 use crate::units::parse_duration;
+use crate::{null_keys, structure};
 
 /// Names that begin so belong to the brokers.
 const RESERVED: [&str; 4] = ["%", "rmq_sys_", "RMQ_SYS_", "CID_RMQ_SYS_"];
@@ -31,11 +31,20 @@ impl Document {
     pub fn read(kind: Kind, object: &Value) -> Result<Document, Problems> {
         let metadata = &object["metadata"];
         let text = |field: &str| metadata[field].as_str().unwrap_or_default().to_owned();
-        let written = json!({
-            "apiVersion": API_VERSION, "kind": kind.as_str(), "spec": object["spec"],
-            "metadata": { "name": metadata["name"], "annotations": { ROTATE: metadata["annotations"][ROTATE] } },
-        });
-        let (document, problems) = check(kind, written)?;
+        let read = |object: &Value| {
+            let metadata = &object["metadata"];
+            check(
+                kind,
+                json!({
+                    "apiVersion": API_VERSION, "kind": kind.as_str(), "spec": object["spec"],
+                    "metadata": { "name": metadata["name"], "annotations": { ROTATE: metadata["annotations"][ROTATE] } },
+                }),
+            )
+        };
+        let (document, mut problems) = read(object)?;
+        let dropped =
+            null_keys::dropped(object, |applied| read(applied).map_or_else(|all| all, |(_, all)| all));
+        problems.add_unrelated(dropped);
         let problems: Vec<String> = problems.0.iter().map(ToString::to_string).collect();
         Ok(Document {
             namespace: text("namespace"),

@@ -3,5 +3,6 @@
 
 mod bad_manifests;
 mod good_manifests;
+mod null_keys;
 mod refusals;
 mod rules;

@@ -1,0 +1,2 @@
+# says: additional properties 'mode:Sync' not allowed
+spec: { brokers: { replication: { "mode:Sync": null } } }

@@ -1,0 +1,60 @@
+//! Keys without a value. YAML reads `{mode:Sync}` as the key `mode:Sync` with the value null, so only a known field may be
+//! null.
+
+use serde_json::Value;
+
+use crate::problem::{Problem, Problems, child};
+
+/// The annotation in which client-side `kubectl apply` records the file. kubectl removes null keys from what it sends, so
+/// only this copy has them.
+pub const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+
+/// How the text of every problem with an unknown key begins.
+pub(crate) const UNKNOWN: &str = "unknown field";
+/// What people type in place of a colon and a space. The chart's `keyvalidation.yaml` has the same list.
+const SEPARATORS: [char; 4] = [':', '：', '=', ' '];
+/// The value of a key that contains one of these is not repeated.
+const SENSITIVE: [&str; 3] = ["password", "secret", "token"];
+
+/// Returns the problem with a key of the object at `path` that is really a key and a value.
+pub(crate) fn joined(path: &str, key: &str) -> Option<Problem> {
+    let (shown, hint) = hint(key)?;
+    Some(Problem::plain(&child(path, &shown), format!("{UNKNOWN}; {hint}")))
+}
+
+/// Returns a joined key and value as it may be shown, and how to correct it.
+pub(crate) fn hint(text: &str) -> Option<(String, String)> {
+    let (name, value) = text.split_once(SEPARATORS)?;
+    let separator = &text[name.len()..text.len() - value.len()];
+    let is_sensitive = SENSITIVE.iter().any(|word| name.to_lowercase().contains(word));
+    let value = if is_sensitive { "..." } else { value };
+    let cause = match separator {
+        _ if text.contains('：') => "the colon is a full-width one (U+FF1A)",
+        _ if text.contains(':') => "a space is missing after the colon",
+        _ => "a colon is missing",
+    };
+    let corrected = value.trim_start_matches(SEPARATORS);
+    Some((format!("{name}{separator}{value}"), format!("{cause}, write `{name}: {corrected}`")))
+}
+
+/// Returns the unknown keys that `kubectl apply` dropped from an object, as `check` finds them in kubectl's copy.
+pub(crate) fn dropped(object: &Value, check: impl FnOnce(&Value) -> Problems) -> Problems {
+    let applied = object["metadata"]["annotations"][LAST_APPLIED].as_str().filter(|text| has_null(text));
+    let Some(applied) = applied.and_then(|text| serde_json::from_str(text).ok()) else {
+        return Problems::default();
+    };
+    let unknown = check(&applied).0.into_iter().filter(|problem| problem.text.starts_with(UNKNOWN));
+    let explained = unknown.map(|problem| Problem {
+        text: format!(
+            "{} (kubectl apply dropped this key; correct the file and apply it again)",
+            problem.text
+        ),
+        ..problem
+    });
+    Problems(explained.collect())
+}
+
+/// Whether the text of [`LAST_APPLIED`] may have a key without a value.
+pub fn has_null(applied: &str) -> bool {
+    applied.contains("\":null")
+}

@@ -1,0 +1,9 @@
+# api-server: "maxMessageSize:": unknown field that begins with
+apiVersion: gantry.rs/v1alpha1
+kind: RocketMQCluster
+metadata: { name: space-missing-in-a-map }
+spec:
+  version: "0.1.0"
+  brokers:
+    config: { maxMessageSize:8MiB }
+    storage: { size: 10Gi }

@@ -1,0 +1,9 @@
+# api-server: "effect:": unknown field that begins with
+apiVersion: gantry.rs/v1alpha1
+kind: RocketMQCluster
+metadata: { name: space-missing-in-a-toleration }
+spec:
+  version: "0.1.0"
+  brokers:
+    scheduling: { tolerations: [{ key: a, effect:NoSchedule }] }
+    storage: { size: 10Gi }
