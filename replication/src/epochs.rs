@@ -33,8 +33,19 @@ impl History {
 
     /// Returns the end as elections compare it. An epoch without a record does not count: a restart forgets it.
     pub fn log_end(&self) -> LogEnd {
-        let last = self.end.checked_sub(1).and_then(|last| self.epoch_at(last).0);
-        LogEnd { epoch: last.map_or(0, |last| last.epoch), physical: self.end }
+        self.position(self.end)
+    }
+
+    /// Returns an offset as elections compare it.
+    pub fn position(&self, physical: u64) -> LogEnd {
+        let last = physical.checked_sub(1).and_then(|last| self.epoch_at(last).0);
+        LogEnd { epoch: last.map_or(0, |last| last.epoch), physical }
+    }
+
+    /// Returns up to where two logs have the same bytes, as far as both hold them.
+    pub fn common_end(&self, other: &History) -> u64 {
+        let common = self.epochs.iter().rfind(|epoch| other.epochs.contains(epoch)).map_or(0, |e| e.epoch);
+        self.end_of(common).min(other.end_of(common))
     }
 
     fn end_of(&self, epoch: u64) -> u64 {
@@ -44,8 +55,7 @@ impl History {
 
 /// Decides how much of its log a follower keeps.
 pub fn decide_rejoin(own: &History, master: &History) -> Rejoin {
-    let common = own.epochs.iter().rfind(|epoch| master.epochs.contains(epoch)).map_or(0, |e| e.epoch);
-    match own.end_of(common).min(master.end_of(common)) {
+    match own.common_end(master) {
         to if to < own.begin.max(master.begin) => Rejoin::StartOver,
         to => Rejoin::CutBack(to),
     }

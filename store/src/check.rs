@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde::Serialize;
 
-use crate::disk::Disk;
+use crate::disk::{Create, Disk};
 use crate::index::sealed::IndexFile;
 use crate::scan::scan;
 use crate::segment::{self, Segment};
@@ -41,9 +41,10 @@ pub fn check(disk: &dyn Disk, dir: &Path) -> std::io::Result<Report> {
     bases.sort_unstable();
     for (i, base) in bases.iter().enumerate() {
         let last = i + 1 == bases.len();
-        let segment = Segment::open(disk, &log, *base)?;
+        let segment = Segment::open(disk, &log, *base, Create::No)?;
         let mut records = 0;
         let end = scan(&segment, *base, |_| records += 1)?;
+        let problems_before = report.problems.len();
         let state = match IndexFile::open(disk, &index, *base) {
             Ok(None) if last => "none yet".to_owned(),
             Ok(None) => {
@@ -73,6 +74,13 @@ pub fn check(disk: &dyn Disk, dir: &Path) -> std::io::Result<Report> {
                 "damaged".to_owned()
             }
         };
+        let durable = segment.base + segment.checksums.durable_end()?;
+        if last && !end.full && end.end < durable && report.problems.len() == problems_before {
+            let (at, why) = (end.end, end.reason);
+            report.problems.push(format!(
+                "segment {base:020} is damaged at {at} ({why}): it had records up to {durable}"
+            ));
+        }
         if !last && !end.full {
             let why = end.reason;
             report

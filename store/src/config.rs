@@ -29,6 +29,8 @@ pub struct StoreConfig {
     pub space_bytes: Option<u64>,
     /// When segments may go and when writes stop.
     pub retention: RetentionPolicy,
+    /// The clock that store times are from and are compared with, ms since 1970.
+    pub clock: fn() -> i64,
 }
 
 impl StoreConfig {
@@ -45,6 +47,7 @@ impl StoreConfig {
             page_cache_keep_bytes: 128 << 20,
             space_bytes: None,
             retention: RetentionPolicy::default(),
+            clock: crate::time::wall_ms,
         }
     }
 }

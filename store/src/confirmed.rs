@@ -1,10 +1,17 @@
 //! Up to where clients may read, where a record counts only once enough members have it. Until somebody confirms, that is
-//! all there is, and costs nothing.
+//! all there is, and costs nothing. The offset is also kept in the file `confirmed`, a [`Marker`], so that a replica knows
+//! after a restart which part of its log no master may lack.
 
 use std::collections::VecDeque;
+use std::io;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use parking_lot::Mutex;
+
+use crate::disk::Disk;
+use crate::disk::marker::Marker;
 use crate::index::queue::Queue;
 use crate::store::Store;
 
@@ -35,6 +42,33 @@ impl Confirmed {
         if let Some(at) = self.get() {
             self.0.store(at.min(end), Ordering::SeqCst);
         }
+    }
+}
+
+/// The confirmed offset as it is in its file. It never exceeds what is durable.
+pub(crate) struct Persisted {
+    /// `None` if it could not be created, on a full disk.
+    marker: Mutex<Option<Marker>>,
+    offset: AtomicU64,
+}
+
+impl Persisted {
+    pub fn load(disk: &dyn Disk, dir: &Path) -> Persisted {
+        let (marker, numbers) = Marker::open(disk, &dir.join("confirmed")).ok().unzip();
+        Persisted { marker: Mutex::new(marker), offset: numbers.flatten().unwrap_or_default()[0].into() }
+    }
+
+    pub fn get(&self) -> u64 {
+        self.offset.load(Ordering::Acquire)
+    }
+
+    /// Goes back with a log that is to end earlier. Durable on return.
+    pub fn end_at(&self, end: u64) -> io::Result<()> {
+        if let Some(marker) = self.marker.lock().as_ref().filter(|_| self.get() > end) {
+            marker.write([end, 0]).and_then(|()| marker.sync())?;
+            self.offset.store(end, Ordering::Release);
+        }
+        Ok(())
     }
 }
 
@@ -103,6 +137,23 @@ impl Store {
             self.queues.sorted().iter().filter(waiting).for_each(|queue| each(queue, None));
         }
         listed.iter().for_each(|record| each(&record.queue, Some(record.tags_code)));
+    }
+
+    /// Writes the confirmed offset to its file, without a sync: an earlier one is still true.
+    pub fn persist_confirmed(&self) {
+        let _no_cut = self.flushing.lock();
+        let offset = self.queues.confirmed.get().unwrap_or(0).min(self.flushed_offset());
+        if let Some(marker) = self.persisted.marker.lock().as_ref().filter(|_| offset > self.persisted.get())
+        {
+            // First: a write that fails may have reached the file.
+            self.persisted.offset.store(offset, Ordering::Release);
+            let _ = marker.write([offset, 0]);
+        }
+    }
+
+    /// Returns the highest offset that is known to have been confirmed, also before the store was opened.
+    pub fn ever_confirmed(&self) -> u64 {
+        self.queues.confirmed.get().unwrap_or(0).max(self.persisted.get())
     }
 
     /// Returns the physical offset up to which clients may read: the log's end until somebody confirms.

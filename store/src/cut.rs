@@ -9,8 +9,10 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use protocol::message::BLANK_HEAD;
 use tracing::{info, warn};
 
+use crate::checksums;
 use crate::disk;
 use crate::epochs;
 use crate::index::queue::{Queue, Row};
@@ -90,6 +92,8 @@ impl Store {
         if to < tail.write || undone {
             info!(from = tail.write, to, "cutting the log back");
             self.shorten_index_file(&place)?;
+            // First, or the next start would take the shorter log for a damaged one.
+            self.persisted.end_at(to).and_then(|()| self.cut_checksums(&place)).inspect_err(stop)?;
             if undone {
                 self.dropped.forget_behind(&*self.disk, kept).inspect_err(stop)?;
                 self.sync_dir(&self.config.dir)?;
@@ -98,11 +102,16 @@ impl Store {
             self.end_with(|segments| segments.retain(|s| s.base <= place.segment.base), to);
             self.cuts.fetch_add(1, Ordering::AcqRel);
             *spare = None;
+            self.holes.lock().retain(|hole| hole.start < to);
             moved = if place.segment.base == tail.segment.base && !undone {
                 self.cut_last(&place, &mut tail).inspect_err(stop)?
             } else {
                 self.cut_through(&place, &mut tail).inspect_err(stop)?
             };
+            // Writes the checksum of the last block, which the next flush would do only after an append.
+            // Earlier segments go first: a checksum claims that the whole log before it is durable.
+            let unflushed = self.segments_of(&(self.flushed_offset().min(to.saturating_sub(1))..to));
+            unflushed.iter().try_for_each(|segment| segment.sync_to(to)).inspect_err(stop)?;
         }
         // Last, or after a crash an older epoch would have what is left of a newer one.
         epochs::end_at(&self.epochs, &*self.disk, &self.config.dir, to).inspect_err(stop)?;
@@ -117,6 +126,35 @@ impl Store {
         self.threads.want_seal();
         self.look_at_use();
         Ok(moved)
+    }
+
+    /// Returns the last place up to `to` where the log can be cut: where a record ends, in an intact block.
+    ///
+    /// # Errors
+    /// Those of the disk.
+    pub fn intact_end(&self, mut to: u64) -> io::Result<u64> {
+        let tail = self.tail.lock();
+        loop {
+            match self.find_place(to, &tail) {
+                Err(CutError::InRecord { before, .. }) => to = before,
+                found => return found.map(|place| place.to).map_err(io::Error::other),
+            }
+        }
+    }
+
+    fn cut_checksums(&self, place: &Place) -> io::Result<()> {
+        let Place { to, segment, .. } = place;
+        self.remove_checksums(|base| base > segment.base)?;
+        segment.checksums.truncate(&*segment.file, to - segment.base)
+    }
+
+    /// Removes the checksums of some segments and of their index files. Durable on return.
+    pub(crate) fn remove_checksums(&self, is_removed: impl Fn(u64) -> bool) -> io::Result<()> {
+        let dir = checksums::dir(&self.log_dir);
+        let mut names = disk::list_if_there(&*self.disk, &dir)?;
+        names.retain(|name| name.split('.').next().and_then(segment::base_of).is_some_and(&is_removed));
+        names.iter().try_for_each(|name| self.disk.remove(&dir.join(name)))?;
+        if names.is_empty() { Ok(()) } else { self.sync_dir(&dir) }
     }
 
     fn find_place(&self, to: u64, tail: &Tail) -> Result<Place, CutError> {
@@ -183,10 +221,12 @@ impl Store {
 
     /// Removes the segments behind the place, cuts its own, and recovers what is left.
     fn cut_through(&self, place: &Place, tail: &mut Tail) -> io::Result<Vec<Arc<Queue>>> {
-        let folders =
-            Folders { disk: &*self.disk, log: &self.log_dir, index: &self.index_dir, progress: &|| () };
+        let folders = self.folders();
         self.remove_behind(place.segment.base, &folders)?;
-        torn::cut(&place.segment, place.to)?;
+        // A crash in an earlier attempt and a smaller segment size since then can leave no room for a blank, and a segment
+        // without that room counts as complete.
+        let size = place.segment.size.max(place.to - place.segment.base + BLANK_HEAD as u64);
+        torn::cut(&Segment::resized(&place.segment, size), place.to)?;
         let found = recover::recover(&folders, &self.config, &self.dropped).map_err(io::Error::other)?;
         if found.end != place.to {
             return Err(io::Error::other(format!("what is left ends at {}", found.end)));
@@ -216,10 +256,12 @@ impl Store {
     }
 
     /// Goes on with a recovered log. Queues stay the ones that others hold.
-    fn go_on_with(&self, found: Recovered, tail: &mut Tail) -> io::Result<Vec<Arc<Queue>>> {
+    pub(crate) fn go_on_with(&self, found: Recovered, tail: &mut Tail) -> io::Result<Vec<Arc<Queue>>> {
         let last = found.segments.last().cloned().ok_or_else(|| io::Error::from(io::ErrorKind::NotFound))?;
         let moved = self.queues.take_over(&found.queues);
         *self.keys.write() = found.segments.iter().map(|s| s.base).zip(found.keys).collect();
+        *self.holes.lock() = found.holes;
+        found.damaged.iter().for_each(|blocks| self.note_damage(blocks));
         *self.pending_seals.lock() = found.unsealed.into();
         self.sealed.notify_all();
         tail.go_on_at(Tail::new(last, found.end, found.last_time, found.active_keys));

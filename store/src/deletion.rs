@@ -23,8 +23,21 @@ impl Store {
         self.seal_pending();
         // Appends wait until the note is durable: a message of the new topic acknowledged before that would repeat
         // offsets of the old one after a crash, and be lost.
-        let tail = self.tail.lock();
+        let mut tail = self.tail.lock();
+        self.erase_failed_write(&mut tail)?;
         self.note_deletion(topic, tail.write)
+    }
+
+    /// Durably erases what a failed append left past the log's end. A deletion does not cover those records, so recovery
+    /// would put them into the new topic, at queue offsets of the old one.
+    fn erase_failed_write(&self, tail: &mut Tail) -> io::Result<()> {
+        tail.repair().map_err(io::Error::other)?;
+        if std::mem::take(&mut tail.is_repair_unsynced) {
+            let stop =
+                |e: &io::Error| self.stop_for_good(format!("sync segment {:020}: {e}", tail.segment.base));
+            tail.segment.file.sync().inspect_err(stop)?;
+        }
+        Ok(())
     }
 
     /// Deletes a topic as its master did when its log ended at `end`: messages before that belong to nobody, whether
@@ -116,6 +129,10 @@ impl Store {
                     warn!("not indexed: {r}");
                 }
             })?;
+            if found.damaged.is_some() {
+                // The next start skips it, or has it repaired.
+                return Err(io::Error::other(format!("the log is damaged at {}", found.end)));
+            }
             if !found.full && found.end != tail.write {
                 warn!(topic, end, "no record begins where the topic was deleted: {}", found.reason);
             }

@@ -6,13 +6,14 @@
 //! ```
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use tracing::warn;
 
-use crate::disk::Disk;
-use crate::noted::Noted;
+use crate::disk::{self, Disk};
 use crate::store::Store;
 
 /// How a store was used last.
@@ -33,22 +34,47 @@ impl Use {
     }
 }
 
+/// The file needs no copy: when it is damaged or missing, the log is doubtful.
 pub(crate) struct Doubt {
-    last: Noted<Option<Use>>,
+    path: PathBuf,
+    last: Mutex<Option<Use>>,
+    /// Held while the file is written. Readers do not wait for that: heartbeats must go on while the disk hangs.
+    changing: Mutex<()>,
     /// The last use is that of this process.
     is_own: AtomicBool,
 }
 
 impl Doubt {
-    pub fn load(disk: &dyn Disk, dir: &Path) -> io::Result<Doubt> {
-        Ok(Doubt { last: Noted::load(disk, dir, "doubt.json")?, is_own: AtomicBool::new(false) })
+    /// `has_epochs` says whether the store has had an elected master, so that the file must exist.
+    pub fn load(disk: &dyn Disk, dir: &Path, has_epochs: bool) -> io::Result<Doubt> {
+        let path = dir.join("doubt.json");
+        let last = match disk::read_all(disk, &path)?.map(|text| serde_json::from_slice(&text)) {
+            Some(Ok(last)) => Some(last),
+            None if !has_epochs => None,
+            _ => {
+                warn!(path = %path.display(), "the file is damaged or missing; the log may have lost its end");
+                Some(Use { boot_id: String::new(), safe: false, doubtful: true })
+            }
+        };
+        Ok(Doubt { path, last: Mutex::new(last), changing: Mutex::default(), is_own: AtomicBool::new(false) })
     }
 
-    /// Notes that the log's last file was found truncated, if anybody has said how the store is used. Durable on return.
+    /// Notes that the store has lost something, if anybody has said how it is used. Durable on return.
     pub fn raise(&self, disk: &dyn Disk, dir: &Path) -> io::Result<()> {
-        let raise = |last: &mut Use| !std::mem::replace(&mut last.doubtful, true);
-        let changed = self.last.change(disk, |last| Ok::<_, io::Error>(last.as_mut().is_some_and(raise)))?;
+        let changed = self.change(disk, |last| last.map(|last| Use { doubtful: true, ..last.clone() }))?;
         if changed { disk.sync_dir(dir) } else { Ok(()) }
+    }
+
+    /// Says whether anything has changed. Durable once the directory is synced.
+    fn change(&self, disk: &dyn Disk, next: impl FnOnce(Option<&Use>) -> Option<Use>) -> io::Result<bool> {
+        let _one = self.changing.lock();
+        let last = self.last.lock().clone();
+        let next = next(last.as_ref());
+        if next != last {
+            disk::put_in_place(disk, &self.path, &serde_json::to_vec(&next)?)?;
+            self.last.lock().clone_from(&next);
+        }
+        Ok(next != last)
     }
 }
 
@@ -71,7 +97,15 @@ impl Store {
 
     /// Says whether the log may have lost its end, as far as somebody has noted how it is used.
     pub fn is_doubtful(&self) -> bool {
-        self.doubt.last.now().is_some_and(|last| last.doubtful)
+        self.doubt.last.lock().as_ref().is_some_and(|last| last.doubtful)
+    }
+
+    /// Makes the store doubtful because something beside the log is lost. Durable on return.
+    ///
+    /// # Errors
+    /// Those of the disk.
+    pub fn raise_doubt(&self) -> io::Result<()> {
+        self.doubt.raise(&*self.disk, &self.config.dir)
     }
 
     /// The log has again all that it may have lost. Durable on return.
@@ -91,12 +125,7 @@ impl Store {
     }
 
     fn change_doubt(&self, next: impl FnOnce(Option<&Use>) -> Option<Use>) -> io::Result<()> {
-        let changed = self.doubt.last.change(&*self.disk, |last| {
-            let next = next(last.as_ref());
-            let is_new = next != *last;
-            *last = next;
-            Ok::<_, io::Error>(is_new)
-        })?;
+        let changed = self.doubt.change(&*self.disk, next)?;
         if changed { self.sync_dir(&self.config.dir) } else { Ok(()) }
     }
 }

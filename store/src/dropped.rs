@@ -4,11 +4,13 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use parking_lot::RwLock;
 
-use crate::disk::{self, Disk};
+use crate::disk::{Disk, mirror};
+use crate::noted;
 
 pub(crate) struct Dropped {
     path: PathBuf,
@@ -18,13 +20,7 @@ pub(crate) struct Dropped {
 impl Dropped {
     pub fn load(disk: &dyn Disk, dir: &Path) -> io::Result<Dropped> {
         let path = dir.join("dropped.json");
-        let topics = match disk::read_all(disk, &path)? {
-            None => BTreeMap::new(),
-            Some(text) => serde_json::from_slice(&text).map_err(|e| {
-                io::Error::new(io::ErrorKind::InvalidData, format!("{}: {e}", path.display()))
-            })?,
-        };
-        Ok(Dropped { path, topics: RwLock::new(topics) })
+        Ok(Dropped { topics: RwLock::new(noted::load(disk, &path)?), path })
     }
 
     /// Says whether the record at an offset belongs to a deleted topic.
@@ -61,6 +57,20 @@ impl Dropped {
         next.retain(|_, end| *end >= log_begin);
         next.insert(topic.to_owned(), end);
         self.put(disk, next)
+    }
+
+    /// Copies another replica's deletions in a range of the log that is being added in front. Durable on return.
+    pub fn add_older(
+        &self,
+        disk: &dyn Disk,
+        theirs: &BTreeMap<String, u64>,
+        range: RangeInclusive<u64>,
+    ) -> io::Result<()> {
+        let mut next = theirs.clone();
+        next.retain(|_, end| range.contains(end));
+        next.extend(self.all());
+        self.put(disk, next)?;
+        self.sync(disk)
     }
 
     /// The log ends here: what comes next is not covered, wherever a deletion stood that power loss has outlived.
@@ -103,7 +113,7 @@ impl Dropped {
     }
 
     fn put(&self, disk: &dyn Disk, next: BTreeMap<String, u64>) -> io::Result<()> {
-        disk::put_in_place(disk, &self.path, serde_json::to_string(&next)?.as_bytes())?;
+        mirror::write(disk, &self.path, serde_json::to_string(&next)?.as_bytes())?;
         *self.topics.write() = next;
         Ok(())
     }

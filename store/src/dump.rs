@@ -5,7 +5,7 @@ use std::path::Path;
 
 use protocol::message::Record;
 
-use crate::disk::Disk;
+use crate::disk::{Create, Disk};
 use crate::scan::scan;
 use crate::segment::{self, Segment};
 
@@ -23,7 +23,7 @@ pub fn dump(
     let mut more = true;
     let mut end = (0, "no segments".to_owned());
     for base in bases {
-        let segment = Segment::open(disk, &log, base)?;
+        let segment = Segment::open(disk, &log, base, Create::No)?;
         if segment.end() <= from {
             continue;
         }

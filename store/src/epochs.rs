@@ -139,6 +139,16 @@ impl Store {
         self.change_epochs(|epochs| epochs.note(new, begin, tail.write))
     }
 
+    /// Copies another replica's epochs of records before the first epoch that is known here. Durable on return.
+    pub(crate) fn add_older_epochs(&self, theirs: &[Epoch]) -> io::Result<()> {
+        let add = |own: &mut Epochs| {
+            let older = own.epochs.first().and_then(|first| theirs.iter().position(|epoch| epoch == first));
+            own.epochs.splice(..0, theirs[..older.unwrap_or(0)].iter().copied());
+            Ok(older > Some(0))
+        };
+        self.change_epochs(add).map_err(io::Error::other)
+    }
+
     fn change_epochs(
         &self,
         edit: impl FnOnce(&mut Epochs) -> Result<bool, EpochError>,

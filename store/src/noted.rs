@@ -1,4 +1,4 @@
-//! What is noted beside the log: a small file of JSON, replaced as a whole.
+//! What is noted beside the log: a small file of JSON, replaced as a whole, with a [`mirror`].
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -7,24 +7,20 @@ use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::disk::{self, Disk};
+use crate::disk::{Disk, mirror};
 
 pub(crate) struct Noted<T> {
     path: PathBuf,
     now: Mutex<T>,
+    /// Held while it is written. Readers do not wait for that: heartbeats must go on while the disk hangs.
+    changing: Mutex<()>,
 }
 
 impl<T: Clone + Default + Serialize + DeserializeOwned> Noted<T> {
     /// Reads the file; one that is not there says what `T` is by default.
     pub fn load(disk: &dyn Disk, dir: &Path, name: &str) -> io::Result<Noted<T>> {
         let path = dir.join(name);
-        let now = match disk::read_all(disk, &path)? {
-            None => T::default(),
-            Some(text) => serde_json::from_slice(&text).map_err(|e| {
-                io::Error::new(io::ErrorKind::InvalidData, format!("{}: {e}", path.display()))
-            })?,
-        };
-        Ok(Noted { path, now: Mutex::new(now) })
+        Ok(Noted { now: Mutex::new(load(disk, &path)?), path, changing: Mutex::default() })
     }
 
     pub fn now(&self) -> T {
@@ -38,14 +34,25 @@ impl<T: Clone + Default + Serialize + DeserializeOwned> Noted<T> {
         disk: &dyn Disk,
         edit: impl FnOnce(&mut T) -> Result<bool, E>,
     ) -> Result<bool, E> {
-        let mut now = self.now.lock();
-        let mut next = now.clone();
+        let _one = self.changing.lock();
+        let mut next = self.now();
         if !edit(&mut next)? {
             return Ok(false);
         }
         let text = serde_json::to_vec(&next).map_err(io::Error::from)?;
-        disk::put_in_place(disk, &self.path, &text)?;
-        *now = next;
+        mirror::write(disk, &self.path, &text)?;
+        *self.now.lock() = next;
         Ok(true)
     }
+}
+
+/// Reads a mirrored file, and restores whichever of the two is missing or damaged.
+pub(crate) fn load<T: Default + DeserializeOwned>(disk: &dyn Disk, path: &Path) -> io::Result<T> {
+    let Some((text, is_mirrored)) = mirror::find(disk, path)? else { return Ok(T::default()) };
+    let value = serde_json::from_slice(&text)
+        .map_err(|e| io::Error::new(io::ErrorKind::InvalidData, format!("{}: {e}", path.display())))?;
+    if !is_mirrored {
+        mirror::restore(disk, path, &text);
+    }
+    Ok(value)
 }

@@ -1,23 +1,27 @@
 //! Opening what is there: indexes are loaded, and only what none of them covers is scanned. The scan ends at the
-//! first thing that is no intact record at its own position; from there on the segment is zeros again.
+//! first thing that is no intact record at its own position; from there on the segment is zeros again. Unless checksums or
+//! index files prove that the log was durable beyond that place: then it is damage, and the scan goes on behind it.
 
 use std::io;
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
 use tracing::warn;
 
+use crate::checksums::{self, Checksums};
 use crate::config::StoreConfig;
-use crate::disk::Disk;
+use crate::disk::{self, Create, Disk};
 use crate::dropped::Dropped;
 use crate::index::keys::{ActiveKeys, Keys};
 use crate::index::queue::Entry;
 use crate::index::record::{Indexed, index_record};
 use crate::index::sealed::{self, DirectoryRow, IndexFile};
 use crate::index::table::{MAX_QUEUES, QueueTable};
-use crate::scan::{ScanEnd, scan};
+use crate::scan::{ScanEnd, scan, skip_damage};
 use crate::segment::{self, Segment};
 use crate::store::OpenError;
+use crate::time::next_store_time;
 use crate::torn::{end_here, reserve};
 
 /// What a store begins with.
@@ -34,12 +38,20 @@ pub(crate) struct Recovered {
     pub last_time: i64,
     /// Bytes that had to be scanned.
     pub scanned: u64,
+    /// Ranges whose records are in no queue, because they are damaged.
+    pub holes: Vec<Range<u64>>,
+    /// Blocks that have to be repaired.
+    pub damaged: Vec<Range<u64>>,
+    /// Where the first record of the last segment begins that no checksum covered.
+    pub unverified: Option<u64>,
 }
 
 pub(crate) struct Folders<'d> {
     pub disk: &'d dyn Disk,
     pub log: &'d Path,
     pub index: &'d Path,
+    /// The store has had an elected master, so other replicas can supply what is missing.
+    pub is_replicated: bool,
     /// Called with every step, so that somebody can tell a long recovery from one that hangs.
     pub progress: &'d dyn Fn(),
 }
@@ -54,7 +66,8 @@ pub(crate) fn recover(
     // What a killed process made or removed must not change back under what is decided on it now.
     at.disk.sync_dir(at.log)?;
     at.disk.sync_dir(at.index)?;
-    let mut segments = open_segments(at, config)?;
+    let mut damaged = Vec::new();
+    let mut segments = open_segments(at, config, &mut damaged)?;
     let mut r = Recovered {
         segments: Vec::new(),
         queues: QueueTable::default(),
@@ -64,6 +77,9 @@ pub(crate) fn recover(
         end: 0,
         last_time: 0,
         scanned: 0,
+        holes: Vec::new(),
+        damaged,
+        unverified: None,
     };
     let begin = load_orphans(at, segments.first().map(|s| s.base), dropped, &r.queues)?;
     if segments.is_empty() {
@@ -71,12 +87,12 @@ pub(crate) fn recover(
         at.disk.sync_dir(at.log)?;
         segments.push(first);
     }
-    let mut rest = segments.into_iter();
-    for segment in rest.by_ref() {
-        let scanned = take_segment(at, dropped, &segment, &mut r)?;
-        r.segments.push(segment);
+    let durable = durable_end(at, &segments)?;
+    for (i, segment) in segments.iter().enumerate() {
+        let scanned = take_segment(at, dropped, segment, durable.min(segment.end()), &mut r)?;
+        r.segments.push(segment.clone());
         if let Some(end) = scanned.filter(|s| !s.full) {
-            end_here(at, r.segments.last(), &end, rest.as_slice())?;
+            end_here(at, &segments[i..], &end, r.last_time)?;
             break;
         }
     }
@@ -91,6 +107,17 @@ pub(crate) fn recover(
     Ok(r)
 }
 
+/// Returns up to where the log was durable once. Segments are flushed and sealed in order.
+fn durable_end(at: &Folders<'_>, segments: &[Arc<Segment>]) -> io::Result<u64> {
+    for segment in segments.iter().rev() {
+        let end = segment.durable_end()?;
+        if end > segment.base || matches!(IndexFile::open(at.disk, at.index, segment.base), Ok(Some(_))) {
+            return Ok(end);
+        }
+    }
+    Ok(0)
+}
+
 /// Looks whether the last segment's file is shorter than it was made, before [`recover`] extends it with zeros. Calls
 /// `found` then, and afterwards removes an index file that covers more than is left, so that the rest is scanned.
 ///
@@ -100,11 +127,19 @@ pub(crate) fn notice_truncation(
     config: &StoreConfig,
     found: impl FnOnce() -> io::Result<()>,
 ) -> io::Result<()> {
-    let Some(base) = at.disk.list(at.log)?.iter().filter_map(|name| segment::base_of(name)).max() else {
-        return Ok(());
-    };
-    let last = Segment::open(at.disk, at.log, base)?;
-    if last.size >= config.segment_bytes {
+    let mut bases = segment_bases(at)?;
+    if let [.., previous, last] = bases[..]
+        && Segment::open(at.disk, at.log, previous, Create::No)?.end() < last
+        && is_spare(at, last)?
+    {
+        // It would be a gap in the log, and holds nothing.
+        at.disk.remove(&segment::path(at.log, last))?;
+        bases.pop();
+    }
+    let Some(&base) = bases.last() else { return Ok(()) };
+    let last = Segment::open(at.disk, at.log, base, Create::No)?;
+    // What its checksums cover is repaired instead.
+    if last.size >= config.segment_bytes || last.checksums.durable_end()? > last.size {
         return Ok(());
     }
     // An index file that cannot be read is not used either.
@@ -118,6 +153,19 @@ pub(crate) fn notice_truncation(
     at.disk.remove(&sealed::path(at.index, base))
 }
 
+/// Says whether a segment was created ahead of time and never written.
+fn is_spare(at: &Folders<'_>, base: u64) -> io::Result<bool> {
+    let (segment, mut head) = (Segment::open(at.disk, at.log, base, Create::No)?, [0; 8]);
+    Ok(segment.durable_end()? == base && segment.file.read_at(&mut head, 0).is_ok() && head == [0; 8])
+}
+
+fn segment_bases(at: &Folders<'_>) -> io::Result<Vec<u64>> {
+    let mut bases: Vec<u64> =
+        at.disk.list(at.log)?.iter().filter_map(|name| segment::base_of(name)).collect();
+    bases.sort_unstable();
+    Ok(bases)
+}
+
 /// Removes index files of segments that are not there and not behind us: a log that is put back to an earlier state
 /// must not meet them again when it has grown.
 fn remove_strangers(at: &Folders<'_>, segments: &[Arc<Segment>]) -> Result<(), OpenError> {
@@ -129,7 +177,16 @@ fn remove_strangers(at: &Folders<'_>, segments: &[Arc<Segment>]) -> Result<(), O
             at.disk.sync_dir(at.index)?;
         }
     }
-    Ok(())
+    let dir = checksums::dir(at.log);
+    let base_of = |name: &String| segment::base_of(name.split('.').next()?);
+    let is_stranger = |base| segments.binary_search_by_key(&base, |s| s.base).is_err();
+    let mut strangers = disk::list_if_there(at.disk, &dir)?;
+    if strangers.is_empty() {
+        return Ok(());
+    }
+    strangers.retain(|name| base_of(name).is_some_and(is_stranger));
+    strangers.iter().try_for_each(|name| at.disk.remove(&dir.join(name)))?;
+    Ok(at.disk.sync_dir(&dir)?)
 }
 
 /// Returns the bases of the segments that have an index file, in order.
@@ -142,34 +199,71 @@ pub(crate) fn index_bases(at: &Folders<'_>) -> io::Result<Vec<u64>> {
 }
 
 fn remove_leftovers(at: &Folders<'_>) -> Result<(), OpenError> {
-    for name in at.disk.list(at.index)? {
-        if name.ends_with(".tmp") {
-            at.disk.remove(&at.index.join(name))?;
-        }
+    for dir in [at.index, at.log] {
+        let names = at.disk.list(dir)?.into_iter();
+        names.filter(|name| name.ends_with(".tmp")).try_for_each(|name| at.disk.remove(&dir.join(name)))?;
     }
     Ok(())
 }
 
-/// Opens the segments and checks that they follow each other.
-fn open_segments(at: &Folders<'_>, config: &StoreConfig) -> Result<Vec<Arc<Segment>>, OpenError> {
-    let mut bases: Vec<u64> = at.disk.list(at.log)?.iter().filter_map(|n| segment::base_of(n)).collect();
+/// Opens the segments and checks that they follow each other. One that is missing or too short, while its checksums tell
+/// what it held, is filled up with zeros, which are `damaged`.
+fn open_segments(
+    at: &Folders<'_>,
+    config: &StoreConfig,
+    damaged: &mut Vec<Range<u64>>,
+) -> Result<Vec<Arc<Segment>>, OpenError> {
+    let mut bases = segment_bases(at)?;
+    bases.extend(lost_segments(at, &bases)?);
     bases.sort_unstable();
     let mut segments = Vec::new();
     for (i, base) in bases.iter().enumerate() {
         (at.progress)();
-        let found = Segment::open(at.disk, at.log, *base)?;
+        let found = Segment::open(at.disk, at.log, *base, Create::IfMissing)?;
+        let held = found.checksums.durable_end()?;
         let size = match bases.get(i + 1) {
-            Some(next) if next - base <= found.size => next - base,
+            Some(next) if next - base <= found.size.max(held) => next - base,
+            // Its checksums may have lost their end in a power cut.
+            Some(next) if held > found.size && next - base <= config.segment_bytes => next - base,
             Some(next) => return Err(OpenError::Gap { end: base + found.size, next: *next }),
-            None => found.size.max(config.segment_bytes),
+            None => found.size.max(held).max(config.segment_bytes),
         };
+        if held > found.size {
+            warn!(base, "a segment is missing or truncated: it has {} of {held} bytes", found.size);
+            damaged.push(Segment::resized(&found, size).blocks_of(base + found.size..base + held));
+        }
         if size > found.size {
-            // A crash between cutting and extending the last segment.
+            // Also after a crash between cutting and extending the last segment.
             reserve(&found, size)?;
         }
         segments.push(if size == found.size { found } else { Segment::resized(&found, size) });
     }
     Ok(segments)
+}
+
+/// Creates empty files for the segments of which only checksums are left. For those before the first segment only where a
+/// replica can supply them: the log is whole without them, and people remove them to make room.
+fn lost_segments(at: &Folders<'_>, present: &[u64]) -> io::Result<Vec<u64>> {
+    let first = present.iter().min().copied().unwrap_or(0);
+    let (indexed, mut lost) = (index_bases(at)?, Vec::new());
+    let names = disk::list_if_there(at.disk, &checksums::dir(at.log))?;
+    let checksummed =
+        Vec::from_iter(names.iter().filter_map(|name| segment::base_of(name.strip_suffix(".log")?)));
+    for &base in &checksummed {
+        let checksums = || Checksums::open(at.disk, &checksums::of_segment(at.log, base), base, Create::No);
+        // The retention of an older release keeps one index file before the first segment, and leaves all checksums.
+        let was_retained = || {
+            indexed.contains(&base)
+                && checksummed.iter().all(|older| *older >= base || indexed.contains(older))
+        };
+        let is_wanted = base >= first || (at.is_replicated && was_retained());
+        if !present.contains(&base) && is_wanted && checksums()?.durable_end()? > 0 {
+            at.disk.open(&segment::path(at.log, base), Create::IfMissing)?;
+            at.disk.sync_dir(at.log)?;
+            lost.push(base);
+        }
+    }
+    Ok(lost)
 }
 
 /// The index file of the segment before the first tells the next offsets of idle queues; an older one may have been
@@ -220,11 +314,12 @@ fn is_possible(row: &DirectoryRow) -> bool {
     row.queue < MAX_QUEUES
 }
 
-/// Takes over one segment. Returns where its scan ended, if it had to be scanned.
+/// Recovers one segment that was durable up to a physical offset. Returns where its scan ended, if it had to be scanned.
 fn take_segment(
     at: &Folders<'_>,
     dropped: &Dropped,
     segment: &Arc<Segment>,
+    durable: u64,
     r: &mut Recovered,
 ) -> Result<Option<ScanEnd>, OpenError> {
     (at.progress)();
@@ -237,7 +332,7 @@ fn take_segment(
             r.queues.get_or_create(&row.topic, row.queue).load(segment.base, &row.row, file, None);
         }
         segment.set_last_store_time(file.last_store_time);
-        r.last_time = r.last_time.max(file.last_store_time);
+        r.last_time = next_store_time(r.last_time, file.last_store_time);
         r.keys.push(Keys::Sealed(file.clone()));
         r.end = segment.end();
         return Ok(None);
@@ -248,20 +343,14 @@ fn take_segment(
         match load_partial(file, rows, segment, dropped, &r.queues, &active) {
             Ok(()) => {
                 segment.set_last_store_time(file.last_store_time);
-                r.last_time = r.last_time.max(file.last_store_time);
+                r.last_time = next_store_time(r.last_time, file.last_store_time);
                 from = file.covers;
             }
             Err(e) => warn!(base = segment.base, "index file is not usable, scanning its segment: {e}"),
         }
     }
-    let scan = scan(segment, from, |record| {
-        (at.progress)();
-        if let Indexed::Repeated(repeated) = index_record(record, segment, dropped, &r.queues, &active) {
-            warn!("not indexed: {repeated}");
-        }
-        r.last_time = r.last_time.max(record.store_timestamp);
-        segment.set_last_store_time(record.store_timestamp);
-    })?;
+    let scan = index_records(at, dropped, segment, from..durable, &active, r)?;
+
     if let Some((file, rows)) = &outdated {
         // Older releases kept no index file of an expired segment, so only this one may know the next offset of an idle queue.
         for row in rows.iter().filter(|row| is_possible(row) && !is_dropped(row, file, dropped)) {
@@ -280,6 +369,46 @@ fn take_segment(
         r.active_keys = active;
     }
     Ok(Some(scan))
+}
+
+/// Indexes the records from the start of `durable` on, skipping damage within that range, and has checksums cover them.
+fn index_records(
+    at: &Folders<'_>,
+    dropped: &Dropped,
+    segment: &Segment,
+    durable: Range<u64>,
+    keys: &ActiveKeys,
+    r: &mut Recovered,
+) -> io::Result<ScanEnd> {
+    let (covered, mut from) = (segment.durable_end()?, durable.start);
+    r.unverified = None;
+    let end = loop {
+        let end = scan(segment, from, |record| {
+            (at.progress)();
+            if let Indexed::Repeated(repeated) = index_record(record, segment, dropped, &r.queues, keys) {
+                warn!("not indexed: {repeated}");
+            }
+            if record.physical_offset as u64 + record.total_size as u64 > covered {
+                r.unverified.get_or_insert(record.physical_offset as u64);
+            }
+            r.last_time = next_store_time(r.last_time, record.store_timestamp);
+            segment.note_store_time(record.store_timestamp);
+        })?;
+        if end.full || end.end >= durable.end {
+            break end;
+        }
+        let (next, damaged) = skip_damage(segment, end.end, durable.end)?;
+        from = next.unwrap_or(durable.end);
+        warn!(from = end.end, to = from, "skipping a damaged range of the commit log: {}", end.reason);
+        r.holes.push(end.end..from);
+        r.damaged.extend(damaged);
+        if from == segment.end() {
+            break ScanEnd { end: from, full: true, ..end };
+        }
+    };
+    let trusted = from - segment.base..if end.full { segment.size } else { end.end - segment.base };
+    segment.checksums.resume(&*segment.file, trusted)?;
+    Ok(end)
 }
 
 fn usable_index(at: &Folders<'_>, segment: &Segment) -> Option<sealed::Opened> {

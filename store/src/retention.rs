@@ -28,6 +28,18 @@ impl Default for RetentionPolicy {
     }
 }
 
+/// What the replica's group wants it to keep beyond its policy, so that one wrong clock or one full disk costs no message.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Keep {
+    /// Nothing.
+    #[default]
+    Nothing,
+    /// What its master has, from this physical offset on, unless the disk is very full.
+    From(u64),
+    /// What has not expired, however full the disk: another replica has room and can take over.
+    Unexpired,
+}
+
 /// Segments that one pass removes at most, as in Java; the next pass is 10 s later.
 pub const BATCH: usize = 10;
 
@@ -38,7 +50,7 @@ pub struct SegmentFacts {
     pub base: u64,
     /// Physical offset behind its last byte.
     pub end: u64,
-    /// Store time of its last record, ms since 1970.
+    /// The latest store time of its records, ms since 1970.
     pub last_store_time: i64,
 }
 
@@ -49,18 +61,34 @@ impl SegmentFacts {
     }
 }
 
+/// Gives each segment with a store time in the future the time of the next segment, which was written after it. Otherwise
+/// it would never expire, and neither would any later one.
+pub fn correct_future_times(sealed: &mut [SegmentFacts], now_ms: i64) {
+    for at in (1..sealed.len()).rev() {
+        if crate::time::is_future(sealed[at - 1].last_store_time, now_ms) {
+            sealed[at - 1].last_store_time = sealed[at].last_store_time;
+        }
+    }
+}
+
 /// Returns the segments to remove now, oldest first. `sealed` never holds the segment being written. From `hold` on
 /// everything stays, however old it is and however full the disk: messages wait there for their time.
 pub fn decide_removal(
     sealed: &[SegmentFacts],
-    hold: u64,
+    (hold, keep): (u64, Keep),
     now_ms: i64,
     used_percent: u8,
     policy: &RetentionPolicy,
 ) -> Vec<u64> {
     let hour = (now_ms.rem_euclid(86_400_000) / 3_600_000) as u8;
-    let forced = used_percent >= policy.force_percent;
-    let due = forced || used_percent >= policy.max_used_percent || policy.delete_hours.contains(&hour);
+    let forced = used_percent >= policy.force_percent && keep != Keep::Unexpired;
+    let hold = match keep {
+        Keep::From(begin) if !forced => hold.min(begin),
+        _ => hold,
+    };
+    let due = used_percent >= policy.force_percent
+        || used_percent >= policy.max_used_percent
+        || policy.delete_hours.contains(&hour);
     if !due {
         return Vec::new();
     }
@@ -120,9 +148,13 @@ mod tests {
             ("the hour, later", day + 28 * HOUR, 10, &[0, 1, 2]),
         ];
         for (what, now, used, want) in cases {
-            assert_eq!(decide_removal(&sealed, u64::MAX, now, used, &policy), want, "{what}");
+            assert_eq!(
+                decide_removal(&sealed, (u64::MAX, Keep::Nothing), now, used, &policy),
+                want,
+                "{what}"
+            );
         }
-        let held = |hold, used| decide_removal(&sealed, hold, day + 4 * HOUR, used, &policy);
+        let held = |hold, used| decide_removal(&sealed, (hold, Keep::Nothing), day + 4 * HOUR, used, &policy);
         assert_eq!(held(1, 50), [0], "what waits for its time is not old");
         assert_eq!(held(0, 99), [] as [u64; 0], "nor does a full disk take it");
         assert!(!decide_refusal(89, &policy));

@@ -1,9 +1,11 @@
 //! Reading a segment from the front: which records are intact, and what stands behind the last one.
 
 use std::io;
+use std::ops::Range;
 
-use protocol::message;
+use protocol::message::{self, MAGIC_V1, MAGIC_V2, Record};
 
+use crate::checksums::{BLOCK, CHUNK};
 use crate::item::{Item, item};
 use crate::segment::Segment;
 
@@ -16,63 +18,107 @@ pub(crate) struct ScanEnd {
     pub full: bool,
     /// What stopped it.
     pub reason: &'static str,
+    /// The blocks that stopped it, if they do not match their checksums.
+    pub damaged: Option<Range<u64>>,
 }
 
-/// Bytes read at once, unless a record is larger: few enough to stay in the processor's cache.
-const WINDOW: usize = 256 << 10;
 const EVICTED_AT_ONCE: u64 = 8 << 20;
 
 /// Visits the intact records of a segment from a physical offset on. Any size that fits the segment is possible: the
 /// limit of today's configuration says nothing about what was stored under yesterday's.
-pub(crate) fn scan(
+pub(crate) fn scan(segment: &Segment, from: u64, each: impl FnMut(&Record<'_>)) -> io::Result<ScanEnd> {
+    scan_until(segment, from, u64::MAX, each)
+}
+
+/// As [`scan`], for the records that begin before `until`.
+pub(crate) fn scan_until(
     segment: &Segment,
     from: u64,
-    mut each: impl FnMut(&message::Record<'_>),
+    until: u64,
+    mut each: impl FnMut(&Record<'_>),
 ) -> io::Result<ScanEnd> {
-    let mut window = vec![0; WINDOW.min(segment.size as usize)];
-    let mut at = from;
+    let ended = |end, full, reason| Ok(ScanEnd { end, full, reason, damaged: None });
+    let (mut at, mut wanted, mut window) = (from, 0, Vec::new());
     // What has to come from the disk leaves the page cache again, so that the next reads reuse its memory: new pages can cost
     // more than the whole scan.
-    let is_cold = segment.file.try_read_at(&mut [0], from - segment.base).is_err();
+    let is_cold = segment.is_cold(from);
     let mut evicted = from - segment.base;
     loop {
         if is_cold && at - segment.base >= evicted + 2 * EVICTED_AT_ONCE {
             segment.file.evict(evicted, EVICTED_AT_ONCE);
             evicted += EVICTED_AT_ONCE;
         }
-        let n = segment.file.read_at(&mut window, at - segment.base)?;
-        let end = (n as u64).min(segment.end() - at) as usize;
-        let mut used = 0;
-        let stop = loop {
-            let here = at + used as u64;
-            if segment.end() - here < message::BLANK_HEAD as u64 {
-                return Ok(ScanEnd { end: here, full: true, reason: "end of segment" });
+        let end = (at + CHUNK.min(until - at).max(BLOCK).max(wanted)).min(segment.end());
+        window.clear();
+        let span = segment.read_blocks(at..end, true, &mut window)?;
+        // The last block with a checksum may be covered only up to `at`.
+        let damaged = span.damaged.into_iter().find(|blocks| blocks.end > at);
+        let usable = damaged.as_ref().map_or(span.end, |damaged| damaged.start.min(span.end)).clamp(at, end);
+        let mut rest = &window[span.skip..][..(usable - at) as usize];
+        wanted = loop {
+            if at >= until {
+                return ended(at, false, "limit of the scan");
             }
-            match item(&window[used..end], here, segment.size as usize) {
+            if segment.end() - at < message::BLANK_HEAD as u64 {
+                return ended(at, true, "end of segment");
+            }
+            match item(rest, at, segment.size as usize) {
                 Item::Record(r) => {
                     each(&r);
-                    used += r.total_size;
+                    (at, rest) = (at + r.total_size as u64, &rest[r.total_size..]);
                 }
-                Item::Blank(size) if here + size as u64 == segment.end() => {
-                    return Ok(ScanEnd { end: here, full: true, reason: "blank" });
+                Item::Blank(size) if at + size as u64 == segment.end() => return ended(at, true, "blank"),
+                Item::Blank(_) => return ended(at, false, "blank of a wrong size"),
+                Item::Broken(why) => return ended(at, false, why),
+                Item::NeedMore(wanted) if wanted as u64 > segment.end() - at => {
+                    return ended(at, false, "record beyond the segment");
                 }
-                Item::Blank(_) => break Some("blank of a wrong size"),
-                Item::Broken(why) => break Some(why),
-                Item::NeedMore(wanted) if wanted as u64 > segment.end() - here => {
-                    break Some("record beyond the segment");
+                Item::NeedMore(_) if damaged.is_some() => {
+                    return Ok(ScanEnd { end: at, full: false, reason: "block checksum", damaged });
                 }
-                Item::NeedMore(_) if used == 0 && n < window.len() => break Some("end of the file"),
-                Item::NeedMore(wanted) => {
-                    if wanted > window.len() {
-                        window.resize(wanted, 0);
-                    }
-                    break None;
-                }
+                Item::NeedMore(_) if usable < end => return ended(at, false, "end of the file"),
+                Item::NeedMore(wanted) => break wanted as u64,
             }
         };
-        at += used as u64;
-        if let Some(reason) = stop {
-            return Ok(ScanEnd { end: at, full: false, reason });
-        }
     }
+}
+
+/// Looks behind a place where a scan stopped. Returns where the next intact record begins, if one does before `until`, and
+/// the blocks up to there that have to be repaired.
+pub(crate) fn skip_damage(
+    segment: &Segment,
+    from: u64,
+    until: u64,
+) -> io::Result<(Option<u64>, Vec<Range<u64>>)> {
+    // A record is recognized by its magic and its own physical offset.
+    const HEAD: u64 = 36;
+    let is_head = |head: &[u8], at: u64| {
+        [MAGIC_V1, MAGIC_V2].iter().any(|magic| head[4..8] == magic.to_be_bytes())
+            && head[28..36] == at.to_be_bytes()
+    };
+    let (mut damaged, mut window, mut next) = (Vec::new(), Vec::new(), None);
+    let mut start = from;
+    while start < until && next.is_none() {
+        let end = (start + CHUNK).min(until);
+        let read_end = (end + HEAD).min(segment.end());
+        window.clear();
+        let span = segment.read_blocks(start..read_end, true, &mut window)?;
+        let mut at = start.max(from + 1);
+        while at < end && at + HEAD <= read_end && next.is_none() {
+            if let Some(blocks) = span.damaged.iter().find(|blocks| blocks.contains(&at)) {
+                at = blocks.end;
+                continue;
+            }
+            let head = &window[span.skip + (at - start) as usize..];
+            next = (is_head(head, at) && scan_until(segment, at, at + 1, |_| ())?.end > at).then_some(at);
+            at += 1;
+        }
+        damaged.extend(span.damaged.into_iter().filter(|blocks| blocks.start < next.unwrap_or(end)));
+        start = end;
+    }
+    if damaged.is_empty() {
+        // Without checksums nothing tells which of the bytes are wrong.
+        damaged.push(segment.blocks_of(from..next.unwrap_or(until)));
+    }
+    Ok((next, damaged))
 }

@@ -51,6 +51,10 @@ impl Store {
     /// Writes the index file of a segment that is durable up to `covers`, and lets reads use it when it is complete.
     /// The caller holds `upkeep`.
     pub(crate) fn seal(&self, segment: &Segment, keys: &ActiveKeys, covers: u64) -> io::Result<()> {
+        segment.checksums.sync()?;
+        if self.has_hole_in(segment.base..covers) {
+            return Ok(());
+        }
         let mut rows = Vec::new();
         let mut queues = Vec::new();
         for queue in self.queues.sorted() {

@@ -1,10 +1,12 @@
 //! One fixed-size file of the commit log, named by the physical offset of its first byte in twenty digits (P§5.1).
 
 use std::io;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
+use crate::checksums::{self, BLOCK, Checksums, Span};
 use crate::disk::{Create, Disk, File};
 
 /// A segment of the log.
@@ -15,7 +17,10 @@ pub(crate) struct Segment {
     pub size: u64,
     /// The file.
     pub file: Arc<dyn File>,
-    /// Store time of its last record, ms since 1970.
+    /// Of its blocks; positions there are relative to `base`.
+    pub checksums: Arc<Checksums>,
+
+    /// The latest store time of its records, ms since 1970.
     last_store_time: AtomicI64,
     /// Bytes from its start that have been synced.
     synced: AtomicU64,
@@ -27,28 +32,38 @@ impl Segment {
     pub fn create(disk: &dyn Disk, dir: &Path, base: u64, size: u64) -> io::Result<Arc<Segment>> {
         let path = path(dir, base);
         let file = disk.open(&path, Create::Fresh)?;
-        if let Err(e) = file.allocate(size).and_then(|()| file.sync()) {
+        let made = file.allocate(size).and_then(|()| file.sync());
+        made.and_then(|()| Segment::of_file(disk, dir, base, file, Create::Fresh)).inspect_err(|_| {
             // Half a segment is in the way on a full disk; made again, it begins empty all the same.
             let _ = disk.remove(&path);
-            return Err(e);
-        }
-        Ok(Segment::new(base, size, file))
+        })
     }
 
-    /// Opens the file of a segment.
-    pub fn open(disk: &dyn Disk, dir: &Path, base: u64) -> io::Result<Arc<Segment>> {
-        let file = disk.open(&path(dir, base), Create::No)?;
-        let size = file.len()?;
-        Ok(Segment::new(base, size, file))
+    /// Opens the file of a segment; `checksums` says whether theirs is created.
+    pub fn open(disk: &dyn Disk, dir: &Path, base: u64, checksums: Create) -> io::Result<Arc<Segment>> {
+        Segment::of_file(disk, dir, base, disk.open(&path(dir, base), Create::No)?, checksums)
+    }
+
+    /// As [`Segment::open`], for a file that is open already.
+    pub fn of_file(
+        disk: &dyn Disk,
+        dir: &Path,
+        base: u64,
+        file: Arc<dyn File>,
+        checksums: Create,
+    ) -> io::Result<Arc<Segment>> {
+        let checksums = Checksums::open(disk, &checksums::of_segment(dir, base), base, checksums)?;
+        Ok(Segment::new(base, file.len()?, file, Arc::new(checksums)))
     }
 
     /// Returns the same segment with another size.
     pub fn resized(other: &Segment, size: u64) -> Arc<Segment> {
-        Segment::new(other.base, size, other.file.clone())
+        Segment::new(other.base, size, other.file.clone(), other.checksums.clone())
     }
 
-    fn new(base: u64, size: u64, file: Arc<dyn File>) -> Arc<Segment> {
-        Arc::new(Segment { base, size, file, last_store_time: AtomicI64::new(0), synced: AtomicU64::new(0) })
+    fn new(base: u64, size: u64, file: Arc<dyn File>, checksums: Arc<Checksums>) -> Arc<Segment> {
+        let (last_store_time, synced) = Default::default();
+        Arc::new(Segment { base, size, file, checksums, last_store_time, synced })
     }
 
     /// Returns the physical offset behind its last byte.
@@ -56,8 +71,38 @@ impl Segment {
         self.base + self.size
     }
 
+    /// As [`Checksums::read`], in physical offsets.
+    pub fn read_blocks(&self, range: Range<u64>, wait: bool, out: &mut Vec<u8>) -> io::Result<Span> {
+        let base = self.base;
+        let mut span = self.checksums.read(&*self.file, range.start - base..range.end - base, wait, out)?;
+        span.damaged.iter_mut().for_each(|blocks| *blocks = base + blocks.start..base + blocks.end);
+        Ok(Span { end: base + span.end, covered: base + span.covered, ..span })
+    }
+
+    /// Widens a range to whole blocks.
+    pub fn blocks_of(&self, range: Range<u64>) -> Range<u64> {
+        let end = self.base + (range.end - self.base).next_multiple_of(BLOCK);
+        range.start - (range.start - self.base) % BLOCK..end.min(self.end())
+    }
+
+    /// Says whether a read at a physical offset would wait for the device.
+    pub fn is_cold(&self, at: u64) -> bool {
+        self.file.try_read_at(&mut [0], at - self.base).is_err()
+    }
+
+    /// Returns the physical offset up to which its checksums say that it was durable once.
+    pub fn durable_end(&self) -> io::Result<u64> {
+        Ok(self.base + self.checksums.durable_end()?.min(self.size))
+    }
+
     pub fn last_store_time(&self) -> i64 {
         self.last_store_time.load(Ordering::Relaxed)
+    }
+
+    /// Keeps the maximum, so that a record from a clock that was behind does not expire its neighbours. Only the holder of
+    /// the tail calls it.
+    pub fn note_store_time(&self, ms: i64) {
+        self.set_last_store_time(ms.max(self.last_store_time()));
     }
 
     pub fn set_last_store_time(&self, ms: i64) {
@@ -75,7 +120,7 @@ impl Segment {
         if self.synced.load(Ordering::Acquire) >= wanted {
             return Ok(());
         }
-        self.file.sync()?;
+        self.checksums.store_after(|| self.file.sync())?;
         self.synced.fetch_max(wanted, Ordering::Release);
         Ok(())
     }

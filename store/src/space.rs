@@ -6,32 +6,44 @@ use std::sync::atomic::Ordering;
 
 use tracing::{info, warn};
 
+use crate::checksums;
 use crate::disk::{self, Create, Space};
-use crate::retention::{self, RetentionPolicy, SegmentFacts};
+use crate::retention::{self, Keep, RetentionPolicy, SegmentFacts};
 use crate::segment::{self, Segment};
+use crate::set_aside;
 use crate::store::Store;
 
 impl Store {
     /// Removes segments that may go and decides whether writes are refused.
     pub fn look_after_space(&self, now_ms: i64) {
-        self.remove_by(now_ms, || self.retention.lock().clone());
+        // Flushes leave the checksums to the kernel; this bounds how many a power cut takes.
+        let active = self.segment_of(self.flushed_offset().saturating_sub(1));
+        if let Ok(Err(e)) = active.map(|segment| segment.checksums.sync()) {
+            warn!("sync the checksums of the commit log: {e}");
+        }
+        let keep = *self.keep.lock();
+        self.remove_by(now_ms, keep, || self.retention.lock().clone());
     }
 
     /// Does the same as if this were an hour of deletion. Waits for the device.
     pub fn remove_expired(&self, now_ms: i64) {
         let any_hour =
             || RetentionPolicy { delete_hours: (0..24).collect(), ..self.retention.lock().clone() };
-        self.remove_by(now_ms, any_hour);
+        self.remove_by(now_ms, Keep::Nothing, any_hour);
     }
 
-    fn remove_by(&self, now_ms: i64, policy: impl Fn() -> RetentionPolicy) {
+    fn remove_by(&self, now_ms: i64, keep: Keep, policy: impl Fn() -> RetentionPolicy) {
         let _one = self.upkeep.lock();
         self.seal_complete();
+        let is_filling = self.look_at_use().is_some_and(|used| used >= policy().max_used_percent);
+        if let Err(e) = self.expire_set_aside(now_ms - policy().reserved_ms, is_filling) {
+            warn!("remove expired files of set-aside: {e}");
+        }
         for _ in 0..retention::BATCH {
             let Some(used) = self.look_at_use() else { return };
             let (hold, policy) = (self.hold.load(Ordering::Relaxed), policy());
-            let sealed = self.sealed_facts();
-            let removable = retention::decide_removal(&sealed, hold, now_ms, used, &policy);
+            let sealed = self.sealed_facts(now_ms);
+            let removable = retention::decide_removal(&sealed, (hold, keep), now_ms, used, &policy);
             if removable.is_empty() {
                 return;
             }
@@ -60,9 +72,23 @@ impl Store {
         self.hold.store(at, Ordering::Relaxed);
     }
 
+    /// Changes what is kept for the sake of the replica's group.
+    pub fn set_keep(&self, keep: Keep) {
+        *self.keep.lock() = keep;
+    }
+
+    /// Says whether the disk stays below every threshold of retention with so many more bytes. Waits for the device unless
+    /// there are none.
+    pub fn has_room(&self, bytes: u64) -> bool {
+        let less = |space: Space| Space { free: space.free.saturating_sub(bytes), ..space }.used_percent();
+        let used = if bytes == 0 { self.used_percent() } else { self.space().map_or(100, less) };
+        let policy = self.retention.lock();
+        used < policy.max_used_percent.min(policy.force_percent).min(policy.refuse_percent)
+    }
+
     /// Returns up to which physical offset the log is to go soon; see [`retention::decide_expiring`].
     pub fn expiring_end(&self, now_ms: i64) -> u64 {
-        let sealed = self.sealed_facts();
+        let sealed = self.sealed_facts(now_ms);
         retention::decide_expiring(&sealed, now_ms, self.used_percent(), &self.retention.lock())
     }
 
@@ -91,7 +117,8 @@ impl Store {
         let all = self.disk.space(&self.log_dir)?;
         let Some(total) = self.config.space_bytes else { return Ok(all) };
         let mut taken = 0;
-        for dir in [&self.log_dir, &self.index_dir, &self.timers_dir()] {
+        let (checksums, set_aside) = (checksums::dir(&self.log_dir), set_aside::dir(&self.log_dir));
+        for dir in [&self.log_dir, &self.index_dir, &self.timers_dir(), &checksums, &set_aside] {
             for name in disk::list_if_there(&*self.disk, dir)? {
                 // One that was removed meanwhile takes nothing.
                 taken += self.disk.open(&dir.join(name), Create::No).and_then(|file| file.len()).unwrap_or(0);
@@ -101,7 +128,7 @@ impl Store {
         Ok(if own.used_percent() > all.used_percent() { own } else { all })
     }
 
-    fn sealed_facts(&self) -> Vec<SegmentFacts> {
+    fn sealed_facts(&self, now_ms: i64) -> Vec<SegmentFacts> {
         // The segments first: one that is complete by then is among the pending ones unless it is sealed.
         let mut segments: Vec<_> = self.segments.read().iter().cloned().collect();
         segments.pop();
@@ -112,10 +139,13 @@ impl Store {
             end: s.end(),
             last_store_time: s.last_store_time(),
         };
-        sealed.map(facts).collect()
+        let mut sealed: Vec<_> = sealed.map(facts).collect();
+        retention::correct_future_times(&mut sealed, now_ms);
+        sealed
     }
 
     fn remove_segment(&self, base: u64) -> io::Result<()> {
+        self.remove_checksums(|older| older <= base)?;
         // Not there when it was removed by hand.
         disk::remove_if_there(&*self.disk, &segment::path(&self.log_dir, base))?;
         // One at a time: with the next one gone and this one back after power loss, the log would have a hole.

@@ -49,6 +49,9 @@ impl Store {
     /// Removes all files and makes the first segment.
     fn replace_files(&self, begin: u64, old_end: u64) -> io::Result<Arc<Segment>> {
         let files = self.files_in_order_of_removal()?;
+        // First, or the next start would take the segments for lost. Without them the log is only unverified.
+        self.persisted.end_at(0)?;
+        self.remove_checksums(|_| true)?;
         if let Some(first) = files.first() {
             self.disk.remove(first)?;
         }
@@ -93,6 +96,7 @@ impl Store {
         let keys = Arc::new(ActiveKeys::default());
         *self.keys.write() = BTreeMap::from([(begin, Keys::Active(keys.clone()))]);
         self.pending_seals.lock().clear();
+        self.holes.lock().clear();
         self.sealed.notify_all();
         self.cache.write().clear();
         tail.go_on_at(Tail::new(segment.clone(), begin, 0, keys));

@@ -1,9 +1,13 @@
-//! A store: the log, its indexes and its two threads, on one folder that nobody else may use.
+//! A store: the log, its indexes and its threads, on one folder that nobody else may use.
 //!
 //! | path | content |
 //! |---|---|
 //! | `commitlog/<base>` | segments, record bytes as of P§4.1 |
 //! | `index/<base>.idx` | [`crate::index::sealed`] |
+//! | `checksums/` | `checksums.rs` |
+//! | `set-aside/` | [`crate::set_aside`] |
+//! | `confirmed` | `confirmed.rs` |
+//! | `<name>.json.copy` | [`crate::disk::mirror`] |
 //! | `timers/` | the broker's index of timers; derived from the log |
 //! | `dropped.json` | `dropped.rs` |
 //! | `epochs.json`, `doubt.json`, `starts.json` | `epochs.rs`, `doubt.rs`, `starts.rs`; where masters are elected |
@@ -13,6 +17,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
@@ -22,7 +27,10 @@ use parking_lot::{Condvar, Mutex, RwLock};
 use tokio::sync::{Notify, watch};
 use tracing::{error, info, warn};
 
+use crate::checksums;
 use crate::config::StoreConfig;
+use crate::confirmed::Persisted;
+use crate::damage::Damage;
 use crate::disk::Disk;
 use crate::doubt::Doubt;
 use crate::dropped::Dropped;
@@ -36,8 +44,8 @@ use crate::log::page_cache::PageUse;
 use crate::log::prewrite::AwaitedFlushes;
 use crate::log::tail::{AppendError, Tail};
 use crate::noted::Noted;
-use crate::recover::{self, Folders};
-use crate::retention::{self, RetentionPolicy};
+use crate::recover::{self, Folders, Recovered};
+use crate::retention::{self, Keep, RetentionPolicy};
 use crate::segment::Segment;
 use crate::starts::Starts;
 use crate::threads::Threads;
@@ -58,18 +66,7 @@ pub enum OpenError {
         /// Begin of the segment behind.
         next: u64,
     },
-    /// A segment that was durable once is broken, and what is behind it is not.
-    #[error(
-        "commit log is damaged: segment {segment:020} is broken at {at} ({reason}), but the log goes on behind it; restore that file, or move it and all older segments away to give them up"
-    )]
-    Damaged {
-        /// Base of the segment.
-        segment: u64,
-        /// End of what is intact in it.
-        at: u64,
-        /// What stands there.
-        reason: &'static str,
-    },
+
     /// The disk failed.
     #[error(transparent)]
     Io(#[from] io::Error),
@@ -84,6 +81,8 @@ pub struct Opened {
     pub scanned: u64,
     /// End of the log.
     pub end: u64,
+    /// Where the records begin that had no checksums yet when the last process ended, if there are any.
+    pub unverified: Option<u64>,
 }
 
 /// A store, open.
@@ -124,9 +123,15 @@ pub struct Store {
     pub(crate) dropped: Dropped,
     pub(crate) epochs: Noted<Epochs>,
     pub(crate) doubt: Doubt,
+    pub(crate) persisted: Persisted,
+    pub(crate) damage: Damage,
+    pub(crate) holes: Mutex<Vec<Range<u64>>>,
+    pub(crate) scrubbed_bytes: AtomicU64,
+    pub(crate) set_aside_bytes: AtomicU64,
     pub(crate) retention: Mutex<RetentionPolicy>,
     /// From here on no segment goes.
     pub(crate) hold: AtomicU64,
+    pub(crate) keep: Mutex<Keep>,
     pub(crate) full: AtomicBool,
     pub(crate) used_percent: AtomicU8,
     /// When a full disk last took a segment before its time, ms since 1970.
@@ -140,11 +145,13 @@ pub struct Store {
 impl Store {
     /// Opens a folder, recovers what is in it and takes its lock. No thread runs yet; see [`Store::start`].
     pub fn open(config: StoreConfig, disk: Arc<dyn Disk>) -> Result<Arc<Store>, OpenError> {
-        Store::open_watched(config, disk, &|| ())
+        let store = Store::open_watched(config, disk, &|| ())?;
+        store.settle_holes(false)?;
+        Ok(store)
     }
 
     /// Opens a folder as [`Store::open`] does; `progress` is called with every record that is read and every file that
-    /// is opened.
+    /// is opened. The caller may [repair](Store::repair) what is damaged, and then has to call [`Store::settle_holes`].
     pub fn open_watched(
         config: StoreConfig,
         disk: Arc<dyn Disk>,
@@ -160,20 +167,31 @@ impl Store {
         let (log_dir, index_dir) = (config.dir.join("commitlog"), config.dir.join("index"));
         disk.create_dir_all(&log_dir)?;
         disk.create_dir_all(&index_dir)?;
+        if let Err(e) = disk.create_dir_all(&checksums::dir(&log_dir)) {
+            warn!("create the directory of checksums: {e}");
+        }
         let lock = disk.lock(&config.dir.join("lock")).map_err(|e| match e.kind() {
             io::ErrorKind::WouldBlock => OpenError::Locked(config.dir.clone()),
             _ => e.into(),
         })?;
         disk.sync_dir(&config.dir)?;
         let dropped = Dropped::load(&*disk, &config.dir)?;
-        let epochs = Noted::load(&*disk, &config.dir, epochs::FILE)?;
-        let doubt = Doubt::load(&*disk, &config.dir)?;
-        let folders = Folders { disk: &*disk, log: &log_dir, index: &index_dir, progress };
+        let epochs = Noted::<Epochs>::load(&*disk, &config.dir, epochs::FILE)?;
+        let is_replicated = epochs.now().promised > 0;
+        let doubt = Doubt::load(&*disk, &config.dir, is_replicated)?;
+        let folders = Folders { disk: &*disk, log: &log_dir, index: &index_dir, is_replicated, progress };
         recover::notice_truncation(&folders, &config, || doubt.raise(&*disk, &config.dir))?;
         let found = recover::recover(&folders, &config, &dropped)?;
+        let persisted = Persisted::load(&*disk, &config.dir);
+        if found.end < persisted.get() {
+            warn!(end = found.end, confirmed = persisted.get(), "the log ends before what was confirmed");
+            doubt.raise(&*disk, &config.dir)?;
+            persisted.end_at(found.end)?;
+        }
         dropped.end_at(&*disk, found.end)?;
         epochs::end_at(&epochs, &*disk, &config.dir, found.end)?;
-        let opened = Opened { segments: found.segments.len(), scanned: found.scanned, end: found.end };
+        let Recovered { scanned, end, unverified, .. } = found;
+        let opened = Opened { segments: found.segments.len(), scanned, end, unverified };
         info!(segments = opened.segments, scanned = opened.scanned, end = opened.end, "store opened");
         let active =
             found.segments.last().cloned().ok_or_else(|| io::Error::from(io::ErrorKind::NotFound))?;
@@ -204,6 +222,12 @@ impl Store {
             dropped,
             epochs,
             doubt,
+            persisted,
+            damage: Damage::default(),
+            holes: Mutex::new(found.holes),
+            scrubbed_bytes: AtomicU64::new(0),
+            set_aside_bytes: AtomicU64::new(0),
+            keep: Mutex::default(),
             retention: Mutex::new(config.retention.clone()),
             hold: AtomicU64::new(u64::MAX),
             full: AtomicBool::new(false),
@@ -218,6 +242,7 @@ impl Store {
             log_dir,
             index_dir,
         });
+        found.damaged.iter().for_each(|blocks| store.note_damage(blocks));
         store.apply_starts();
         store.flush_now();
         progress();
@@ -242,6 +267,7 @@ impl Store {
         };
         self.threads.stop();
         self.flush_now();
+        self.persist_confirmed();
         self.seal_pending();
         if self.is_stopped() || self.flushed_offset() < end {
             return;
@@ -258,6 +284,11 @@ impl Store {
     /// Changes how often what was written is flushed when nobody asks.
     pub fn set_flush_interval(&self, interval: Duration) {
         self.threads.set_flush_interval(interval);
+    }
+
+    /// Changes how many bytes per second the scrub reads; 0 stops it.
+    pub fn set_scrub_rate(&self, bytes_per_second: u64) {
+        self.threads.set_scrub_rate(bytes_per_second);
     }
 
     /// Changes when segments may go and when writes stop. The store's threads look at it at once.
@@ -332,11 +363,28 @@ impl Store {
         &self.appended
     }
 
+    /// Resolves when the log ends at a physical offset or behind it.
+    pub async fn reaches(&self, end: u64) {
+        loop {
+            let appended = self.appended().notified();
+            if self.written() >= end {
+                return;
+            }
+            appended.await;
+        }
+    }
+
     /// Wakes who waits for appends. Costs a load until somebody has asked for it.
     pub(crate) fn tell_appended(&self) {
         if self.watched.load(Ordering::Relaxed) {
             self.appended.notify_waiters();
         }
+    }
+
+    /// Returns the time of [`StoreConfig::clock`], which store times are compared with.
+    #[inline]
+    pub fn now_ms(&self) -> i64 {
+        (self.config.clock)()
     }
 
     /// Returns the store time of the last record, ms since 1970; 0 without one.

@@ -1,18 +1,23 @@
-//! The store's two threads: one flushes, one looks after files (seals, makes the next segment ready, removes old
-//! ones). Nothing on the way of a message waits for either, and neither keeps a store alive while it waits.
+//! The store's threads: one flushes, one looks after files (seals, makes the next segment ready, removes old ones), one
+//! scrubs. Nothing on the way of a message waits for any, and none keeps a store alive while it waits.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
 
 use crate::log::page_cache::Recycler;
+use crate::scrub::Scrub;
 use crate::store::Store;
 
 /// How often disk use and the age of segments are looked at.
 const LOOK: Duration = Duration::from_secs(10);
+/// How often the confirmed offset is written, and damaged index files are looked for.
+const TICK: Duration = Duration::from_millis(500);
+/// Between two passes of the scrub lies this many times the duration of one, and at least [`LOOK`].
+const SCRUB_PAUSE: u32 = 4;
 
 /// What the threads are asked to do.
 pub(crate) struct Threads {
@@ -20,6 +25,8 @@ pub(crate) struct Threads {
     flush_wake: Condvar,
     files: Mutex<FileWork>,
     files_wake: Condvar,
+    scrub: Mutex<ScrubWork>,
+    scrub_wake: Condvar,
     /// The spare was asked for; not again before the next roll or look.
     spare_asked: AtomicBool,
     handles: Mutex<Vec<JoinHandle<()>>>,
@@ -41,6 +48,12 @@ struct FileWork {
     stop: bool,
 }
 
+#[derive(Clone, Copy, Default)]
+struct ScrubWork {
+    bytes_per_second: u64,
+    stop: bool,
+}
+
 impl Threads {
     pub fn new(flush_interval: Duration) -> Threads {
         let flush = FlushWork { interval: flush_interval, requested: 0, writeback: false, stop: false };
@@ -49,6 +62,8 @@ impl Threads {
             flush_wake: Condvar::new(),
             files: Mutex::default(),
             files_wake: Condvar::new(),
+            scrub: Mutex::default(),
+            scrub_wake: Condvar::new(),
             spare_asked: AtomicBool::new(false),
             handles: Mutex::default(),
         }
@@ -57,6 +72,11 @@ impl Threads {
     pub fn set_flush_interval(&self, interval: Duration) {
         self.flush.lock().interval = interval;
         self.flush_wake.notify_one();
+    }
+
+    pub fn set_scrub_rate(&self, bytes_per_second: u64) {
+        self.scrub.lock().bytes_per_second = bytes_per_second;
+        self.scrub_wake.notify_one();
     }
 
     pub fn request_flush(&self, end: u64) {
@@ -97,9 +117,11 @@ impl Threads {
 
     pub fn start(store: &Arc<Store>) -> std::io::Result<()> {
         let mut handles = store.threads.handles.lock();
-        for (name, run) in
-            [("store-flush", run_flush as fn(&Threads, &Weak<Store>)), ("store-files", run_files)]
-        {
+        for (name, run) in [
+            ("store-flush", run_flush as fn(&Threads, &Weak<Store>)),
+            ("store-files", run_files),
+            ("store-scrub", run_scrub),
+        ] {
             let (threads, store) = (store.threads.clone(), Arc::downgrade(store));
             handles.push(std::thread::Builder::new().name(name.into()).spawn(move || run(&threads, &store))?);
         }
@@ -110,6 +132,8 @@ impl Threads {
     pub fn leave(&self) {
         self.flush.lock().stop = true;
         self.files.lock().stop = true;
+        self.scrub.lock().stop = true;
+        self.scrub_wake.notify_all();
         self.flush_wake.notify_all();
         self.files_wake.notify_all();
     }
@@ -148,6 +172,54 @@ impl Threads {
         let taken = *work;
         (work.seal, work.spare, work.look) = (false, false, false);
         taken
+    }
+
+    /// Waits until a time, or until the scrub's settings change.
+    fn scrub_work(&self, until: Instant) -> ScrubWork {
+        let mut work = self.scrub.lock();
+        if !work.stop {
+            self.scrub_wake.wait_until(&mut work, until);
+        }
+        *work
+    }
+}
+
+fn run_scrub(threads: &Threads, store: &Weak<Store>) {
+    let (mut step_at, mut tick_at) = (Instant::now(), Instant::now());
+    let mut pass: Option<(Scrub, Instant)> = None;
+    loop {
+        let work = threads.scrub_work(step_at.min(tick_at));
+        let Some(store) = store.upgrade().filter(|store| !work.stop && !store.is_stopped()) else { return };
+        let now = Instant::now();
+        if now >= tick_at {
+            tick_at = now + TICK;
+            store.persist_confirmed();
+            if store.has_damaged_index()
+                && !store.is_damaged()
+                && let Err(e) = store.restore_files()
+            {
+                tracing::warn!("rebuild a damaged index file: {e}");
+                tick_at = now + LOOK;
+            }
+        }
+        if work.bytes_per_second == 0 {
+            step_at = tick_at;
+        } else if now >= step_at {
+            let (scrub, began) = pass.get_or_insert_with(|| (Scrub::default(), now));
+            step_at = now
+                + match store.scrub(scrub) {
+                    Ok(Some(bytes)) => Duration::from_secs_f64(bytes as f64 / work.bytes_per_second as f64),
+                    Ok(None) => {
+                        let pause = LOOK.max((now - *began) * SCRUB_PAUSE);
+                        pass = None;
+                        pause
+                    }
+                    Err(e) => {
+                        tracing::warn!("scrub the store: {e}");
+                        TICK
+                    }
+                };
+        }
     }
 }
 
@@ -191,13 +263,8 @@ fn run_files(threads: &Threads, store: &Weak<Store>) {
         store.seal_pending();
         if work.look || Instant::now() >= look_at {
             look_at = Instant::now() + LOOK;
-            store.look_after_space(now_ms());
+            store.look_after_space(store.now_ms());
             threads.spare_asked.store(false, Ordering::Relaxed);
         }
     }
-}
-
-/// The wall clock, ms since 1970.
-fn now_ms() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |d| d.as_millis() as i64)
 }

@@ -247,6 +247,9 @@ async fn with_flushed_acks_nothing_is_confirmed_that_is_not_durable() {
     let config = LeaderConfig { required_acks: 2, ..LeaderConfig::default() };
     let leading = Leading::start(Site::new(SEGMENT), config).await;
     let site = Site::new(SEGMENT);
+    // The records are old, and would expire at 04:00 UTC.
+    site.store
+        .set_retention(store::retention::RetentionPolicy { reserved_ms: i64::MAX, ..Default::default() });
     site.store.start().unwrap();
     let _followed = follow_at(&site, leading.addr, true).await;
     let mut replicated = leading.leader.replicated();

@@ -29,6 +29,8 @@ struct MemoryFile(Mutex<Content>);
 struct Content {
     now: Vec<u8>,
     durable: Vec<u8>,
+    /// The position of a byte that cannot be read until it is written.
+    unreadable: Option<usize>,
 }
 
 impl MemoryDisk {
@@ -45,6 +47,11 @@ impl MemoryDisk {
     /// Changes the capacity.
     pub fn set_capacity(&self, capacity: u64) {
         self.0.lock().capacity = capacity;
+    }
+
+    /// Makes reads of a byte of a file fail until it is written again, as a bad sector does.
+    pub fn break_sector(&self, path: &Path, at: u64) {
+        self.0.lock().names.get(path).inspect(|file| file.0.lock().unreadable = Some(at as usize));
     }
 
     /// Loses power: of unsynced changes of names and pages any are kept or lost, as `seed` decides. Handles opened
@@ -195,7 +202,9 @@ impl File for Handle {
     fn write_at(&self, bytes: &[u8], at: u64) -> io::Result<()> {
         let at = at as usize;
         self.extend(at + bytes.len())?;
-        self.file.0.lock().now[at..at + bytes.len()].copy_from_slice(bytes);
+        let mut content = self.file.0.lock();
+        content.now[at..at + bytes.len()].copy_from_slice(bytes);
+        content.unreadable.take_if(|byte| (at..at + bytes.len()).contains(byte));
         Ok(())
     }
 
@@ -203,6 +212,9 @@ impl File for Handle {
         let content = self.file.0.lock();
         let from = content.now.get(at as usize..).unwrap_or_default();
         let n = from.len().min(buffer.len());
+        if content.unreadable.is_some_and(|byte| (at as usize..at as usize + n).contains(&byte)) {
+            return Err(rustix::io::Errno::IO.into());
+        }
         buffer[..n].copy_from_slice(&from[..n]);
         Ok(n)
     }

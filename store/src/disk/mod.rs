@@ -6,8 +6,11 @@ use std::path::Path;
 use std::sync::Arc;
 
 pub mod faulty;
+pub mod marker;
 pub mod memory;
+pub mod mirror;
 pub mod real;
+pub mod watch;
 
 /// A file system.
 pub trait Disk: Send + Sync {
@@ -91,8 +94,8 @@ pub fn replace(disk: &dyn Disk, path: &Path, content: &[u8]) -> io::Result<()> {
     disk.sync_dir(path.parent().unwrap_or(Path::new(".")))
 }
 
-/// As [`replace`], but the new content is certain to be found only once the folder is synced.
-pub(crate) fn put_in_place(disk: &dyn Disk, path: &Path, content: &[u8]) -> io::Result<()> {
+/// As [`replace`], but the new content is certain to be found only once the folder is synced. Returns the new file.
+pub fn put_in_place(disk: &dyn Disk, path: &Path, content: &[u8]) -> io::Result<Arc<dyn File>> {
     let temp = path.with_extension("tmp");
     // After a rename that power loss tore, as it can without a journal, this is a second name of the file itself.
     if disk.open(&temp, Create::No).is_ok() {
@@ -101,7 +104,7 @@ pub(crate) fn put_in_place(disk: &dyn Disk, path: &Path, content: &[u8]) -> io::
     let file = disk.open(&temp, Create::Fresh)?;
     file.write_at(content, 0)?;
     file.sync()?;
-    disk.rename(&temp, path)
+    disk.rename(&temp, path).map(|()| file)
 }
 
 /// Removes a file that may not be there.
@@ -118,6 +121,11 @@ pub fn list_if_there(disk: &dyn Disk, dir: &Path) -> io::Result<Vec<String>> {
         Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
         other => other,
     }
+}
+
+/// Says whether a read has failed because the device cannot read the range. Writing it again lets the device replace it.
+pub(crate) fn is_bad_sector(error: &io::Error) -> bool {
+    error.raw_os_error() == Some(rustix::io::Errno::IO.raw_os_error())
 }
 
 /// Reads a whole file; `None` when it is not there.

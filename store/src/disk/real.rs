@@ -12,10 +12,14 @@ use std::sync::Arc;
 use rustix::fs::{Advice, FallocateFlags, FlockOperation, fadvise, fallocate, fdatasync, flock, statvfs};
 use rustix::io::{Errno, ReadWriteFlags, preadv2, pwritev, retry_on_intr};
 
+use super::watch::Activity;
 use super::{Create, Disk, File, Space};
 
 /// The file system of this machine.
 pub struct RealDisk;
+
+/// What this process does with it.
+pub static ACTIVITY: Activity = Activity::new();
 
 impl Disk for RealDisk {
     fn create_dir_all(&self, dir: &Path) -> io::Result<()> {
@@ -54,11 +58,11 @@ impl Disk for RealDisk {
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        fs::rename(from, to)
+        ACTIVITY.write(|| fs::rename(from, to))
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        fs::File::open(dir)?.sync_all()
+        ACTIVITY.write(|| fs::File::open(dir)?.sync_all())
     }
 
     fn space(&self, dir: &Path) -> io::Result<Space> {
@@ -111,18 +115,19 @@ struct RealFile(fs::File);
 
 impl File for RealFile {
     fn write_at(&self, bytes: &[u8], at: u64) -> io::Result<()> {
-        self.0.write_all_at(bytes, at)
+        ACTIVITY.write(|| self.0.write_all_at(bytes, at))
     }
 
     fn write_padded_at(&self, bytes: &[u8], padding: &[u8], at: u64) -> io::Result<()> {
         let mut slices = [bytes, padding].map(io::IoSlice::new);
-        write_all_slices(&mut slices, at, |slices, at| Ok(retry_on_intr(|| pwritev(&self.0, slices, at))?))
+        let write = |slices: &[io::IoSlice<'_>], at| Ok(retry_on_intr(|| pwritev(&self.0, slices, at))?);
+        ACTIVITY.write(|| write_all_slices(&mut slices, at, write))
     }
 
     fn read_at(&self, buffer: &mut [u8], at: u64) -> io::Result<usize> {
         let mut done = 0;
         while done < buffer.len() {
-            match self.0.read_at(&mut buffer[done..], at + done as u64) {
+            match ACTIVITY.run(|| self.0.read_at(&mut buffer[done..], at + done as u64)) {
                 Ok(0) => break,
                 Ok(n) => done += n,
                 Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
@@ -147,11 +152,11 @@ impl File for RealFile {
     }
 
     fn sync(&self) -> io::Result<()> {
-        Ok(fdatasync(&self.0)?)
+        ACTIVITY.write(|| Ok(fdatasync(&self.0)?))
     }
 
     fn allocate(&self, len: u64) -> io::Result<()> {
-        match retry_on_intr(|| fallocate(&self.0, FallocateFlags::empty(), 0, len)) {
+        match ACTIVITY.run(|| retry_on_intr(|| fallocate(&self.0, FallocateFlags::empty(), 0, len))) {
             Err(Errno::OPNOTSUPP | Errno::NOSYS) => self.0.set_len(len.max(self.0.metadata()?.len())),
             other => Ok(other?),
         }

@@ -3,6 +3,7 @@
 
 use std::fmt;
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
@@ -152,11 +153,34 @@ impl Queue {
         Ok(())
     }
 
-    /// Returns the parts that may hold a store time, as (first offset, count), in order.
-    pub(crate) fn time_range(&self, ms: i64) -> Option<(u64, u64)> {
+    /// Returns the offsets of the records that overlap a range of the log. May wait for the device.
+    pub(crate) fn offsets_in(&self, range: &Range<u64>) -> Range<u64> {
+        let (first, behind) = {
+            let inner = self.inner.read();
+            (inner.end_at(range.start), inner.end_at(range.end))
+        };
+        let mut next = Vec::new();
+        let is_read = self.entries(behind, 1, true, &mut next).is_ok();
+        first
+            ..next
+                .first()
+                .filter(|e| is_read && e.physical < range.end)
+                .map_or(behind, |e| e.queue_offset + 1)
+    }
+
+    /// Returns the offsets that are missing between its first and its last record.
+    pub(crate) fn gaps(&self) -> Vec<Range<u64>> {
         let inner = self.inner.read();
-        let at = inner.parts.partition_point(|p| p.max_time < ms);
-        inner.parts.get(at).map(|p| (p.first, p.first + p.count as u64))
+        let pairs = inner.parts.iter().zip(inner.parts.iter().skip(1));
+        pairs.map(|(a, b)| a.first + u64::from(a.count)..b.first).filter(|gap| !gap.is_empty()).collect()
+    }
+
+    /// Returns the offsets, from `from` on, of the first part that has a store time of `ms` or later. No binary search: after
+    /// a wrong clock the parts are not in order of time.
+    pub(crate) fn time_range(&self, from: u64, ms: i64) -> Option<(u64, u64)> {
+        let inner = self.inner.read();
+        let part = inner.parts.iter().find(|p| p.max_time >= ms && p.first + p.count as u64 > from)?;
+        Some((part.first.max(from), part.first + part.count as u64))
     }
 
     // ---- what the tail does, under its lock ----

@@ -16,9 +16,11 @@
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::keys::KeyEntry;
 use super::queue::{Entry, Row};
+use crate::checksums::{self, CHUNK as SCRUBBED, Checksums};
 use crate::disk::{Create, Disk, File};
 
 /// Bytes of an entry.
@@ -35,6 +37,10 @@ const MAX_DIRECTORY: u64 = 4 << 30;
 /// An index file, open.
 pub struct IndexFile {
     file: Arc<dyn File>,
+    checksums: Checksums,
+    /// The CRC-32 of its header, which ties the checksums to this very file.
+    seed: u64,
+    is_damaged: AtomicBool,
     /// Base of the segment.
     pub base: u64,
     /// Physical offset up to which the log is indexed.
@@ -106,8 +112,8 @@ pub fn write(
     let temp = final_path.with_extension("tmp");
     let file = disk.open(&temp, Create::Fresh)?;
     // All of it is still in memory, so a failed sync here costs a retry, not the process.
-    let written =
-        write_all(file, content, entries).and_then(|file| disk.rename(&temp, &final_path).map(|()| file));
+    let written = write_all(disk, dir, file, content, entries)
+        .and_then(|file| disk.rename(&temp, &final_path).map(|()| file));
     written.inspect_err(|_| {
         // On a full disk half a file is in the way; if it cannot go now, the next start removes it.
         let _ = disk.remove(&temp);
@@ -118,6 +124,8 @@ pub fn write(
 const CHUNK: usize = 8192;
 
 fn write_all(
+    disk: &dyn Disk,
+    dir: &Path,
     file: Arc<dyn File>,
     content: &mut Content,
     mut entries: impl FnMut(usize, u64, usize, &mut Vec<Entry>) -> io::Result<()>,
@@ -139,8 +147,14 @@ fn write_all(
             &mut directory,
         );
     }
-    let mut sink = Sink { file: &*file, at: 0, buffer: Vec::with_capacity(SINK) };
-    sink.put(&header(content, directory_len as u64, entries_at, &directory))?;
+    let header = header(content, directory_len as u64, entries_at, &directory);
+    let seed = seed_of(&header);
+    let checksums_path = checksums::of_index(dir, content.base);
+    // Readers of the previous index file keep its checksums. Otherwise only 16 bits would tell the new ones from theirs.
+    let _ = disk.remove(&checksums_path);
+    let checksums = Checksums::open(disk, &checksums_path, seed, Create::Fresh)?;
+    let mut sink = Sink { file: &*file, checksums: &checksums, at: 0, buffer: Vec::with_capacity(SINK) };
+    sink.put(&header)?;
     sink.put(&directory)?;
     let mut part = Vec::new();
     for (i, r) in content.rows.iter().enumerate() {
@@ -169,9 +183,12 @@ fn write_all(
         sink.put(&(u64::from(k.hash) << 32 | u64::from(k.relative)).to_be_bytes())?;
     }
     sink.flush()?;
-    file.sync()?;
+    checksums.store_after(|| file.sync())?;
     Ok(Arc::new(IndexFile {
         file,
+        checksums,
+        seed,
+        is_damaged: AtomicBool::new(false),
         base: content.base,
         covers: content.covers,
         last_store_time: content.last_store_time,
@@ -198,6 +215,10 @@ fn header(c: &Content, directory_len: u64, entries_at: u64, directory: &[u8]) ->
     h
 }
 
+fn seed_of(header: &[u8]) -> u64 {
+    Fields(&header[HEADER - 4..]).u32().unwrap_or_default().into()
+}
+
 fn encode_row(r: &DirectoryRow, out: &mut Vec<u8>) {
     out.extend_from_slice(&(r.topic.len() as u16).to_be_bytes());
     out.extend_from_slice(r.topic.as_bytes());
@@ -213,6 +234,7 @@ const SINK: usize = 1 << 20;
 
 struct Sink<'f> {
     file: &'f dyn File,
+    checksums: &'f Checksums,
     at: u64,
     buffer: Vec<u8>,
 }
@@ -225,6 +247,7 @@ impl Sink<'_> {
 
     fn flush(&mut self) -> io::Result<()> {
         self.file.write_at(&self.buffer, self.at)?;
+        self.checksums.append(&self.buffer);
         self.at += self.buffer.len() as u64;
         self.buffer.clear();
         Ok(())
@@ -278,17 +301,64 @@ impl IndexFile {
             return Err(IndexError::Damaged("length"));
         }
         let left_out = rows.extract_if(.., |r| r.queue == LEFT_OUT).map(|r| r.topic).collect();
-        Ok(Some((Arc::new(IndexFile { file, base, covers, last_store_time, left_out, keys_at, keys }), rows)))
+        let (seed, is_damaged) = (seed_of(&head), AtomicBool::new(false));
+        let checksums = Checksums::open(disk, &checksums::of_index(dir, base), seed, Create::No)?;
+        let file = IndexFile {
+            file,
+            checksums,
+            seed,
+            is_damaged,
+            base,
+            covers,
+            last_store_time,
+            left_out,
+            keys_at,
+            keys,
+        };
+        Ok(Some((Arc::new(file), rows)))
+    }
+
+    /// Says whether a read has failed its checksum. The file has to be rebuilt from the log then.
+    pub(crate) fn is_damaged(&self) -> bool {
+        self.is_damaged.load(Ordering::Relaxed)
+    }
+
+    /// Verifies the next part from a position on, and returns its length; 0 at the end. Computes missing checksums, which
+    /// count from the next start on.
+    pub(crate) fn scrub(&self, disk: &dyn Disk, dir: &Path, at: u64) -> u64 {
+        let end = (at + SCRUBBED).min(self.keys_at + u64::from(self.keys) * KEY as u64);
+        if at >= end || self.read(at, (end - at) as usize, true).is_err() {
+            return 0;
+        }
+        let checksums =
+            Checksums::open(disk, &checksums::of_index(dir, self.base), self.seed, Create::IfMissing);
+        match checksums.and_then(|sums| {
+            sums.adopt(&*self.file, at..end).and(sums.read(&*self.file, at..end, true, &mut Vec::new()))
+        }) {
+            Ok(span) => _ = self.is_damaged.fetch_or(!span.damaged.is_empty(), Ordering::Relaxed),
+            Err(e) => tracing::warn!(base = self.base, "write the checksums of an index file: {e}"),
+        }
+        end - at
+    }
+
+    /// Returns verified bytes.
+    fn read(&self, at: u64, len: usize, wait: bool) -> io::Result<Vec<u8>> {
+        let (range, mut bytes) = (at..at + len as u64, Vec::new());
+        let span = self.checksums.read(&*self.file, range.clone(), wait, &mut bytes)?;
+        if !span.damaged.is_empty() || span.end < range.end {
+            self.is_damaged.store(true, Ordering::Relaxed);
+            let why =
+                format!("the index file of segment {:020} is damaged and is being rebuilt; retry", self.base);
+            return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+        }
+        bytes.truncate(span.skip + len);
+        bytes.drain(..span.skip);
+        Ok(bytes)
     }
 
     /// Appends `n` entries that stand at a position; `first` is the queue offset of the first.
     pub fn entries(&self, at: u64, first: u64, n: usize, wait: bool, out: &mut Vec<Entry>) -> io::Result<()> {
-        let mut bytes = vec![0; n * ENTRY];
-        let read =
-            if wait { self.file.read_at(&mut bytes, at)? } else { self.file.try_read_at(&mut bytes, at)? };
-        if read < bytes.len() {
-            return Err(io::ErrorKind::UnexpectedEof.into());
-        }
+        let bytes = self.read(at, n * ENTRY, wait)?;
         out.extend(bytes.chunks_exact(ENTRY).zip(first..).filter_map(|(entry, queue_offset)| {
             let mut f = Fields(entry);
             Some(Entry { queue_offset, physical: f.u64()?, size: f.u32()?, tags_code: f.u64()? as i64 })
@@ -325,10 +395,9 @@ impl IndexFile {
     }
 
     fn read_keys(&self, from: usize, n: usize) -> io::Result<Vec<KeyEntry>> {
-        let mut bytes = vec![0; n * KEY];
-        let read = self.file.read_at(&mut bytes, self.keys_at + (from * KEY) as u64)?;
-        let whole = bytes[..read].chunks_exact(KEY);
-        Ok(whole
+        let bytes = self.read(self.keys_at + (from * KEY) as u64, n * KEY, true)?;
+        Ok(bytes
+            .chunks_exact(KEY)
             .filter_map(|k| Fields(k).u64())
             .map(|w| KeyEntry { hash: (w >> 32) as u32, relative: w as u32 })
             .collect())

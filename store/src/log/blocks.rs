@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 
 use parking_lot::Mutex;
 
-use super::read::{ReadError, fill};
+use super::read::ReadError;
 use crate::index::queue::Entry;
 use crate::store::Store;
 
@@ -67,7 +67,7 @@ impl Store {
         out: &mut Vec<u8>,
     ) -> Result<(), ReadError> {
         let begin = out.len();
-        self.again_if_cut(|| {
+        self.read_repaired(wait, || {
             out.truncate(begin);
             let mut left = entry.physical..entry.physical.saturating_add(entry.size.into());
             while !left.is_empty() {
@@ -99,8 +99,15 @@ impl Store {
         if end <= range.start {
             return Err(ReadError::Outside { at: range.start, begin: self.begin(), end });
         }
-        data.resize((end - at) as usize, 0);
-        fill(&segment, at, wait, &mut data)?;
+        data.clear();
+        match self.read_segment(&segment, at, (end - at) as usize, wait, &mut data) {
+            // Damage elsewhere in the block does not concern this record.
+            Err(ReadError::Damaged { .. }) => {
+                let len = range.end.min(end) - range.start;
+                return self.read_segment(&segment, range.start, len as usize, wait, out).map(|()| len);
+            }
+            read => read?,
+        }
         let block = Block { at, cuts, data };
         let copied = block.copy(range, out);
         *slot.lock() = block;

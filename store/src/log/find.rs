@@ -7,7 +7,7 @@ use protocol::message::{self, Record};
 
 use super::read::ReadError;
 use crate::index::keys::{self, Keys};
-use crate::scan::scan;
+use crate::scan::{ScanEnd, scan};
 use crate::store::Store;
 
 impl Store {
@@ -67,7 +67,7 @@ impl Store {
 
 impl Store {
     /// Visits every record from a physical offset, where one begins, to the log's end at the time of the call, or a
-    /// little further. Records of deleted topics are among them. Reads the files from front to back; waits for the device.
+    /// little further. Records of deleted topics are among them, those in holes are not. Reads the files from front to back; waits for the device.
     ///
     /// # Errors
     /// Those of the disk, and [`io::ErrorKind::InvalidData`] when what stands there is no record.
@@ -75,7 +75,27 @@ impl Store {
         let end = self.written();
         let segments: Vec<_> = self.segments.read().iter().filter(|s| s.end() > from).cloned().collect();
         for segment in segments.iter().take_while(|s| s.base < end) {
-            let reached = scan(segment, from.max(segment.base), &mut *each)?;
+            let mut next = from.max(segment.base);
+            let reached = self.read_repaired(true, || {
+                let reached = loop {
+                    let reached = scan(segment, next, &mut *each)
+                        .map_err(|source| ReadError::Io { at: next, source })?;
+                    next = self.end_of_hole(reached.end).unwrap_or(reached.end);
+                    if next == segment.end() {
+                        break ScanEnd { full: true, damaged: None, ..reached };
+                    } else if next == reached.end {
+                        break reached;
+                    }
+                };
+                match &reached.damaged {
+                    Some(range) => Err(ReadError::Damaged { range: range.clone() }),
+                    None => Ok(reached),
+                }
+            });
+            let reached = reached.map_err(|e| match e {
+                ReadError::Io { source, .. } => source,
+                e => io::Error::new(io::ErrorKind::InvalidData, e),
+            })?;
             // The log may have been cut meanwhile.
             if !reached.full && reached.end < end.min(self.written()) {
                 let why = format!("read the log at {}: {}", reached.end, reached.reason);

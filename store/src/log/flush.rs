@@ -49,7 +49,7 @@ impl Store {
     }
 
     /// Returns the segments that hold a part of a range.
-    pub(super) fn segments_of(&self, range: &Range<u64>) -> Vec<Arc<Segment>> {
+    pub(crate) fn segments_of(&self, range: &Range<u64>) -> Vec<Arc<Segment>> {
         self.segments.read().iter().filter(|s| s.base < range.end && s.end() > range.start).cloned().collect()
     }
 

@@ -13,6 +13,7 @@ use crate::index::queue::Queue;
 use crate::index::record::{Indexed, index_record};
 use crate::item::{Item, item};
 use crate::store::Store;
+use crate::time::next_store_time;
 
 /// Why bytes of a master's log were not appended. Of what is refused as a whole nothing was written; after
 /// [`AppendLogError::Append`] a part may be, and [`Store::written`] tells how much.
@@ -132,8 +133,8 @@ impl Store {
                 Indexed::None => {}
                 Indexed::Repeated(r) => repeated = (repeated.0 + 1, Some(r)),
             }
-            segment.set_last_store_time(record.store_timestamp);
-            tail.last_time = tail.last_time.max(record.store_timestamp);
+            segment.note_store_time(record.store_timestamp);
+            tail.last_time = next_store_time(tail.last_time, record.store_timestamp);
         }
         if let (n, Some(last)) = repeated {
             // Once for all of them: a master that lost count of a queue would fill the log with this.

@@ -65,6 +65,7 @@ impl Store {
             tail.repair_to = tail.repair_to.max(tail.write + records.len() as u64);
             return Err(write_error(tail.write, e));
         }
+        tail.segment.checksums.append(records);
         self.prewrite_stride(tail, at, end);
         Ok(())
     }

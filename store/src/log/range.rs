@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::read::{ReadError, read_segment};
+use super::read::ReadError;
 use crate::segment::Segment;
 use crate::store::Store;
 
@@ -24,7 +24,7 @@ impl Store {
     /// [`ReadError::WouldBlock`] when it is not in memory and `wait` is false; [`ReadError::Io`] when the disk fails.
     pub fn read_log(&self, at: u64, max: usize, wait: bool, out: &mut Vec<u8>) -> Result<LogRead, ReadError> {
         let begin = out.len();
-        self.again_if_cut(|| {
+        self.read_repaired(wait, || {
             out.truncate(begin);
             self.read_range(at, max, wait, out)
         })
@@ -40,9 +40,15 @@ impl Store {
             return Ok(LogRead { bytes, from_memory: true });
         }
         self.page_use.on_read();
-        let begin = out.len();
-        let read = read_segment(&segment, at, wanted, wait, out);
-        read.inspect_err(|_| out.truncate(begin)).map(|()| LogRead { bytes: wanted, from_memory: false })
+        let bytes = match self.read_segment(&segment, at, wanted, wait, out) {
+            // What stands before the damage can be replicated meanwhile.
+            Err(ReadError::Damaged { range }) if range.start > at => {
+                let intact = (range.start - at) as usize;
+                self.read_segment(&segment, at, intact, wait, out).map(|()| intact)?
+            }
+            read => read.map(|()| wanted)?,
+        };
+        Ok(LogRead { bytes, from_memory: false })
     }
 
     /// Returns the segment that holds an offset and how far it is written; `None` at the log's end.

@@ -2,14 +2,17 @@
 //! told when they would have to.
 
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use protocol::message;
 
 use crate::index::queue::{Entry, Queue};
+use crate::item::{Item, item};
 use crate::segment::Segment;
 use crate::store::Store;
+use crate::time::is_future;
 
 /// Why a record cannot be given.
 #[derive(Debug, thiserror::Error)]
@@ -27,6 +30,15 @@ pub enum ReadError {
     /// It is not in memory, and the caller does not want to wait.
     #[error("not in memory")]
     WouldBlock,
+    /// The blocks that hold it are damaged or cannot be read, and no replica has supplied them yet.
+    #[error(
+"the commit log is damaged from {} to {}, and no other replica has supplied a copy; gantry status names the messages",
+range.start, range.end
+)]
+    Damaged {
+        /// Physical offsets.
+        range: Range<u64>,
+    },
     /// The disk failed, or index and log disagree.
     #[error("read at {at}: {source}")]
     Io {
@@ -57,11 +69,49 @@ impl Store {
         let bytes: u64 = entries.iter().map(|e| u64::from(e.size)).sum();
         // Bounded, because sizes are not checked yet.
         out.reserve(bytes.min(MERGE_MAX) as usize);
-        let result = self.read_each(entries, wait, out);
+        let result =
+            self.read_each(entries, wait, out).and_then(|()| self.check_bodies(entries, &out[begin..]));
         if result.is_err() {
             out.truncate(begin);
         }
         result
+    }
+
+    /// As [`Store::read_entries`], but stops before the first damaged record, and returns how many it has read. Blocks on
+    /// disk I/O.
+    ///
+    /// # Errors
+    /// See [`ReadError`]; `Damaged` only when the first record is damaged.
+    pub fn read_until_damage(&self, entries: &[Entry], out: &mut Vec<u8>) -> Result<usize, ReadError> {
+        let range = match self.read_entries(entries, true, out) {
+            Err(ReadError::Damaged { range }) => range,
+            other => return other.map(|()| entries.len()),
+        };
+        // Reading the range again would wait for its repair again.
+        let is_outside = |e: &Entry| e.physical >= range.end || e.physical + u64::from(e.size) <= range.start;
+        match entries
+            .iter()
+            .take_while(|e| is_outside(e) && self.read_entries(&[**e], true, out).is_ok())
+            .count()
+        {
+            0 => Err(ReadError::Damaged { range }),
+            count => Ok(count),
+        }
+    }
+
+    /// Where blocks have no checksums yet, as in a store of an older release, RocketMQ's checksum of the body is all there is.
+    fn check_bodies(&self, entries: &[Entry], mut records: &[u8]) -> Result<(), ReadError> {
+        let unverified_end = self.damage.unverified_end.load(Ordering::Relaxed);
+        for e in entries.iter().take_while(|e| e.physical < unverified_end) {
+            if !matches!(item(records, e.physical, e.size as usize), Item::Record(_)) {
+                let range =
+                    self.segment_of(e.physical)?.blocks_of(e.physical..e.physical + u64::from(e.size));
+                self.note_damage(&range);
+                return Err(ReadError::Damaged { range });
+            }
+            records = &records[e.size as usize..];
+        }
+        Ok(())
     }
 
     fn read_each(&self, entries: &[Entry], wait: bool, out: &mut Vec<u8>) -> Result<(), ReadError> {
@@ -134,7 +184,7 @@ impl Store {
         Ok(&rest[n..])
     }
 
-    pub(super) fn segment_of(&self, at: u64) -> Result<Arc<Segment>, ReadError> {
+    pub(crate) fn segment_of(&self, at: u64) -> Result<Arc<Segment>, ReadError> {
         let segments = self.segments.read();
         let found = segments.partition_point(|s| s.base <= at).checked_sub(1).map(|i| &segments[i]);
         match found {
@@ -149,7 +199,7 @@ impl Store {
 
     fn read_file(&self, at: u64, len: usize, wait: bool, out: &mut Vec<u8>) -> Result<(), ReadError> {
         let begin = out.len();
-        self.again_if_cut(|| {
+        self.read_repaired(wait, || {
             out.truncate(begin);
             let segment = self.segment_of(at)?;
             if len as u64 > segment.end() - at {
@@ -159,12 +209,41 @@ impl Store {
                 // The last of several records, and the log was cut since they were looked up.
                 return Err(ReadError::Outside { at, begin: self.begin(), end: self.written() });
             }
-            read_segment(&segment, at, len, wait, out)
+            self.read_segment(&segment, at, len, wait, out)
         })
     }
 
+    /// Appends a range of a segment's file to `out`, verified; nothing on error. The range is inside of the segment.
+    pub(super) fn read_segment(
+        &self,
+        segment: &Segment,
+        at: u64,
+        len: usize,
+        wait: bool,
+        out: &mut Vec<u8>,
+    ) -> Result<(), ReadError> {
+        let (begin, range) = (out.len(), at..at + len as u64);
+        let error = match segment.read_blocks(range.clone(), wait, out) {
+            Ok(span) if span.damaged.is_empty() && span.end >= range.end => {
+                if span.covered < range.end {
+                    self.damage.unverified_end.fetch_max(range.end, Ordering::Relaxed);
+                }
+                out.truncate(begin + span.skip + len);
+                out.drain(begin..begin + span.skip);
+                return Ok(());
+            }
+            Ok(span) => ReadError::Damaged {
+                range: span.damaged.into_iter().next().unwrap_or_else(|| segment.blocks_of(range)),
+            },
+            Err(e) if e.kind() == io::ErrorKind::WouldBlock && !wait => ReadError::WouldBlock,
+            Err(source) => ReadError::Io { at, source },
+        };
+        out.truncate(begin);
+        Err(error)
+    }
+
     /// Reads, and does so again when the log was cut meanwhile: what was read may have been zeros by then.
-    pub(super) fn again_if_cut<T>(&self, mut read: impl FnMut() -> T) -> T {
+    pub(crate) fn again_if_cut<T>(&self, mut read: impl FnMut() -> T) -> T {
         loop {
             let cuts = self.cuts.load(Ordering::Acquire);
             let done = read();
@@ -207,54 +286,76 @@ impl Store {
         Ok(message::store_timestamp(&bytes).unwrap_or(0))
     }
 
-    /// Returns the first offset of a queue whose record was stored at `ms` or later; the next offset to come if
-    /// there is none. May wait for the device.
-    pub fn offset_at_or_after(&self, queue: &Queue, ms: i64) -> Result<u64, ReadError> {
-        let (min, next) = queue.bounds();
-        let Some((low, high)) = queue.time_range(ms) else { return Ok(next) };
-        let (mut low, mut high) = (low.max(min), high);
-        let mut one = Vec::with_capacity(1);
-        while low < high {
-            let middle = low + (high - low) / 2;
-            one.clear();
-            let read = queue.entries(middle, 1, true, &mut one);
-            read.map_err(|source| ReadError::Io { at: middle, source })?;
-            match one.first() {
-                Some(e) if self.store_time(e)? < ms => low = middle + 1,
-                _ => high = middle,
-            }
+    /// As [`Store::store_time`], with `None` for a damaged record, so that statistics and searches work around it.
+    pub fn intact_store_time(&self, entry: &Entry) -> Result<Option<i64>, ReadError> {
+        match self.store_time(entry) {
+            Err(ReadError::Damaged { .. }) => Ok(None),
+            time => time.map(Some),
         }
-        Ok(low.min(next))
+    }
+
+    /// Returns the first offset of a queue whose record was stored at `ms` or later; the next offset to come if
+    /// there is none. Records with a store time in the future count as stored just before the next one that has a
+    /// plausible time; where several runs of them are close together, the result may be too early. May wait for the device.
+    pub fn offset_at_or_after(&self, queue: &Queue, ms: i64) -> Result<u64, ReadError> {
+        let ((mut from, next), now_ms) = (queue.bounds(), self.now_ms());
+        let mut one = Vec::with_capacity(1);
+        let mut intact_time_at = |offset: u64| {
+            one.clear();
+            queue
+                .entries(offset, 1, true, &mut one)
+                .map_err(|source| ReadError::Io { at: offset, source })?;
+            one.first().map_or(Ok(Some(i64::MAX)), |entry| self.intact_store_time(entry))
+        };
+        // A damaged record counts as stored with the next intact one, so the result is never too late.
+        let mut time_at = |mut offset: u64| -> Result<i64, ReadError> {
+            loop {
+                if let Some(time) = intact_time_at(offset)? {
+                    return Ok(time);
+                }
+                let mut step = 1;
+                while offset + step < queue.next() && intact_time_at(offset + step)?.is_none() {
+                    step *= 2;
+                }
+                let end = (offset + step).min(queue.next());
+                offset = partition_point(offset + 1, end, |at| Ok(intact_time_at(at)?.is_none()))?;
+            }
+        };
+        while let Some((low, high)) = queue.time_range(from, ms) {
+            let found = partition_point(low, high, |at| Ok(time_at(at)? < ms))?;
+            if found == high {
+                from = high;
+                continue;
+            }
+            // Doubling steps find the end of a run of future times. The run is skipped if an earlier time follows it.
+            let (mut past, mut step) = (found, 1);
+            while past < next && is_future(time_at(past)?, now_ms) {
+                (past, step) = (if past + 1 == next { next } else { (past + step).min(next - 1) }, step * 2);
+            }
+            if past == found || past >= next {
+                return Ok(found.min(next));
+            }
+            let after = partition_point(found, past, |at| Ok(is_future(time_at(at)?, now_ms)))?;
+            if time_at(after)? >= ms {
+                return Ok(found);
+            }
+            from = after;
+        }
+        Ok(next)
     }
 }
 
-/// Appends a range of a segment's file to `out`; the range is inside of the segment.
-pub(super) fn read_segment(
-    segment: &Segment,
-    at: u64,
-    len: usize,
-    wait: bool,
-    out: &mut Vec<u8>,
-) -> Result<(), ReadError> {
-    let begin = out.len();
-    out.resize(begin + len, 0);
-    fill(segment, at, wait, &mut out[begin..])
-}
-
-/// As [`read_segment`], into a buffer that has the length of the range.
-pub(super) fn fill(segment: &Segment, at: u64, wait: bool, buffer: &mut [u8]) -> Result<(), ReadError> {
-    let relative = at - segment.base;
-    let read = if wait {
-        segment.file.read_at(buffer, relative)
-    } else {
-        segment.file.try_read_at(buffer, relative)
-    };
-    match read {
-        Ok(n) if n == buffer.len() => Ok(()),
-        Ok(_) => Err(ReadError::Io { at, source: io::ErrorKind::UnexpectedEof.into() }),
-        Err(e) if e.kind() == io::ErrorKind::WouldBlock && !wait => Err(ReadError::WouldBlock),
-        Err(source) => Err(ReadError::Io { at, source }),
+/// Returns the first offset from `low` to `high` that `is_before` denies, by binary search.
+fn partition_point(
+    mut low: u64,
+    mut high: u64,
+    mut is_before: impl FnMut(u64) -> Result<bool, ReadError>,
+) -> Result<u64, ReadError> {
+    while low < high {
+        let middle = low + (high - low) / 2;
+        if is_before(middle)? { low = middle + 1 } else { high = middle }
     }
+    Ok(low)
 }
 
 /// Checks that a record is the one its entry tells of: by size, queue offset and position.

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use protocol::message::{BLANK_HEAD, MAGIC_BLANK};
 use tracing::warn;
 
-use super::tail::{AppendError, Tail, write_error};
+use super::tail::{AppendError, Tail, ZEROS, write_error};
 use crate::index::keys::Keys;
 use crate::segment::Segment;
 use crate::store::Store;
@@ -36,6 +36,10 @@ impl Store {
         if let Err(e) = tail.segment.file.write_at(blank, tail.write - tail.segment.base) {
             tail.repair_to = tail.write + blank.len() as u64;
             return Err(write_error(tail.write, e));
+        }
+        tail.segment.checksums.append(blank);
+        for at in (tail.write + blank.len() as u64..base).step_by(ZEROS.len()) {
+            tail.segment.checksums.append(&ZEROS[..ZEROS.len().min((base - at) as usize)]);
         }
         let keys = std::mem::take(&mut tail.keys);
         let complete = std::mem::replace(&mut tail.segment, next.clone());

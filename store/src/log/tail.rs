@@ -13,6 +13,7 @@ use crate::index::keys::{ActiveKeys, KeyEntry};
 use crate::index::queue::{Entry, Queue};
 use crate::segment::Segment;
 use crate::store::Store;
+use crate::time::next_store_time;
 
 pub(super) static ZEROS: [u8; 64 * 1024] = [0; 64 * 1024];
 
@@ -161,6 +162,8 @@ pub(crate) struct Tail {
     pub keys: Arc<ActiveKeys>,
     /// A failed write may have left bytes up to here; they must be zeros before anything else is written.
     pub repair_to: u64,
+    /// Such bytes were overwritten, and power loss may still bring them back.
+    pub is_repair_unsynced: bool,
     pub prewritten: Prewritten,
     /// Up to where the kernel has been told to write back.
     pub hinted: u64,
@@ -215,7 +218,7 @@ impl Store {
             return Err(AppendError::TermOver);
         }
         let _guard = AbortOnPanic;
-        let time = now_ms.max(tail.last_time);
+        let time = next_store_time(tail.last_time, now_ms);
         let mut done = 0;
         while done < batch.items.len() {
             if batch.items[done].queue.is_removed() {
@@ -294,7 +297,7 @@ impl Store {
                 unconfirmed.push(stored.physical + stored.size as u64, &item.queue, item.tags_code);
             }
         }
-        segment.set_last_store_time(time);
+        segment.note_store_time(time);
         tail.last_time = time;
         self.move_to(tail, at);
         Ok(())
@@ -323,6 +326,7 @@ impl Tail {
             last_time,
             keys,
             repair_to: 0,
+            is_repair_unsynced: false,
             prewritten: Prewritten::default(),
             hinted: end,
             closed: false,
@@ -351,12 +355,13 @@ impl Tail {
     }
 
     /// Overwrites with zeros what a failed write may have left behind the end, so that no scan can take it for data.
-    pub(super) fn repair(&mut self) -> Result<(), AppendError> {
+    pub(crate) fn repair(&mut self) -> Result<(), AppendError> {
         let mut at = self.write;
         while at < self.repair_to {
             let n = (self.repair_to - at).min(ZEROS.len() as u64);
             let written = self.segment.file.write_at(&ZEROS[..n as usize], at - self.segment.base);
             written.map_err(|e| write_error(at, e))?;
+            self.is_repair_unsynced = true;
             at += n;
         }
         self.repair_to = 0;

@@ -7,9 +7,9 @@ use store::disk::faulty::{Fault, FaultyDisk};
 use store::disk::memory::MemoryDisk;
 use store::disk::{Create, Disk, read_all};
 use store::retention::RetentionPolicy;
-use store::{AppendError, Entry, OpenError, ReadError, Store, StoreConfig};
+use store::{AppendError, Batch, Entry, OpenError, ReadError, Store, StoreConfig};
 
-use crate::harness::{append, content, fill, numbered, numbers};
+use crate::harness::{append, content, fill, numbered, numbers, push};
 
 const SEGMENT: u64 = 8192;
 
@@ -111,10 +111,10 @@ fn a_damaged_segment_before_sealed_ones_is_named_and_nothing_is_removed() {
     let before = disk.list(Path::new("/s/commitlog")).unwrap();
     disk.remove(&index(SEGMENT)).unwrap();
     overwrite(&disk, &log(SEGMENT), b"#", 600);
-    let Err(OpenError::Damaged { segment, at, .. }) = Store::open(config(), Arc::new(disk.clone())) else {
-        panic!()
-    };
-    assert!(segment == SEGMENT && at < SEGMENT + 600);
+    let store = open(&disk);
+    assert_eq!(store.damaged().pop(), Some(SEGMENT..SEGMENT + 4096));
+    assert_eq!(store.first_hole(), Some(SEGMENT));
+    assert_eq!(store.queue("T", 0).unwrap().next(), 100);
     assert_eq!(disk.list(Path::new("/s/commitlog")).unwrap(), before);
 }
 
@@ -182,6 +182,8 @@ fn an_index_file_ahead_of_a_log_put_back_is_not_believed_later() {
         disk.list(Path::new("/s/commitlog")).unwrap().iter().filter_map(|n| n.parse().ok()).filter(|b| *b > 0)
     {
         disk.remove(&log(base)).unwrap();
+        // With their checksums the segments would count as lost, and be repaired.
+        disk.remove(Path::new(&format!("/s/checksums/{base:020}.log"))).unwrap();
     }
     let kept = numbers(&open(&disk), "T", 0).len() as u64;
     let store = open(&disk);
@@ -243,10 +245,10 @@ fn a_failed_sync_anywhere_stops_the_store() {
         let store = open(&disk);
         fill(&store, 0..30);
         let flushed = store.flushed_offset();
-        // Deleting seals first, which is six changes, and writes its note to a new file, whose sync may fail; the
-        // folder's may not.
+        // Deleting seals first, which is eleven changes, and writes its note and a copy to new files, whose syncs may fail;
+        // the directory's may not.
         if what == "delete" {
-            disk.die_after(10);
+            disk.die_after(19);
         } else {
             disk.begin(Fault::FailedSync);
         }
@@ -265,10 +267,10 @@ fn a_roll_whose_folder_is_not_synced_stops_the_store() {
     let (_, disk) = disks();
     let store = open(&disk);
     fill(&store, 0..18);
-    // Open, allocate and sync the file; then the folder.
-    disk.die_after(3);
+    // Open, allocate and sync the file, and open that of its checksums; then the directory.
+    disk.die_after(4);
     while append(&store, "T", 0, &numbered(0, 308), 1).is_ok() {
-        disk.die_after(3);
+        disk.die_after(4);
     }
     assert!(store.stopped().borrow().is_some());
 }
@@ -279,6 +281,10 @@ fn a_rotten_index_entry_is_an_error_and_not_four_gigabytes() {
     let store = open(&disk);
     fill(&store, 0..30);
     store.look_after_space(0);
+    drop(store);
+    // As an older release left it.
+    disk.remove(Path::new("/s/checksums/00000000000000000000.idx")).unwrap();
+    let store = open(&disk);
     let mut at = [0; 8];
     disk.open(&index(0), Create::No).unwrap().read_at(&mut at, 48).unwrap();
     let entries_at = u64::from_be_bytes(at);
@@ -305,4 +311,30 @@ fn segments_larger_than_positions_can_tell_are_refused() {
     let too_large = StoreConfig { segment_bytes: 1 << 32, ..config() };
     let Err(OpenError::Io(e)) = Store::open(too_large, Arc::new(disk)) else { panic!() };
     assert_eq!(e.kind(), std::io::ErrorKind::InvalidInput);
+}
+
+#[test]
+fn refused_messages_of_a_deleted_topic_do_not_come_back_in_the_new_one() {
+    // Another append overwrites them, but only a sync makes that durable.
+    for (is_overwritten, power_loss) in [false, true].into_iter().flat_map(|o| (0..20).map(move |p| (o, p))) {
+        let (memory, faulty) = disks();
+        let store = open(&faulty);
+        fill(&store, 0..2);
+        let mut batch = Batch::default();
+        (2..12).for_each(|n| push(&store, &mut batch, "T", 0, "key", &numbered(n, 308)));
+        faulty.begin(Fault::ShortWrite);
+        store.append(&mut batch, 1000).unwrap_err();
+        faulty.heal();
+        store.flush_now();
+        if is_overwritten {
+            append(&store, "other", 0, &numbered(0, 10), 1000).unwrap();
+        }
+        store.delete_topic("T").unwrap();
+        drop(store);
+        if power_loss > 0 {
+            memory.lose_power(power_loss);
+        }
+        let stored = append(&open(&memory), "T", 0, &numbered(0, 10), 1000).unwrap();
+        assert_eq!(stored.queue_offset, 0, "overwritten: {is_overwritten}, power loss {power_loss}");
+    }
 }

@@ -284,6 +284,7 @@ fn who_reads_while_the_log_is_cut_gets_whole_records_or_hears_that_they_are_gone
     let dir = tempfile::tempdir().unwrap();
     let config = StoreConfig { segment_bytes: 64 << 10, cache_bytes: 0, ..StoreConfig::new(dir.path()) };
     let store = Store::open(config, Arc::new(RealDisk)).unwrap();
+    store.set_retention(crate::harness::keep_everything());
     store.start().unwrap();
     let done = AtomicBool::new(false);
     thread::scope(|scope| {

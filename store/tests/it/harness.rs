@@ -9,12 +9,18 @@ use protocol::message::{Decoded, NewRecord, decode};
 use store::disk::memory::MemoryDisk;
 use store::disk::{Create, Disk, read_all};
 use store::index::keys;
+use store::retention::RetentionPolicy;
 use store::{AppendError, AppendLogError, Batch, Entry, ReadError, Store, Stored, whole_records};
 use testkit::random::Random;
 
 /// How many lives a model runs: `STORE_SEEDS`, or the usual number.
 pub fn seeds(usual: u64) -> u64 {
     testkit::setting::setting("STORE_SEEDS", usual)
+}
+
+/// Retention for a store whose threads run. With the default, the tests' old records would expire at 04:00 UTC.
+pub fn keep_everything() -> RetentionPolicy {
+    RetentionPolicy { reserved_ms: i64::MAX, force_percent: 101, ..RetentionPolicy::default() }
 }
 
 /// The tag of all records, and its hash.
@@ -129,7 +135,7 @@ pub fn follow(
 /// The files of a store on another disk, as they are now.
 pub fn copy_of(disk: &MemoryDisk) -> MemoryDisk {
     let copy = MemoryDisk::new(1 << 30);
-    for dir in ["/s", "/s/commitlog", "/s/index"] {
+    for dir in ["/s", "/s/commitlog", "/s/index", "/s/checksums"] {
         for name in disk.list(Path::new(dir)).unwrap() {
             let path = Path::new(dir).join(name);
             let content = read_all(disk, &path).unwrap().unwrap();

@@ -15,6 +15,8 @@ use crate::harness;
 use crate::harness::{content, number, numbered, push};
 
 const SEEDS: u64 = 300;
+/// Seeds that found a fault, beyond those that always run.
+const REGRESSIONS: [u64; 6] = [6276, 18819, 36708, 56414, 58969, 59882];
 const STEPS: usize = 70;
 const TOPICS: [&str; 3] = ["A", "B", "idle"];
 
@@ -23,8 +25,10 @@ fn no_life_of_a_store_breaks_a_promise() {
     if let Ok(seed) = std::env::var("STORE_SEED") {
         return live(seed.parse().unwrap());
     }
-    let failed: Vec<u64> =
-        (0..harness::seeds(SEEDS)).filter(|seed| std::panic::catch_unwind(|| live(*seed)).is_err()).collect();
+    let failed: Vec<u64> = (0..harness::seeds(SEEDS))
+        .chain(REGRESSIONS)
+        .filter(|seed| std::panic::catch_unwind(|| live(*seed)).is_err())
+        .collect();
     assert!(failed.is_empty(), "replay with STORE_SEED=<seed>: {failed:?}");
 }
 
@@ -218,7 +222,10 @@ impl Life {
         let outcome = self.store().delete_topic(topic);
         self.did(format!("delete {topic} at {end}: {outcome:?}"));
         match outcome {
-            Ok(()) => self.forget(topic, end),
+            Ok(()) => {
+                self.forget(topic, end);
+                self.queues.iter_mut().filter(|((t, _), _)| *t == topic).for_each(|(_, q)| q.refused.clear());
+            }
             // Nobody can know; the end of the store comes next.
             Err(_) => {
                 self.in_doubt = Some((topic, end));
@@ -227,7 +234,6 @@ impl Life {
         }
     }
 
-    /// What was refused stays: its bytes may stand behind the log's end, where a deletion does not reach.
     fn forget(&mut self, topic: &'static str, end: u64) {
         let mut before = Vec::new();
         for ((_, queue), model) in self.queues.iter_mut().filter(|((t, _), _)| *t == topic) {
@@ -258,7 +264,7 @@ impl Life {
         self.did(format!("cut from {end} to {to}: {outcome:?}"));
         match outcome {
             Ok(_) if to == end => {}
-            Ok(_) => self.was_cut(to),
+            Ok(_) => self.was_cut(to, Since::Nothing),
             Err(_) if store.stopped().borrow().is_none() => {
                 self.disk.heal();
                 self.compare(Since::Nothing);
@@ -272,7 +278,7 @@ impl Life {
     }
 
     /// What stood behind is gone for good, also what was refused there, and deletions behind are undone.
-    fn was_cut(&mut self, to: u64) {
+    fn was_cut(&mut self, to: u64, since: Since) {
         let store = self.store();
         let undone: Vec<_> = self.deletions.extract_if(.., |d| d.end > to).collect();
         // A store notes the last deletion of a topic only; a master tells of the others.
@@ -295,12 +301,12 @@ impl Life {
             model.refused.retain(|_, at| *at < to);
         }
         self.flushed = self.flushed.min(to);
-        self.compare(Since::Nothing);
+        self.compare(since);
     }
 
     /// Forgets what power loss took from deleted topics, and ends a cut that the end of the store came in between of: what
     /// that left is a longer log.
-    fn look_behind_the_end(&mut self) {
+    fn look_behind_the_end(&mut self, since: Since) {
         let store = self.store();
         let (end, noted) = (store.written(), store.dropped());
         let unfinished = self.unfinished_cut.take();
@@ -318,7 +324,8 @@ impl Life {
         self.disk.heal();
         self.did(format!("cut from {end} to {to}"));
         store.cut(to.min(end)).unwrap();
-        self.was_cut(to.min(end));
+        // A log that ends before `to` was not cut: power loss shortened it, and may have brought refused records back.
+        self.was_cut(to.min(end), if end < to { since } else { Since::Nothing });
     }
 
     /// Ends the store in one of three ways and opens it again.
@@ -372,7 +379,7 @@ impl Life {
                 Ok(store) => {
                     self.did(format!("opened {:?}, begin {}", store.opened(), store.begin()));
                     self.store = Some(store);
-                    self.look_behind_the_end();
+                    self.look_behind_the_end(since);
                     return self.compare(since);
                 }
                 Err(e) => assert!(dying, "open: {e}"),

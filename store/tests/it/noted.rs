@@ -40,14 +40,14 @@ fn epochs_stand_in_their_file_before_their_first_record_and_go_with_their_last()
     let store = open(&disk);
     fill(&store, 0..5);
     assert_eq!(known(&store), (0, vec![]));
-    assert_eq!(disk.list(Path::new("/s")).unwrap(), [""; 0], "no file without elections");
+    assert_eq!(disk.list(Path::new("/s")).unwrap(), ["confirmed"], "no file of epochs without elections");
     let [first, second, third] = [(1, 5..15), (4, 15..30), (6, 30..60)].map(|(e, n)| reign(&store, e, n));
     store.promise_epoch(9).unwrap();
     let text = read_all(&disk, Path::new("/s/epochs.json")).unwrap().unwrap();
     let expected = format!(
         r#"{{"promised":9,"epochs":[{{"epoch":1,"begin":{first}}},{{"epoch":4,"begin":{second}}},{{"epoch":6,"begin":{third}}}]}}"#
     );
-    assert_eq!(String::from_utf8(text).unwrap(), expected);
+    assert_eq!(String::from_utf8(text).unwrap(), expected + "\n");
     drop(store);
     // Only what was noted was synced.
     disk.lose_power(1);
@@ -75,8 +75,8 @@ fn an_epoch_that_could_not_be_noted_is_not_known_and_one_whose_folder_is_not_syn
     assert!(store.note_use("a", false).is_err());
     disk.heal();
     assert_eq!((known(&store), store.stopped().borrow().clone()), ((0, vec![]), None));
-    // What the failed write left is removed; then the new file, its content, its sync and its name.
-    disk.die_after(5);
+    // What the failed write left is removed; then the new file and its copy, each with content, sync and name.
+    disk.die_after(9);
     assert!(store.promise_epoch(3).is_err());
     assert!(store.stopped().borrow().is_some());
 }
@@ -116,7 +116,7 @@ fn a_store_is_in_doubt_from_an_unclean_end_of_the_machine_until_it_is_level() {
 }
 
 #[test]
-fn a_log_whose_file_was_truncated_ends_before_that_and_is_in_doubt() {
+fn a_log_whose_file_was_truncated_where_it_has_no_checksums_ends_before_that_and_is_in_doubt() {
     for is_closed in [false, true] {
         let (disk, _) = disks();
         let store = open(&disk);
@@ -130,6 +130,7 @@ fn a_log_whose_file_was_truncated_ends_before_that_and_is_in_doubt() {
         drop(store);
         let file = disk.open(Path::new("/s/commitlog/00000000000000000000"), Create::No).unwrap();
         file.set_len(intact + 20).unwrap();
+        disk.remove(Path::new("/s/checksums/00000000000000000000.log")).unwrap();
         // The second start finds a file of the full length.
         for _ in 0..2 {
             let store = open(&disk);

@@ -131,9 +131,11 @@ fn a_kill_or_power_loss_at_any_change_leaves_a_beginning_of_the_old_log_or_nothi
             let (memory, disk) = disks();
             let store = open(&disk);
             let messages = full(&store, &memory);
+            let log = || (memory.list(std::path::Path::new("/s/commitlog")).unwrap(), store.written());
+            let before = log();
             disk.die_after(changes);
             done = store.start_over(2 * SEGMENT).is_ok();
-            assert!(done || changes == 0 || store.stopped().borrow().is_some(), "{changes}");
+            assert!(done || log() == before || store.stopped().borrow().is_some(), "{changes}");
             drop(store);
             if power > 0 {
                 memory.lose_power(changes * 31 + power);
@@ -220,6 +222,7 @@ fn flushes_seals_readers_and_files_made_ahead_survive_a_log_that_starts_over_und
         ..StoreConfig::new(dir.path())
     };
     let store = Store::open(config(), Arc::new(RealDisk)).unwrap();
+    store.set_retention(crate::harness::keep_everything());
     store.start().unwrap();
     let done = AtomicBool::new(false);
     thread::scope(|scope| {

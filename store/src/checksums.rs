@@ -1,0 +1,354 @@
+//! Block checksums of a file, kept in a second file so that the format of the first stays RocketMQ's.
+//!
+//! `checksums/<base>.log` belongs to a segment and `checksums/<base>.idx` to its index file. Entry n describes block n:
+//!
+//! | Bytes | Content, big-endian |
+//! |---|---|
+//! | 4 | CRC-32C of the block's first `length` bytes |
+//! | 2 | `length`, 1 to 4,096 |
+//! | 2 | low half of the CRC-32C of the file's seed (8), n (8) and the six bytes before |
+//!
+//! An entry is written only after the bytes that it describes are durable. So a mismatch is damage, never a torn write,
+//! and the last entry tells how long the file once was. A missing or invalid entry means that the block is unverified.
+
+use std::io;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use parking_lot::Mutex;
+use tracing::warn;
+
+use crate::crc32c;
+use crate::disk::{Create, Disk, File, is_bad_sector};
+
+/// Bytes that one checksum covers.
+pub(crate) const BLOCK: u64 = 4096;
+const ENTRY: usize = 8;
+/// Bytes that are read at once where a long range is processed.
+pub(crate) const CHUNK: u64 = 256 << 10;
+
+/// Returns the directory of checksum files, given that of the segments or of the index files.
+pub(crate) fn dir(sibling: &Path) -> PathBuf {
+    sibling.with_file_name("checksums")
+}
+
+/// Returns the path of the checksums of a segment, given the directory of the segments.
+pub(crate) fn of_segment(log_dir: &Path, base: u64) -> PathBuf {
+    dir(log_dir).join(format!("{base:020}.log"))
+}
+
+/// Returns the path of the checksums of an index file, given the directory of the index files.
+pub(crate) fn of_index(index_dir: &Path, base: u64) -> PathBuf {
+    dir(index_dir).join(format!("{base:020}.idx"))
+}
+
+/// The checksum of the first `len` bytes of a block; unknown if `len` is 0.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Sum {
+    crc: u32,
+    pub len: u16,
+}
+
+impl Sum {
+    pub fn of(bytes: &[u8]) -> Sum {
+        Sum { crc: crc32c::append(0, bytes), len: bytes.len() as u16 }
+    }
+
+    pub fn matches(self, block: &[u8]) -> bool {
+        block.get(..self.len.into()).is_some_and(|bytes| crc32c::append(0, bytes) == self.crc)
+    }
+
+    fn encode(self, seed: u64, number: u64) -> [u8; ENTRY] {
+        let fields = u64::from(self.crc) << 32 | u64::from(self.len) << 16;
+        let words = [seed, number, fields].map(u64::to_be_bytes);
+        (fields | u64::from(crc32c::append(0, &words.as_flattened()[..22]) as u16)).to_be_bytes()
+    }
+
+    fn decode(entry: [u8; ENTRY], seed: u64, number: u64) -> Sum {
+        let word = u64::from_be_bytes(entry);
+        let sum = Sum { crc: (word >> 32) as u32, len: (word >> 16) as u16 };
+        let is_valid = (1..=BLOCK).contains(&sum.len.into()) && sum.encode(seed, number) == entry;
+        if is_valid { sum } else { Sum::default() }
+    }
+}
+
+/// The checksums of one file. Positions are relative to that file.
+pub(crate) struct Checksums {
+    /// `None` if it neither exists nor could be created; new checksums then stay in memory.
+    file: Option<Arc<dyn File>>,
+    /// Ties the entries to one file, so that those of another are unknown rather than wrong.
+    seed: u64,
+    entries: AtomicU64,
+    recent: Mutex<Recent>,
+    /// Held while entries are written, so that an older one never replaces a newer one.
+    writing: Mutex<()>,
+}
+
+/// The checksums from a block on that may not be in the file yet. The last one always stays: appends continue it.
+#[derive(Clone, Default)]
+struct Recent {
+    first: u64,
+    sums: Vec<Sum>,
+}
+
+/// What [`Checksums::read`] found.
+pub(crate) struct Span {
+    /// Bytes that it appended in front of the requested range.
+    pub skip: usize,
+    /// Where the file ends, or the position behind what was read.
+    pub end: u64,
+    /// The blocks that cannot be read or do not match their checksums, in order.
+    pub damaged: Vec<Range<u64>>,
+    /// Up to where the range is covered by checksums without a gap.
+    pub covered: u64,
+}
+
+impl Checksums {
+    /// Opens the file. Unless it is to be [`Create::Fresh`], a failure only leaves the blocks unverified.
+    pub fn open(disk: &dyn Disk, path: &Path, seed: u64, create: Create) -> io::Result<Checksums> {
+        // The directory is missing in a store of an older release, and cannot be created while the disk is full.
+        let make =
+            || disk.create_dir_all(path.parent().unwrap_or(path)).and_then(|()| disk.open(path, create));
+        let file = match disk.open(path, Create::No) {
+            Ok(file) if create != Create::Fresh => Some(file),
+            _ if create == Create::No => None,
+            _ if create == Create::Fresh => Some(make()?),
+            _ => make().inspect_err(|e| warn!("create {}: {e}", path.display())).ok(),
+        };
+        let entries = file.as_ref().map_or(Ok(0), |file| file.len())? / ENTRY as u64;
+        let (recent, writing) = Default::default();
+        Ok(Checksums { file, seed, entries: entries.into(), recent, writing })
+    }
+
+    /// Says whether they are kept in a file.
+    pub fn has_file(&self) -> bool {
+        self.file.is_some()
+    }
+
+    /// Returns the position up to which the file was durable once.
+    pub fn durable_end(&self) -> io::Result<u64> {
+        let mut end = self.entries.load(Ordering::Acquire);
+        while end > 0 {
+            let start = end.saturating_sub(CHUNK / BLOCK);
+            let sums = self.stored(start..end, true)?;
+            if let Some(last) = sums.iter().rposition(|sum| sum.len > 0) {
+                return Ok((start + last as u64) * BLOCK + u64::from(sums[last].len));
+            }
+            end = start;
+        }
+        Ok(0)
+    }
+
+    /// Covers bytes that were just written behind those that are covered.
+    pub fn append(&self, mut bytes: &[u8]) {
+        let sums = &mut self.recent.lock().sums;
+        if let Some(last) = sums.last_mut() {
+            let part;
+            (part, bytes) = bytes.split_at(bytes.len().min(BLOCK as usize - usize::from(last.len)));
+            *last = Sum { crc: crc32c::append(last.crc, part), len: last.len + part.len() as u16 };
+        }
+        let (blocks, rest) = bytes.as_chunks();
+        crc32c::of_blocks(blocks).for_each(|crc| sums.push(Sum { crc, len: BLOCK as u16 }));
+        sums.extend((!rest.is_empty()).then(|| Sum::of(rest)));
+    }
+
+    /// Prepares for appends at the end of `trusted`, and covers what is not covered of that range with what `data` holds.
+    pub fn resume(&self, data: &dyn File, trusted: Range<u64>) -> io::Result<()> {
+        let first = self.durable_end()?.clamp(trusted.start, trusted.end) / BLOCK;
+        let mut sums = self.stored(first..first + 1, true)?;
+        sums.retain(|sum| sum.len > 0 && first * BLOCK + u64::from(sum.len) <= trusted.end);
+        let mut at = first * BLOCK + sums.first().map_or(0, |sum| u64::from(sum.len));
+        *self.recent.lock() = Recent { first, sums };
+        while at < trusted.end {
+            let mut bytes = vec![0; (trusted.end - at).min(CHUNK) as usize];
+            data.read_at(&mut bytes, at)?;
+            self.append(&bytes);
+            at += bytes.len() as u64;
+        }
+        Ok(())
+    }
+
+    /// Runs `sync`, which makes the data durable, then writes the checksums of what was appended before it.
+    pub fn store_after(&self, sync: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+        let _one = self.writing.lock();
+        let Recent { first, sums } = self.recent.lock().clone();
+        sync()?;
+        // They stay in memory after a failure, and the next sync writes them.
+        if sums.is_empty() || self.write(first, &sums).is_err() {
+            return Ok(());
+        }
+        let mut recent = self.recent.lock();
+        recent.sums.drain(..sums.len() - 1);
+        recent.first += sums.len() as u64 - 1;
+        if recent.sums.capacity() > 1024 {
+            recent.sums.shrink_to_fit();
+        }
+        Ok(())
+    }
+
+    /// Makes the entries that were written durable.
+    pub fn sync(&self) -> io::Result<()> {
+        self.file.as_ref().map_or(Ok(()), |file| file.sync())
+    }
+
+    /// Forgets what stands from a position on, durably. Must precede the truncation of `data`.
+    pub fn truncate(&self, data: &dyn File, to: u64) -> io::Result<()> {
+        let _one = self.writing.lock();
+        let number = to / BLOCK;
+        let mut kept = vec![0; (to % BLOCK) as usize];
+        data.read_at(&mut kept, number * BLOCK)?;
+        if let Some(file) = self.file.as_ref().filter(|_| self.entries.load(Ordering::Acquire) > number) {
+            self.entries.store(number, Ordering::Release);
+            file.set_len(number * ENTRY as u64)?;
+        }
+        // Also when it is short already: an earlier attempt may have failed here.
+        self.sync()?;
+        let mut recent = self.recent.lock();
+        if !(recent.first..=recent.first + recent.sums.len() as u64).contains(&number) {
+            *recent = Recent { first: number, sums: Vec::new() };
+        }
+        let whole = (number - recent.first) as usize;
+        recent.sums.truncate(whole);
+        recent.sums.push(Sum::of(&kept));
+        Ok(())
+    }
+
+    /// Replaces the checksums of durable blocks, from the one with a number on.
+    pub fn replace(&self, first: u64, sums: &[Sum]) -> io::Result<()> {
+        let _one = self.writing.lock();
+        self.write(first, sums)?;
+        let mut recent = self.recent.lock();
+        for (number, sum) in (first..).zip(sums) {
+            let known = number.checked_sub(recent.first).and_then(|at| recent.sums.get_mut(at as usize));
+            if let Some(known) = known.filter(|known| known.len == sum.len) {
+                *known = *sum;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the checksums of a range of blocks.
+    pub fn sums(&self, blocks: Range<u64>, wait: bool) -> io::Result<Vec<Sum>> {
+        let (older, newer) = {
+            let recent = self.recent.lock();
+            let first = if recent.sums.is_empty() { blocks.end } else { recent.first };
+            let first = first.clamp(blocks.start, blocks.end);
+            let sum = |number: u64| recent.sums.get((number - recent.first) as usize).copied();
+            (blocks.start..first, (first..blocks.end).map(|n| sum(n).unwrap_or_default()).collect::<Vec<_>>())
+        };
+        let mut sums = self.stored(older, wait)?;
+        sums.extend(newer);
+        Ok(sums)
+    }
+
+    /// Appends the blocks of `data` that hold a range to `out`, and verifies them. Bytes behind the file's end are zeros.
+    pub fn read(
+        &self,
+        data: &dyn File,
+        range: Range<u64>,
+        wait: bool,
+        out: &mut Vec<u8>,
+    ) -> io::Result<Span> {
+        let blocks = range.start / BLOCK..range.end.div_ceil(BLOCK);
+        // Before the data, which by then holds everything that they cover.
+        let sums = self.sums(blocks.clone(), wait)?;
+        let start = blocks.start * BLOCK;
+        let end = sums.last().map_or(0, |last| (blocks.end - 1) * BLOCK + u64::from(last.len)).max(range.end);
+        let begin = out.len();
+        out.resize(begin + (end - start) as usize, 0);
+        let buffer = &mut out[begin..];
+        let mut unreadable = Vec::new();
+        let read = match if wait { data.read_at(buffer, start) } else { data.try_read_at(buffer, start) } {
+            Err(e) if is_bad_sector(&e) => {
+                for (number, block) in blocks.clone().zip(buffer.chunks_mut(BLOCK as usize)) {
+                    unreadable.extend(data.read_at(block, number * BLOCK).is_err().then_some(number));
+                }
+                buffer.len()
+            }
+            read => read?,
+        };
+
+        let skip = (range.start - start) as usize;
+        let mut span = Span { skip, end: start + read as u64, damaged: Vec::new(), covered: start };
+        let whole = sums.iter().take_while(|sum| u64::from(sum.len) == BLOCK).count();
+        let mut crcs = crc32c::of_blocks(&buffer.as_chunks().0[..whole]);
+        for ((number, sum), block) in blocks.zip(sums).zip(buffer.chunks(BLOCK as usize)) {
+            let block_range = number * BLOCK..number * BLOCK + u64::from(sum.len);
+            if span.covered == block_range.start {
+                span.covered = block_range.end;
+            }
+            let matches = crcs.next().map_or_else(|| sum.matches(block), |crc| crc == sum.crc);
+            if !matches || unreadable.contains(&number) {
+                let block_range =
+                    if sum.len > 0 { block_range } else { number * BLOCK..(number + 1) * BLOCK };
+                match span.damaged.last_mut().filter(|last| last.end == block_range.start) {
+                    Some(last) => last.end = block_range.end,
+                    None => span.damaged.push(block_range),
+                }
+            }
+        }
+        Ok(span)
+    }
+
+    /// Covers the blocks of a range that have no checksum, or too short a one. The caller vouches that `data` is durable
+    /// and intact there.
+    pub fn adopt(&self, data: &dyn File, range: Range<u64>) -> io::Result<()> {
+        let first = range.start.div_ceil(BLOCK);
+        let mut sums = self.sums(first..range.end.div_ceil(BLOCK).max(first), true)?;
+        let mut changed = false;
+        for (number, sum) in (first..).zip(&mut sums) {
+            let len = (range.end - number * BLOCK).min(BLOCK);
+            if u64::from(sum.len) < len {
+                let mut block = vec![0; len as usize];
+                data.read_at(&mut block, number * BLOCK)?;
+                if sum.matches(&block) {
+                    (*sum, changed) = (Sum::of(&block), true);
+                }
+            }
+        }
+        if changed { self.replace(first, &sums) } else { Ok(()) }
+    }
+
+    fn stored(&self, blocks: Range<u64>, wait: bool) -> io::Result<Vec<Sum>> {
+        let mut entries = vec![[0; ENTRY]; (blocks.end - blocks.start) as usize];
+        let present = self.entries.load(Ordering::Acquire).clamp(blocks.start, blocks.end) - blocks.start;
+        if let Some(file) = self.file.as_ref().filter(|_| present > 0) {
+            let (buffer, at) = (entries[..present as usize].as_flattened_mut(), blocks.start * ENTRY as u64);
+            match if wait { file.read_at(buffer, at) } else { file.try_read_at(buffer, at) } {
+                // The scrub writes them again.
+                Err(e) if is_bad_sector(&e) => buffer.fill(0),
+                read => _ = read?,
+            }
+        }
+        Ok(blocks.zip(entries).map(|(number, entry)| Sum::decode(entry, self.seed, number)).collect())
+    }
+
+    fn write(&self, first: u64, sums: &[Sum]) -> io::Result<()> {
+        let file = self.file.as_ref().ok_or(io::ErrorKind::NotFound)?;
+        let entries: Vec<_> =
+            (first..).zip(sums).map(|(number, sum)| sum.encode(self.seed, number)).collect();
+        // First: a write that fails may have left entries, which a truncation must remove.
+        self.entries.fetch_max(first + sums.len() as u64, Ordering::AcqRel);
+        file.write_at(entries.as_flattened(), first * ENTRY as u64)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_entry_has_the_bytes_of_the_table_and_any_flipped_bit_makes_it_unknown() {
+        let sum = Sum::of(b"123456789");
+        let entry = sum.encode(7, 3);
+        assert_eq!(entry[..6], [0xE3, 0x06, 0x92, 0x83, 0, 9]);
+        assert_eq!(Sum::decode(entry, 7, 3), sum);
+        for bit in 0..64 {
+            let flipped = (u64::from_be_bytes(entry) ^ 1 << bit).to_be_bytes();
+            assert_eq!(Sum::decode(flipped, 7, 3), Sum::default(), "bit {bit}");
+        }
+        assert_eq!([Sum::decode(entry, 8, 3), Sum::decode(entry, 7, 4)], [Sum::default(); 2]);
+    }
+}

@@ -1,0 +1,87 @@
+//! CRC-32C of the store's blocks. Every byte that is sent passes through here, and the crates for it take more than three
+//! times the instructions on x86-64, so they serve only as the fallback.
+
+use crate::checksums::BLOCK;
+
+/// Blocks that are processed side by side. The instruction takes three cycles, and one can start in each.
+const LANES: usize = 3;
+
+/// Returns the checksum of what `crc` covers, followed by `bytes`. That of nothing is 0.
+pub(crate) fn append(crc: u32, bytes: &[u8]) -> u32 {
+    append_each([crc], [bytes])[0]
+}
+
+/// Returns the checksum of each block.
+pub(crate) fn of_blocks(blocks: &[[u8; BLOCK as usize]]) -> impl Iterator<Item = u32> {
+    let (groups, rest) = blocks.as_chunks::<LANES>();
+    let grouped =
+        groups.iter().flat_map(|group| append_each([0; LANES], group.each_ref().map(|block| &block[..])));
+    grouped.chain(rest.iter().map(|block| append(0, block)))
+}
+
+/// All parts have the same length.
+fn append_each<const N: usize>(crcs: [u32; N], parts: [&[u8]; N]) -> [u32; N] {
+    // Without optimization the loops below would slow every test down.
+    #[cfg(all(target_arch = "x86_64", any(test, not(debug_assertions))))]
+    if is_x86_feature_detected!("sse4.2") {
+        // SAFETY: the processor has the one feature that the function requires.
+        #[allow(unsafe_code)]
+        return unsafe { append_with_sse42(crcs, parts) };
+    }
+    std::array::from_fn(|lane| ::crc32c::crc32c_append(crcs[lane], parts[lane]))
+}
+
+#[cfg(all(target_arch = "x86_64", any(test, not(debug_assertions))))]
+#[target_feature(enable = "sse4.2")]
+fn append_with_sse42<const N: usize>(mut crcs: [u32; N], parts: [&[u8]; N]) -> [u32; N] {
+    use std::arch::x86_64::{_mm_crc32_u8, _mm_crc32_u64};
+    /// Words of each part in one pass of the loop, which is unrolled.
+    const STRIDE: usize = 32;
+
+    // No `map` on the arrays: it is not inlined into a function with a target feature.
+    let (count, mut state, mut strides) = (parts[0].len() / 8 / STRIDE, [0; N], [&[][..]; N]);
+    for lane in 0..N {
+        state[lane] = u64::from(!crcs[lane]);
+        strides[lane] = &parts[lane].as_chunks::<8>().0.as_chunks::<STRIDE>().0[..count];
+    }
+    for at in 0..count {
+        for word in 0..STRIDE {
+            for (crc, strides) in state.iter_mut().zip(strides) {
+                *crc = _mm_crc32_u64(*crc, u64::from_le_bytes(strides[at][word]));
+            }
+        }
+    }
+    for lane in 0..N {
+        let (words, bytes) = parts[lane][count * 8 * STRIDE..].as_chunks::<8>();
+        for word in words {
+            state[lane] = _mm_crc32_u64(state[lane], u64::from_le_bytes(*word));
+        }
+        let mut crc = state[lane] as u32;
+        for byte in bytes {
+            crc = _mm_crc32_u8(crc, *byte);
+        }
+        crcs[lane] = !crc;
+    }
+    crcs
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_length_and_number_of_blocks_gives_the_checksum_of_the_fallback() {
+        let bytes = Vec::from_iter((0..8 * BLOCK).map(|at| (at * 7 + at / 251) as u8));
+        for len in 0..800 {
+            assert_eq!(
+                append(7, &bytes[1..][..len]),
+                ::crc32c::crc32c_append(7, &bytes[1..][..len]),
+                "{len}"
+            );
+        }
+        for count in 0..=8 {
+            let blocks = &bytes.as_chunks().0[..count];
+            assert!(of_blocks(blocks).eq(blocks.iter().map(|block| ::crc32c::crc32c(block))), "{count}");
+        }
+    }
+}

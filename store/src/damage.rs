@@ -1,0 +1,321 @@
+//! Ranges of the log that do not match their checksums, and their repair with another replica's bytes. How those are
+//! fetched is not known here.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use parking_lot::{Condvar, Mutex};
+use tokio::sync::Notify;
+use tracing::warn;
+
+use crate::checksums::{BLOCK, Sum};
+use crate::log::read::ReadError;
+use crate::segment::Segment;
+use crate::store::Store;
+use crate::torn;
+
+/// Separate damaged ranges that are remembered. Further ones are found again when these are repaired.
+const MAX_RANGES: usize = 4096;
+/// How long a read waits for the first attempt to repair what it needs.
+const MAX_REPAIR_WAIT: Duration = Duration::from_secs(2);
+
+#[derive(Default)]
+pub(crate) struct Damage {
+    state: Mutex<State>,
+    changed: Condvar,
+    found: Notify,
+    has_repairer: AtomicBool,
+    repaired_bytes: AtomicU64,
+    /// The end of the last range that was read without checksums.
+    pub unverified_end: AtomicU64,
+}
+
+#[derive(Default)]
+struct State {
+    damaged: Ranges,
+    /// The part for which an attempt has found no copy.
+    failed: Ranges,
+}
+
+/// Messages of one queue that cannot be read.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Unreadable {
+    /// Topic.
+    pub topic: Arc<str>,
+    /// Queue.
+    pub queue: u32,
+    /// Queue offsets.
+    pub offsets: Range<u64>,
+}
+
+impl Store {
+    /// Returns the ranges that are known to be damaged, in order. Each begins with a block and lies within one segment.
+    pub fn damaged(&self) -> Vec<Range<u64>> {
+        let log = self.begin()..self.written();
+        let mut state = self.damage.state.lock();
+        for outside in [0..log.start, log.end..u64::MAX] {
+            state.damaged.remove(&outside);
+            state.failed.remove(&outside);
+        }
+        let ranges: Vec<_> = state.damaged.iter().collect();
+        drop(state);
+        let by_segment = |range: Range<u64>| {
+            let segments = self.segments_of(&range).into_iter();
+            segments.map(move |segment| range.start.max(segment.base)..range.end.min(segment.end()))
+        };
+        ranges.into_iter().flat_map(by_segment).collect()
+    }
+
+    /// Returns those of [`Store::damaged`] for which an attempt to repair has failed.
+    pub fn damaged_without_copy(&self) -> Vec<Range<u64>> {
+        let mut damaged = self.damaged();
+        let state = self.damage.state.lock();
+        damaged.retain(|range| state.failed.overlaps(range));
+        damaged
+    }
+
+    /// Says whether any range is known to be damaged.
+    pub fn is_damaged(&self) -> bool {
+        !self.damaged().is_empty()
+    }
+
+    /// Resolves when damage was found since the last call. From the first call on, reads wait for a repair.
+    pub async fn damage_found(&self) {
+        self.damage.has_repairer.store(true, Ordering::Relaxed);
+        self.damage.found.notified().await;
+    }
+
+    /// Returns the bytes that were repaired since the store was opened.
+    pub fn repaired_bytes(&self) -> u64 {
+        self.damage.repaired_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Returns the front of a range for another replica, as far as checksums prove it intact. Waits for the device.
+    ///
+    /// # Errors
+    /// Those of the disk.
+    pub fn read_verified(&self, range: Range<u64>) -> io::Result<Vec<u8>> {
+        self.again_if_cut(|| {
+            let Ok(segment) = self.segment_of(range.start) else { return Ok(Vec::new()) };
+            let end = range.end.min(segment.end()).min(self.written()).max(range.start);
+            let mut bytes = Vec::new();
+            let span = segment.read_blocks(range.start..end, true, &mut bytes)?;
+            span.damaged.iter().for_each(|blocks| self.note_damage(blocks));
+            let intact = span.damaged.first().map_or(end, |blocks| blocks.start).min(span.covered);
+            bytes.drain(..span.skip);
+            bytes.truncate((intact.clamp(range.start, end) - range.start) as usize);
+            Ok(bytes)
+        })
+    }
+
+    /// Repairs the blocks of a range of [`Store::damaged`] with `copy`, the verified bytes of a replica of the same log from
+    /// the range's start on. Blocks that the copy does not restore stay damaged; with an empty one the range is only
+    /// verified again. Durable on return.
+    ///
+    /// # Errors
+    /// Those of the disk.
+    pub fn repair(&self, range: Range<u64>, copy: &[u8]) -> io::Result<()> {
+        let _no_cut = self.upkeep.lock();
+        let Ok(segment) = self.segment_of(range.start) else { return Ok(()) };
+        let end = range.end.min(segment.end()).min(self.written());
+        let (mut intact, mut rewritten, mut sums) = (Vec::new(), 0, Vec::new());
+        for at in (range.start..end).step_by(BLOCK as usize) {
+            let copy = copy.get((at - range.start) as usize..).unwrap_or_default();
+            let Some(block) = self.decide_block(&segment, at, copy)? else { continue };
+            if block.differs {
+                segment.file.write_at(&block.bytes, at - segment.base)?;
+                rewritten += block.bytes.len() as u64;
+            }
+            sums.extend(block.is_new_sum.then(|| ((at - segment.base) / BLOCK, Sum::of(&block.bytes))));
+            intact.push(at..(at + BLOCK).min(segment.end()));
+        }
+        if rewritten > 0 || !sums.is_empty() {
+            if segment.file.len()? < segment.size {
+                torn::reserve(&segment, segment.size)?;
+            }
+            let stop = |e: &io::Error| self.stop_for_good(format!("sync segment {:020}: {e}", segment.base));
+            segment.file.sync().inspect_err(stop)?;
+            sums.into_iter().try_for_each(|(number, sum)| segment.checksums.replace(number, &[sum]))?;
+            // Cached blocks may hold bytes that had no checksum.
+            self.cuts.fetch_add(1, Ordering::AcqRel);
+            self.damage.repaired_bytes.fetch_add(rewritten, Ordering::Relaxed);
+        }
+        let mut state = self.damage.state.lock();
+        for block in &intact {
+            state.damaged.remove(block);
+            state.failed.remove(block);
+        }
+        self.damage.changed.notify_all();
+        Ok(())
+    }
+
+    /// Notes that no copy of what is damaged now was found: reads fail at once instead of waiting.
+    pub fn note_failed_repair(&self, ranges: &[Range<u64>]) {
+        let mut state = self.damage.state.lock();
+        ranges.iter().for_each(|range| state.failed.insert(range));
+        self.damage.changed.notify_all();
+    }
+
+    /// Returns at most `max` runs of messages that cannot be read. Waits for the device.
+    pub fn unreadable(&self, max: usize) -> Vec<Unreadable> {
+        let (damaged, has_holes) = (self.damaged(), self.first_hole().is_some());
+        let mut found = Vec::new();
+        for queue in self.queues.sorted() {
+            let mut offsets = Ranges::default();
+            damaged.iter().for_each(|range| offsets.insert(&queue.offsets_in(range)));
+            queue.gaps().iter().filter(|_| has_holes).for_each(|gap| offsets.insert(gap));
+            let run = |offsets| Unreadable { topic: queue.topic.clone(), queue: queue.id, offsets };
+            found.extend(offsets.iter().map(run).take(max - found.len()));
+            if found.len() == max {
+                break;
+            }
+        }
+        found
+    }
+
+    pub(crate) fn note_damage(&self, range: &Range<u64>) {
+        let mut state = self.damage.state.lock();
+        if state.damaged.0.len() < MAX_RANGES && !state.damaged.contains(range) {
+            warn!(from = range.start, to = range.end, "a range of the commit log is damaged");
+            state.damaged.insert(range);
+            self.damage.found.notify_one();
+        }
+    }
+
+    /// Reads, and does so again when the log was cut meanwhile, or when what it found damaged has been repaired.
+    pub(crate) fn read_repaired<T>(
+        &self,
+        wait: bool,
+        mut read: impl FnMut() -> Result<T, ReadError>,
+    ) -> Result<T, ReadError> {
+        let mut deadline = None;
+        loop {
+            let range = match self.again_if_cut(&mut read) {
+                Err(ReadError::Damaged { range }) => range,
+                other => return other,
+            };
+            if !wait {
+                return Err(ReadError::WouldBlock);
+            }
+            self.note_damage(&range);
+            if !self
+                .wait_for_repair(&range, *deadline.get_or_insert_with(|| Instant::now() + MAX_REPAIR_WAIT))
+            {
+                return Err(ReadError::Damaged { range });
+            }
+        }
+    }
+
+    fn wait_for_repair(&self, range: &Range<u64>, deadline: Instant) -> bool {
+        let mut state = self.damage.state.lock();
+        while self.damage.has_repairer.load(Ordering::Relaxed) && !state.failed.overlaps(range) {
+            if Instant::now() >= deadline {
+                return false;
+            }
+            if !state.damaged.overlaps(range) {
+                return true;
+            }
+            self.damage.changed.wait_until(&mut state, deadline);
+        }
+        false
+    }
+
+    /// Decides what the block at a physical offset must hold; `None` if that is not known.
+    fn decide_block(&self, segment: &Segment, at: u64, copy: &[u8]) -> io::Result<Option<Block>> {
+        let number = (at - segment.base) / BLOCK;
+        let sum = segment.checksums.sums(number..number + 1, true)?[0];
+        let len = match sum.len {
+            0 => (segment.end().min(self.written()) - at).min(BLOCK) as usize,
+            len => len.into(),
+        };
+        let mut own = vec![0; len];
+        // Rewriting a sector that cannot be read lets the device replace it.
+        let is_readable = segment.file.read_at(&mut own, at - segment.base).is_ok_and(|read| read == len);
+        // The last block may have grown since the copy was requested.
+        let mut bytes = own.clone();
+        bytes[..copy.len().min(len)].copy_from_slice(&copy[..copy.len().min(len)]);
+        let differs = !is_readable || bytes != own;
+        Ok(if sum.len > 0 && is_readable && sum.matches(&own) {
+            Some(Block { bytes: own, differs: false, is_new_sum: false })
+        } else if sum.len > 0 && sum.matches(&bytes) {
+            Some(Block { bytes, differs, is_new_sum: false })
+        } else {
+            // Where two replicas agree, the checksum is stale: a release without checksums has rewritten the block.
+            (copy.len() >= len && (sum.len == 0 || !differs)).then_some(Block {
+                bytes,
+                differs,
+                is_new_sum: true,
+            })
+        })
+    }
+}
+
+struct Block {
+    bytes: Vec<u8>,
+    /// The file holds other bytes.
+    differs: bool,
+    is_new_sum: bool,
+}
+
+/// Ranges that neither overlap nor touch: the end of each, by its start.
+#[derive(Default)]
+struct Ranges(BTreeMap<u64, u64>);
+
+impl Ranges {
+    fn iter(&self) -> impl Iterator<Item = Range<u64>> {
+        self.0.iter().map(|(start, end)| *start..*end)
+    }
+
+    fn contains(&self, range: &Range<u64>) -> bool {
+        self.0.range(..=range.start).next_back().is_some_and(|(_, end)| *end >= range.end)
+    }
+
+    fn overlaps(&self, range: &Range<u64>) -> bool {
+        self.0.range(..range.end).next_back().is_some_and(|(_, end)| *end > range.start)
+    }
+
+    fn insert(&mut self, range: &Range<u64>) {
+        if range.is_empty() {
+            return;
+        }
+        let mut merged = range.clone();
+        while let Some((&start, &end)) = self.0.range(..=merged.end).next_back()
+            && end >= merged.start
+        {
+            self.0.remove(&start);
+            merged = start.min(merged.start)..end.max(merged.end);
+        }
+        self.0.insert(merged.start, merged.end);
+    }
+
+    fn remove(&mut self, range: &Range<u64>) {
+        while let Some((&start, &end)) = self.0.range(..range.end).next_back()
+            && end > range.start
+        {
+            self.0.remove(&start);
+            self.0.extend(
+                [(start, range.start), (range.end, end)].into_iter().filter(|(start, end)| start < end),
+            );
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ranges_merge_and_split() {
+        let mut ranges = Ranges::default();
+        [10..20, 30..40, 20..25, 50..60, 35..55, 7..7].iter().for_each(|range| ranges.insert(range));
+        assert_eq!(ranges.iter().collect::<Vec<_>>(), [10..25, 30..60]);
+        [20..35, 40..45].iter().for_each(|range| ranges.remove(range));
+        assert_eq!(ranges.iter().collect::<Vec<_>>(), [10..20, 35..40, 45..60]);
+        assert!(ranges.contains(&(45..60)) && !ranges.contains(&(35..46)));
+        assert!(ranges.overlaps(&(19..30)) && !ranges.overlaps(&(20..35)));
+    }
+}

@@ -1,0 +1,116 @@
+//! Notices I/O that hangs or fails, without a lock and without reading a clock on the way of a message.
+
+use std::io;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
+use std::time::{Duration, Instant};
+
+/// How long a failed write counts against the disk.
+const FAILURE_LASTS: Duration = Duration::from_secs(10);
+
+/// Counts the operations in progress in two generations. The [`Observer`] begins a new generation when the previous one has
+/// ended, so one that does not end is seen even while others overtake it.
+#[derive(Default)]
+pub struct Activity {
+    generation: AtomicUsize,
+    in_progress: [AtomicUsize; 2],
+    failures: AtomicU64,
+}
+
+impl Activity {
+    /// Returns one without any operations.
+    pub const fn new() -> Activity {
+        let in_progress = [AtomicUsize::new(0), AtomicUsize::new(0)];
+        Activity { generation: AtomicUsize::new(0), in_progress, failures: AtomicU64::new(0) }
+    }
+
+    /// Runs an operation that may hang.
+    #[inline]
+    pub fn run<T>(&self, operation: impl FnOnce() -> T) -> T {
+        let in_progress = &self.in_progress[self.generation.load(Relaxed) % 2];
+        in_progress.fetch_add(1, Relaxed);
+        let result = operation();
+        in_progress.fetch_sub(1, Relaxed);
+        result
+    }
+
+    /// Runs a write or a sync. A lack of space is no failure of the disk.
+    #[inline]
+    pub fn write<T>(&self, operation: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+        self.run(operation).inspect_err(|e| {
+            if !matches!(e.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
+                self.failures.fetch_add(1, Relaxed);
+            }
+        })
+    }
+}
+
+/// The state of a disk.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Condition {
+    /// The oldest operation in progress has lasted at least this long.
+    pub stalled: Duration,
+    /// A write has failed lately.
+    pub failing: bool,
+}
+
+/// Looks at an [`Activity`] several times a second. There must be only one for each.
+#[derive(Debug)]
+pub struct Observer {
+    generation_began: Instant,
+    failures: u64,
+    failed_at: Option<Instant>,
+}
+
+impl Observer {
+    /// Begins to observe.
+    pub const fn new(now: Instant) -> Observer {
+        Observer { generation_began: now, failures: 0, failed_at: None }
+    }
+
+    /// Returns the state of the disk.
+    pub fn look(&mut self, activity: &Activity, now: Instant) -> Condition {
+        let previous = activity.generation.load(Relaxed) + 1;
+        if activity.in_progress[previous % 2].load(Relaxed) == 0 {
+            activity.generation.store(previous, Relaxed);
+            self.generation_began = now;
+        }
+        let failures = activity.failures.load(Relaxed);
+        if std::mem::replace(&mut self.failures, failures) != failures {
+            self.failed_at = Some(now);
+        }
+        Condition {
+            stalled: now.saturating_duration_since(self.generation_began),
+            failing: self.failed_at.is_some_and(|at| now < at + FAILURE_LASTS),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_operation_that_hangs_is_seen_while_others_overtake_it() {
+        let (activity, start) = (Activity::new(), Instant::now());
+        let mut observer = Observer::new(start);
+        let mut stalled =
+            |seconds| observer.look(&activity, start + Duration::from_secs(seconds)).stalled.as_secs();
+        assert_eq!(stalled(5), 0);
+        activity.run(|| {
+            let seen = [6, 7, 9].map(|seconds| activity.run(|| stalled(seconds)));
+            assert_eq!(seen, [0, 1, 3]);
+        });
+        assert_eq!(stalled(10), 0);
+    }
+
+    #[test]
+    fn a_failed_write_counts_for_ten_seconds_and_a_full_disk_not_at_all() {
+        let (activity, start) = (Activity::new(), Instant::now());
+        let mut observer = Observer::new(start);
+        let mut failing = |seconds| observer.look(&activity, start + Duration::from_secs(seconds)).failing;
+        activity.write::<()>(|| Err(io::ErrorKind::StorageFull.into())).unwrap_err();
+        assert!(!failing(1));
+        activity.write::<()>(|| Err(io::Error::other("EIO"))).unwrap_err();
+        assert_eq!([2, 11, 12].map(failing), [true, true, false]);
+    }
+}

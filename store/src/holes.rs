@@ -1,0 +1,60 @@
+//! Damage in a part of the log that no index file covers. Recovery skips it and keeps what follows, so the records in such
+//! a *hole* are in no queue. A segment with a hole gets no index file: every start finds the hole again.
+
+use std::io;
+use std::ops::Range;
+
+use tracing::error;
+
+use crate::index::queue::Queue;
+use crate::set_aside::Kind;
+use crate::store::Store;
+
+impl Store {
+    /// Returns the physical offset of the first hole.
+    pub fn first_hole(&self) -> Option<u64> {
+        let begin = self.begin();
+        self.holes.lock().iter().map(|hole| hole.start).find(|start| *start >= begin)
+    }
+
+    /// Indexes the holes that have been repaired since the store was opened, and goes on without the others: the log is
+    /// doubtful then, and a hole at its end is set aside and truncated. Must precede the first append.
+    /// `has_master` says that another replica can supply that end again.
+    ///
+    /// # Errors
+    /// Those of the disk.
+    pub fn settle_holes(&self, has_master: bool) -> io::Result<()> {
+        if self.first_hole().is_some() && (self.repaired_bytes() > 0 || !self.is_damaged()) {
+            self.reindex(&self.upkeep.lock(), |_| Ok(()))?;
+        }
+        let Some(last) = self.holes.lock().last().cloned() else { return Ok(()) };
+        self.raise_doubt()?;
+        if last.end >= self.written() {
+            let to = self.intact_end(last.start)?;
+            error!(
+                from = to,
+                to = last.end,
+                "the end of the commit log is damaged or missing, and is truncated"
+            );
+            // A replica of an elected master gets it back, and its controllers report it if none has it.
+            let is_replicated = has_master || self.epochs().promised > 0;
+            self.set_aside(to, if is_replicated { Kind::Tail } else { Kind::Lost })?;
+            self.cut(to).map_err(io::Error::other)?;
+        }
+        Ok(())
+    }
+
+    /// Says whether a queue offset is missing because its record is in a hole.
+    pub fn is_in_hole(&self, queue: &Queue, offset: u64) -> bool {
+        self.first_hole().is_some() && queue.gaps().iter().any(|gap| gap.contains(&offset))
+    }
+
+    /// Returns the end of the hole that begins at a physical offset.
+    pub(crate) fn end_of_hole(&self, start: u64) -> Option<u64> {
+        self.holes.lock().iter().find(|hole| hole.start == start).map(|hole| hole.end)
+    }
+
+    pub(crate) fn has_hole_in(&self, range: Range<u64>) -> bool {
+        self.holes.lock().iter().any(|hole| hole.start < range.end && hole.end > range.start)
+    }
+}

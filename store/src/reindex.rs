@@ -1,0 +1,174 @@
+//! Recovering an open store from its files again, after one of them was restored, added or found damaged. Appends wait
+//! meanwhile, for as long as it takes to scan what no index file covers.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use parking_lot::MutexGuard;
+use tracing::{info, warn};
+
+use crate::checksums::{self, CHUNK};
+use crate::disk::{self, Create};
+use crate::epochs::Epoch;
+use crate::index::keys::Keys;
+use crate::index::sealed;
+use crate::recover::{self, Folders};
+use crate::scan::scan;
+use crate::segment::{self, Segment};
+use crate::store::Store;
+
+impl Store {
+    /// Writes a part of the segment before the log's first one, which begins at `base`, into a temporary file.
+    ///
+    /// # Errors
+    /// Those of the disk.
+    pub fn write_older(&self, base: u64, at: u64, bytes: &[u8]) -> io::Result<()> {
+        let create = if at == base { Create::Fresh } else { Create::No };
+        let file = self.disk.open(&self.temporary_path(), create)?;
+        // One sync of a whole segment could last so long that the disk counts as hanging.
+        file.write_at(bytes, at - base).and_then(|()| file.sync())
+    }
+
+    /// Makes what [`Store::write_older`] wrote the log's first segment. `dropped` and `epochs` are those of the replica that
+    /// it came from: this store has forgotten what concerned only older segments.
+    ///
+    /// # Errors
+    /// The file is not a whole segment that ends where the log begins, or the disk failed.
+    pub fn prepend(&self, base: u64, dropped: &BTreeMap<String, u64>, epochs: &[Epoch]) -> io::Result<()> {
+        let upkeep = self.upkeep.lock();
+        let (path, begin) = (self.temporary_path(), self.begin());
+        disk::remove_if_there(&*self.disk, &checksums::of_segment(&self.log_dir, base))?;
+        let older = Segment::of_file(
+            &*self.disk,
+            &self.log_dir,
+            base,
+            self.disk.open(&path, Create::No)?,
+            Create::No,
+        )?;
+        let end = scan(&older, base, |_| ())?;
+        if older.end() != begin || !end.full {
+            let (at, why) = (end.end, end.reason);
+            return Err(io::Error::other(format!("segment {base:020} ends at {at} ({why}), not at {begin}")));
+        }
+        older.file.sync()?;
+        self.dropped.add_older(&*self.disk, dropped, base..=begin)?;
+        self.add_older_epochs(epochs)?;
+        self.reindex(&upkeep, |_| self.disk.rename(&path, &segment::path(&self.log_dir, base)))?;
+        info!(base, "an older segment was copied from another replica");
+        Ok(())
+    }
+
+    /// Restores the files that were removed while the store has them open, and rebuilds damaged index files.
+    pub(crate) fn restore_files(&self) -> io::Result<()> {
+        let upkeep = self.upkeep.lock();
+        let segments: Vec<_> = self.segments.read().iter().cloned().collect();
+        let exists = |path: PathBuf| {
+            !self.disk.open(&path, Create::No).is_err_and(|e| e.kind() == io::ErrorKind::NotFound)
+        };
+        let (mut missing, mut indexes, mut lacks_checksums) = (Vec::new(), Vec::new(), false);
+        for segment in &segments {
+            let index = self.keys.read().get(&segment.base).cloned();
+            if let Some(Keys::Sealed(file)) = index
+                && (file.is_damaged() || !exists(sealed::path(&self.index_dir, segment.base)))
+            {
+                indexes.push(segment.clone());
+            }
+            missing.extend((!exists(segment::path(&self.log_dir, segment.base))).then(|| segment.clone()));
+            let checksums = checksums::of_segment(&self.log_dir, segment.base);
+            lacks_checksums |= segment.checksums.has_file() && !exists(checksums);
+        }
+        if missing.is_empty() && indexes.is_empty() && !lacks_checksums {
+            return Ok(());
+        }
+        // What is damaged would become a hole, so it has to be repaired first.
+        for segment in indexes.iter().chain(&self.unindexed()) {
+            self.verify(segment, segment.base..segment.end().min(self.written()))?;
+        }
+        if self.is_damaged() {
+            return Ok(());
+        }
+        self.reindex(&upkeep, |end| {
+            for segment in &missing {
+                warn!(
+                    base = segment.base,
+                    "a segment was removed while in use; restoring it from the open file"
+                );
+                self.write_again(segment, end)?;
+            }
+            indexes.iter().try_for_each(|segment| {
+                warn!(base = segment.base, "an index file is damaged or missing; rebuilding it");
+                disk::remove_if_there(&*self.disk, &sealed::path(&self.index_dir, segment.base))
+            })
+        })
+    }
+
+    /// Runs `change` on the files while nothing is appended, giving it the log's end, and recovers from them.
+    pub(crate) fn reindex(
+        &self,
+        _upkeep: &MutexGuard<'_, ()>,
+        change: impl FnOnce(u64) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let mut tail = self.tail.lock();
+        self.check_alive(&tail).map_err(io::Error::other)?;
+        // Recovery must find the checksums, and nothing that a failed write has left.
+        tail.repair().map_err(io::Error::other)?;
+        self.flush_now();
+        let mut spare = self.spare.lock();
+        let no_flush = self.flushing.lock();
+        change(tail.write)?;
+        *spare = None;
+        let folders = self.folders();
+        let recovered = recover::recover(&folders, &self.config, &self.dropped).map_err(io::Error::other);
+        let done = recovered.and_then(|found| match found.end == tail.write {
+            true => self.go_on_with(found, &mut tail),
+            false => Err(io::Error::other(format!("its files end at {}, not at {}", found.end, tail.write))),
+        });
+        done.inspect_err(|e| self.stop_for_good(format!("index the log again: {e}")))?;
+        self.cuts.fetch_add(1, Ordering::AcqRel);
+        drop((no_flush, spare, tail));
+        self.apply_starts();
+        self.threads.want_seal();
+        Ok(())
+    }
+
+    pub(crate) fn folders(&self) -> Folders<'_> {
+        let is_replicated = self.epochs().promised > 0;
+        Folders {
+            disk: &*self.disk,
+            log: &self.log_dir,
+            index: &self.index_dir,
+            is_replicated,
+            progress: &|| (),
+        }
+    }
+
+    fn unindexed(&self) -> Vec<Arc<Segment>> {
+        let mut segments: Vec<_> = self.segments.read().iter().cloned().collect();
+        segments.retain(|segment| matches!(self.keys.read().get(&segment.base), Some(Keys::Active(_))));
+        segments
+    }
+
+    fn write_again(&self, segment: &Segment, log_end: u64) -> io::Result<()> {
+        let temporary = segment::path(&self.log_dir, segment.base).with_extension("tmp");
+        let write = || {
+            let file = self.disk.open(&temporary, Create::Fresh)?;
+            file.allocate(segment.size)?;
+            let len = segment.end().min(log_end) - segment.base;
+            for at in (0..len).step_by(CHUNK as usize) {
+                let mut bytes = vec![0; (len - at).min(CHUNK) as usize];
+                segment.file.read_at(&mut bytes, at)?;
+                file.write_at(&bytes, at)?;
+            }
+            file.sync()?;
+            self.disk.rename(&temporary, &segment::path(&self.log_dir, segment.base))
+        };
+        write().inspect_err(|_| _ = self.disk.remove(&temporary))
+    }
+
+    fn temporary_path(&self) -> PathBuf {
+        self.log_dir.join("older.tmp")
+    }
+}

@@ -1,0 +1,134 @@
+//! The scrub reads the log and its index files in small steps, newest segment first, so that damage is found and repaired
+//! before a second replica has it too. It also computes the checksums that files of older releases lack.
+
+use std::io;
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use tracing::debug;
+
+use crate::checksums::{BLOCK, CHUNK};
+use crate::index::keys::Keys;
+use crate::scan::{scan_until, skip_damage};
+use crate::segment::Segment;
+use crate::store::Store;
+
+/// How far one pass over the store has come.
+#[derive(Debug, Default)]
+pub struct Scrub {
+    /// Base of the segment; `None` before the first step.
+    base: Option<u64>,
+    /// Physical offset of the next record.
+    next: u64,
+    /// Where the intact records begin whose blocks may still lack checksums.
+    intact_from: u64,
+    /// Position in the segment's index file.
+    index_at: u64,
+    cuts: u64,
+}
+
+impl Store {
+    /// Takes the next step of a pass, and returns the bytes that it read; `None` when the pass is complete. What it finds
+    /// shows in [`Store::damaged`]. Waits for the device.
+    ///
+    /// # Errors
+    /// Those of the disk; the next step goes on behind the failed one.
+    pub fn scrub(&self, pass: &mut Scrub) -> io::Result<Option<u64>> {
+        if pass.base.is_none() {
+            pass.begin(self.written(), self);
+            self.restore_files()?;
+        }
+        // A cut would change the bytes between their reading and the writing of their checksums.
+        let _no_cut = self.upkeep.lock();
+        let found = self.segments.read().iter().rev().find(|s| Some(s.base) <= pass.base).cloned();
+        let Some(segment) = found else { return Ok(None) };
+        if Some(segment.base) != pass.base || pass.cuts != self.cuts.load(Ordering::Acquire) {
+            pass.begin(segment.base, self);
+        }
+        let (from, end) = (pass.next, segment.end().min(self.flushed_offset()));
+        let bytes = if from < end {
+            let is_cold = segment.is_cold(from);
+            self.scrub_records(&segment, pass, end).inspect_err(|_| {
+                self.note_damage(&segment.blocks_of(from..end.min(from + CHUNK)));
+                pass.next = u64::MAX;
+            })?;
+            if is_cold {
+                segment.file.evict(from - segment.base, pass.next - from);
+            }
+            pass.next - from
+        } else {
+            pass.next = u64::MAX;
+            let index = self.keys.read().get(&segment.base).cloned();
+            let bytes = match index {
+                Some(Keys::Sealed(file)) => file.scrub(&*self.disk, &self.index_dir, pass.index_at),
+                _ => 0,
+            };
+            pass.index_at += bytes;
+            if bytes == 0 {
+                let Some(older) = segment.base.checked_sub(1) else { return Ok(None) };
+                pass.base = Some(older);
+            }
+            bytes
+        };
+        self.scrubbed_bytes.fetch_add(bytes, Ordering::Relaxed);
+        Ok(Some(bytes))
+    }
+
+    /// Returns the bytes that the scrub has read since the store was opened.
+    pub fn scrubbed_bytes(&self) -> u64 {
+        self.scrubbed_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Says whether a read has found an index file damaged.
+    pub(crate) fn has_damaged_index(&self) -> bool {
+        self.keys.read().values().any(|keys| matches!(keys, Keys::Sealed(file) if file.is_damaged()))
+    }
+
+    /// Notes the blocks of a range that do not match their checksums.
+    pub(crate) fn verify(&self, segment: &Segment, range: Range<u64>) -> io::Result<()> {
+        let mut bytes = Vec::new();
+        for at in range.clone().step_by(CHUNK as usize) {
+            bytes.clear();
+            let span = segment.read_blocks(at..range.end.min(at + CHUNK), true, &mut bytes)?;
+            span.damaged.iter().for_each(|blocks| self.note_damage(blocks));
+        }
+        Ok(())
+    }
+
+    fn scrub_records(&self, segment: &Arc<Segment>, pass: &mut Scrub, end: u64) -> io::Result<()> {
+        let until = end.min(pass.next + CHUNK);
+        let reached = scan_until(segment, pass.next, until, |_| ())?;
+        pass.next = if reached.full { end } else { reached.end.min(end) };
+        if reached.full {
+            self.verify(segment, reached.end.min(end)..end)?;
+        }
+        // Only whole blocks: the one in which the log ends belongs to the appends.
+        let whole = if pass.next == segment.end() {
+            segment.size
+        } else {
+            (pass.next - segment.base) / BLOCK * BLOCK
+        };
+        // A failure, as on a full disk, is no damage of the log; the next pass tries again.
+        if segment.checksums.has_file()
+            && let Err(e) = segment.checksums.adopt(&*segment.file, pass.intact_from - segment.base..whole)
+        {
+            debug!(base = segment.base, "write missing checksums: {e}");
+        }
+        pass.intact_from = pass.intact_from.max(segment.base + whole);
+        if pass.next < until {
+            let (next, damaged) = skip_damage(segment, pass.next, end)?;
+            damaged.iter().for_each(|blocks| self.note_damage(blocks));
+            pass.next = next.unwrap_or(end);
+            pass.intact_from = pass.next;
+        }
+        Ok(())
+    }
+}
+
+impl Scrub {
+    fn begin(&mut self, base: u64, store: &Store) {
+        let cuts = store.cuts.load(Ordering::Acquire);
+        *self = Scrub { base: Some(base), next: base, intact_from: base, index_at: 0, cuts };
+    }
+}

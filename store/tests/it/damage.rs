@@ -1,0 +1,364 @@
+//! Bit flips and lost files: they are noticed, never served, and repaired with a replica's bytes.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use store::disk::memory::MemoryDisk;
+use store::disk::{Create, Disk, read_all};
+use store::retention::{Keep, RetentionPolicy};
+use store::set_aside::Kind;
+use store::{Epoch, ReadError, Scrub, Store, StoreConfig};
+use testkit::random::Random;
+
+use crate::harness::{append, assert_same, copy_of, fill, follow, numbered, numbers};
+
+const SEGMENT: u64 = 16_384;
+const MESSAGES: u64 = 100;
+
+fn config() -> StoreConfig {
+    let retention = RetentionPolicy { delete_hours: (0..24).collect(), ..Default::default() };
+    StoreConfig {
+        segment_bytes: SEGMENT,
+        max_record_bytes: 4096,
+        cache_bytes: 0,
+        retention,
+        ..StoreConfig::new("/s")
+    }
+}
+
+/// As a broker opens it: holes are not settled yet.
+fn open(disk: &MemoryDisk) -> Arc<Store> {
+    Store::open_watched(config(), Arc::new(disk.clone()), &|| ()).unwrap()
+}
+
+/// Returns a replica with two sealed segments and one that is flushed, and the files of another that was killed.
+fn replicas() -> (Arc<Store>, MemoryDisk, MemoryDisk) {
+    let [disk, other] = [(); 2].map(|()| MemoryDisk::new(1 << 24));
+    let stores = [&disk, &other].map(open);
+    for store in &stores {
+        store.note_use("boot", true).unwrap();
+        store.note_epoch(Epoch { epoch: 1, begin: 0 }).unwrap();
+    }
+    fill(&stores[0], 0..MESSAGES);
+    follow(&stores[0], &stores[1], &mut Random::new(1)).unwrap();
+    for store in &stores {
+        store.flush_now();
+        store.look_after_space(0);
+    }
+    (stores[0].clone(), disk, other)
+}
+
+fn segment(at: u64) -> PathBuf {
+    format!("/s/commitlog/{:020}", at - at % SEGMENT).into()
+}
+
+fn flip(disk: &MemoryDisk, path: &Path, at: u64) {
+    let (file, mut byte) = (disk.open(path, Create::No).unwrap(), [0]);
+    file.read_at(&mut byte, at).unwrap();
+    file.write_at(&[byte[0] ^ 1], at).unwrap();
+}
+
+fn files(disk: &MemoryDisk, directory: &str) -> Vec<PathBuf> {
+    disk.list(Path::new(directory)).unwrap().iter().map(|name| Path::new(directory).join(name)).collect()
+}
+
+fn scrub(store: &Store) {
+    let mut pass = Scrub::default();
+    while store.scrub(&mut pass).unwrap().is_some() {}
+}
+
+fn repair(store: &Store, from: &Store) {
+    for range in store.damaged() {
+        store.repair(range.clone(), &from.read_verified(range).unwrap()).unwrap();
+    }
+}
+
+/// Returns the offsets of queue 0 of T that are not in its index, or cannot be read.
+fn failing(store: &Store) -> Vec<u64> {
+    let queue = store.queue("T", 0).unwrap();
+    let fails = |offset: &u64| {
+        let mut entry = Vec::new();
+        queue.entries(*offset, 1, true, &mut entry).unwrap();
+        entry[0].queue_offset != *offset
+            || matches!(store.read_entries(&entry, true, &mut Vec::new()), Err(ReadError::Damaged { .. }))
+    };
+    (0..MESSAGES).filter(fails).collect()
+}
+
+#[test]
+fn any_file_that_is_lost_truncated_or_has_a_flipped_bit_is_restored() {
+    let (master, master_disk, sound) = replicas();
+    let mut random = Random::new(2);
+    for path in ["/s", "/s/commitlog", "/s/index", "/s/checksums"].iter().flat_map(|it| files(&sound, it)) {
+        let content = read_all(&sound, &path).unwrap().unwrap();
+        let used = content.iter().rposition(|byte| *byte != 0).map_or(1, |last| last + 1);
+        for fault in 0..8 {
+            let (disk, at) = (copy_of(&sound), random.below(used) as u64);
+            println!("fault {fault} in {} at {at}", path.display());
+            match fault {
+                0 => disk.remove(&path).unwrap(),
+                1 | 2 => disk.open(&path, Create::No).unwrap().set_len(at).unwrap(),
+                _ => flip(&disk, &path, at),
+            }
+            let store = open(&disk);
+            repair(&store, &master);
+            store.settle_holes(false).unwrap();
+            // A damaged index file is found by the first pass and rebuilt by the second.
+            for _ in 0..2 {
+                scrub(&store);
+                repair(&store, &master);
+            }
+            assert_eq!((store.begin(), store.damaged(), store.epochs()), (0, vec![], master.epochs()));
+            assert!(!store.is_doubtful() || path.ends_with("doubt.json"));
+            assert_eq!(numbers(&store, "T", 0), Vec::from_iter(0..MESSAGES));
+            assert_same((&master, &master_disk), (&store, &disk));
+        }
+    }
+}
+
+#[test]
+fn without_a_copy_the_damaged_messages_are_named_and_those_behind_them_stay() {
+    // Byte 25 of a record is in its queue offset, which the body's checksum does not cover.
+    for record in [5, 85] {
+        let (master, _, disk) = replicas();
+        let mut entry = Vec::new();
+        master.queue("T", 0).unwrap().entries(record, 1, true, &mut entry).unwrap();
+        flip(&disk, &segment(entry[0].physical), entry[0].physical % SEGMENT + 25);
+        let store = open(&disk);
+        store.settle_holes(false).unwrap();
+
+        let failing = failing(&store);
+        assert!(failing.contains(&record) && failing.len() <= 11, "{failing:?}");
+        let named: Vec<_> = store.unreadable(9).into_iter().flat_map(|run| run.offsets).collect();
+        assert_eq!(named, failing);
+        assert_eq!((store.written(), store.queue("T", 0).unwrap().next()), (master.written(), MESSAGES));
+        // Only damage outside the index files takes messages from the queue.
+        assert_eq!(store.is_doubtful(), record == 85);
+    }
+}
+
+#[test]
+fn a_damaged_end_that_nobody_supplies_is_set_aside_before_it_is_truncated() {
+    let disk = MemoryDisk::new(1 << 24);
+    let store = open(&disk);
+    fill(&store, 0..15);
+    store.flush_now();
+    let end = store.written();
+    drop(store);
+    flip(&disk, &segment(0), end - 1);
+    let before = read_all(&disk, &segment(0)).unwrap().unwrap();
+
+    let store = open(&disk);
+    store.settle_holes(false).unwrap();
+    assert_eq!(numbers(&store, "T", 0), Vec::from_iter(0..9));
+    let [copy] = &store.lost_copies()[..] else { panic!("{:?}", store.lost_copies()) };
+    assert_eq!(read_all(&disk, copy).unwrap().unwrap(), before[store.written() as usize..end as usize]);
+    store.look_after_space(1000 + config().retention.reserved_ms + 1);
+    assert_eq!(store.lost_copies(), Vec::<PathBuf>::new());
+}
+
+#[test]
+fn only_the_newest_copies_of_unconfirmed_tails_are_kept() {
+    let (store, disk, _) = replicas();
+    (0..20).for_each(|i| store.set_aside(store.written() - 100 + i, Kind::Tail).unwrap());
+    assert_eq!(files(&disk, "/s/set-aside").len(), 16);
+}
+
+#[test]
+fn files_that_are_removed_while_in_use_are_written_again() {
+    let (master, master_disk, disk) = replicas();
+    let store = open(&disk);
+    let all = || ["/s/commitlog", "/s/index", "/s/checksums"].map(|it| files(&disk, it)).concat();
+    let before = all();
+    for path in &before {
+        disk.remove(path).unwrap();
+        scrub(&store);
+        store.look_after_space(0);
+        assert_eq!(all(), before, "{}", path.display());
+    }
+    fill(&master, MESSAGES..MESSAGES + 5);
+    follow(&master, &store, &mut Random::new(3)).unwrap();
+    assert_same((&master, &master_disk), (&store, &disk));
+}
+
+#[test]
+fn a_store_without_checksums_gains_them_except_where_it_is_damaged_already() {
+    let (master, master_disk, disk) = replicas();
+    files(&disk, "/s/checksums").iter().for_each(|path| disk.remove(path).unwrap());
+    flip(&disk, &segment(0), 5000);
+    let store = open(&disk);
+    assert!(store.read_verified(0..4096).unwrap().is_empty());
+    scrub(&store);
+    assert_eq!(store.damaged(), vec![4096..8192]);
+    repair(&store, &master);
+    scrub(&store);
+    for base in (0..store.written()).step_by(SEGMENT as usize) {
+        assert_eq!(
+            store.read_verified(base..u64::MAX).unwrap(),
+            master.read_verified(base..u64::MAX).unwrap()
+        );
+    }
+    assert_same((&master, &master_disk), (&store, &disk));
+}
+
+#[test]
+fn the_confirmed_offset_outlives_the_process_and_a_log_that_ends_before_it_is_doubtful() {
+    let (_, _, disk) = replicas();
+    let store = open(&disk);
+    let end = store.written();
+    store.confirm(end, &mut |_, _| ());
+    store.persist_confirmed();
+    drop(store);
+    assert_eq!(open(&disk).ever_confirmed(), end);
+
+    files(&disk, "/s/checksums").iter().for_each(|path| disk.remove(path).unwrap());
+    disk.remove(&segment(end)).unwrap();
+    let store = open(&disk);
+    assert_eq!((store.is_doubtful(), store.ever_confirmed()), (true, 2 * SEGMENT));
+}
+
+#[test]
+fn a_replica_keeps_what_its_master_has_and_copies_back_what_a_full_disk_took() {
+    let (master, master_disk, disk) = replicas();
+    let (store, much_later) = (open(&disk), 1 << 40);
+    store.set_keep(Keep::From(0));
+    store.look_after_space(much_later);
+    assert_eq!(store.begin(), 0);
+
+    disk.set_capacity(SEGMENT);
+    store.set_keep(Keep::Unexpired);
+    store.look_after_space(0);
+    assert_eq!(store.begin(), 0);
+    store.set_keep(Keep::From(0));
+    store.look_after_space(0);
+    assert_eq!(store.begin(), 2 * SEGMENT);
+
+    disk.set_capacity(1 << 24);
+    for base in [SEGMENT, 0] {
+        store.write_older(base, base, &master.read_verified(base..u64::MAX).unwrap()).unwrap();
+        store.prepend(base, &master.dropped(), &master.epochs().epochs).unwrap();
+    }
+    assert_eq!(numbers(&store, "T", 0), Vec::from_iter(0..MESSAGES));
+    assert_same((&master, &master_disk), (&store, &disk));
+}
+
+#[test]
+fn a_bad_sector_in_any_file_of_the_log_is_repaired() {
+    let (master, master_disk, sound) = replicas();
+    for path in ["/s/commitlog", "/s/checksums"].iter().flat_map(|it| files(&sound, it)) {
+        let disk = copy_of(&sound);
+        disk.break_sector(&path, 4);
+        let store = open(&disk);
+        repair(&store, &master);
+        store.settle_holes(false).unwrap();
+        scrub(&store);
+        repair(&store, &master);
+        assert_eq!(numbers(&store, "T", 0), Vec::from_iter(0..MESSAGES), "{}", path.display());
+        assert_same((&master, &master_disk), (&store, &disk));
+    }
+}
+
+#[test]
+fn damage_in_the_last_flushed_block_keeps_the_records_behind_it() {
+    let (master, _, disk) = replicas();
+    let store = open(&disk);
+    let flushed = store.written();
+    fill(&master, MESSAGES..MESSAGES + 3);
+    follow(&master, &store, &mut Random::new(4)).unwrap();
+    let disk = copy_of(&disk);
+    flip(&disk, &segment(flushed), flushed % SEGMENT - 1);
+
+    let store = open(&disk);
+    repair(&store, &master);
+    store.settle_holes(false).unwrap();
+    assert_eq!(numbers(&store, "T", 0), Vec::from_iter(0..MESSAGES + 3));
+}
+
+#[test]
+fn a_damaged_body_is_not_served_from_a_block_without_a_checksum() {
+    let (master, _, disk) = replicas();
+    files(&disk, "/s/checksums").iter().for_each(|path| disk.remove(path).unwrap());
+    let mut entry = Vec::new();
+    master.queue("T", 0).unwrap().entries(5, 1, true, &mut entry).unwrap();
+    flip(&disk, &segment(0), entry[0].physical + 200);
+    let store = open(&disk);
+    assert_eq!(failing(&store), [5]);
+    repair(&store, &master);
+    assert_eq!(failing(&store), [0; 0]);
+}
+
+#[test]
+fn a_segment_that_an_older_release_has_expired_is_not_taken_for_lost() {
+    let (_, _, disk) = replicas();
+    // Its retention keeps the last index file, and does not know the checksums.
+    for path in [segment(0), segment(SEGMENT), files(&disk, "/s/index")[0].clone()] {
+        disk.remove(&path).unwrap();
+    }
+    let store = open(&disk);
+    assert_eq!((store.begin(), store.damaged()), (2 * SEGMENT, vec![]));
+}
+
+#[test]
+fn a_last_segment_that_is_truncated_before_its_spare_opens_in_doubt() {
+    let (master, _, disk) = replicas();
+    let end = master.written();
+    disk.open(&segment(end + SEGMENT), Create::Fresh).unwrap().allocate(SEGMENT).unwrap();
+    disk.open(&segment(end), Create::No).unwrap().set_len(end % SEGMENT + 1).unwrap();
+    let store = open(&disk);
+    assert_eq!((store.written(), store.is_doubtful()), (end, true));
+}
+
+#[test]
+fn a_scan_of_the_log_goes_on_behind_a_hole() {
+    let (_, _, disk) = replicas();
+    flip(&disk, &segment(2 * SEGMENT), 10);
+    let store = open(&disk);
+    store.settle_holes(false).unwrap();
+    let mut offsets = Vec::new();
+    store.records_from(0, &mut |record| offsets.push(record.queue_offset as u64)).unwrap();
+    let failing = failing(&store);
+    assert_eq!(offsets, Vec::from_iter((0..MESSAGES).filter(|offset| !failing.contains(offset))));
+}
+
+#[test]
+fn the_last_block_keeps_its_checksum_when_the_log_is_truncated() {
+    let (_, _, disk) = replicas();
+    let store = open(&disk);
+    let to = store.intact_end(store.written() - 1).unwrap();
+    store.cut(to).unwrap();
+    let disk = copy_of(&disk);
+    flip(&disk, &segment(to), to % SEGMENT - 1);
+    assert!(open(&disk).is_damaged());
+}
+
+#[test]
+fn what_follows_a_bad_sector_without_a_checksum_is_set_aside_as_lost() {
+    let (master, _, disk) = replicas();
+    files(&disk, "/s/checksums").iter().for_each(|path| disk.remove(path).unwrap());
+    disk.break_sector(&segment(2 * SEGMENT), 4);
+    let store = open(&disk);
+    let [copy] = &store.lost_copies()[..] else { panic!("{:?}", store.lost_copies()) };
+    let readable = master.read_verified(2 * SEGMENT + 4096..u64::MAX).unwrap();
+    assert!(!readable.is_empty() && read_all(&disk, copy).unwrap().unwrap()[4096..].starts_with(&readable));
+}
+
+#[test]
+fn a_search_by_time_works_around_damage_and_skips_no_later_message() {
+    let disk = MemoryDisk::new(1 << 24);
+    let store = open(&disk);
+    (0..MESSAGES).for_each(|n| _ = append(&store, "T", 0, &numbered(n, 308), 1000 + n as i64).unwrap());
+    store.close();
+    for at in (0..store.written()).step_by(4096) {
+        let disk = copy_of(&disk);
+        flip(&disk, &segment(at), at % SEGMENT);
+        let store = open(&disk);
+        let (queue, failing) = (store.queue("T", 0).unwrap(), failing(&store));
+        for n in 0..=MESSAGES {
+            let found = store.offset_at_or_after(&queue, 1000 + n as i64).unwrap();
+            assert!(
+                found <= n && (found..n).all(|offset| failing.contains(&offset)),
+                "{n}: {found}, {failing:?}"
+            );
+        }
+    }
+}
