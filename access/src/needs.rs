@@ -86,6 +86,7 @@ impl Server {
             | Code::NOTIFY_MIN_BROKER_ID_CHANGE
             | Code::FORWARDED_FOR
             | Code::GET_SEALED_USERS
+            | Code::GET_LOG_RANGE
             | Code::REGISTER_BROKER
             | Code::UNREGISTER_BROKER
             | Code::QUERY_DATA_VERSION

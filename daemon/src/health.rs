@@ -31,6 +31,7 @@ struct State {
     last_beat_ms: AtomicU64,
     started: AtomicBool,
     readiness: RwLock<Result<(), String>>,
+    failure: RwLock<Option<String>>,
 }
 
 impl Default for Health {
@@ -48,6 +49,7 @@ impl Health {
                 last_beat_ms: AtomicU64::new(0),
                 started: AtomicBool::new(false),
                 readiness: RwLock::new(Err("starting".to_owned())),
+                failure: RwLock::default(),
             }),
         }
     }
@@ -90,11 +92,17 @@ impl Health {
         *self.state.readiness.write() = Err(reason.into());
     }
 
+    /// Says that the process must be restarted although its event loop runs, and why; `None` withdraws that.
+    pub fn set_failure(&self, reason: Option<String>) {
+        *self.state.failure.write() = reason;
+    }
+
     /// Returns whether the process lives.
     ///
     /// # Errors
     /// How long it has shown no sign of life; whoever watches it should restart it.
     pub fn live(&self) -> Result<(), String> {
+        self.state.failure.read().clone().map_or(Ok(()), Err)?;
         let started = self.state.started.load(Ordering::Relaxed);
         let limit = if started { BEAT_LIMIT } else { PROGRESS_LIMIT };
         let last = Duration::from_millis(self.state.last_beat_ms.load(Ordering::Relaxed));

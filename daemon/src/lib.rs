@@ -14,6 +14,7 @@
 //! | [`signals`] | the one stop signal everybody waits for                              |
 //! | [`addresses`]  | where it listens, and under which address others see it            |
 //! | [`open_files`] | how many files and sockets it may have open                       |
+//! | [`files`]   | how a small file is replaced atomically                              |
 //! | [`build`]   | which version this is                                                |
 //!
 //! Nothing here knows what a broker or a topic is, and nothing here answers a remoting request.
@@ -24,6 +25,7 @@ pub mod addresses;
 pub mod admin;
 pub mod build;
 pub mod config;
+pub mod files;
 pub mod health;
 pub mod http;
 pub mod logs;

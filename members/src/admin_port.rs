@@ -256,6 +256,12 @@ mod tests {
         AdminPort { address, token: Token("secret".to_owned()), caller: Default::default() }
     }
 
+    /// The two crates share no dependency that could hold the list.
+    #[test]
+    fn the_operator_and_gantry_status_agree_on_what_is_a_fault() {
+        assert_eq!(planner::faults::ADVISORY, client::health::ADVISORY);
+    }
+
     #[tokio::test]
     async fn a_status_is_asked_with_the_token_over_a_connection_that_is_not_kept() {
         let (address, mut requests) = server(http("200 OK", STATUS)).await;

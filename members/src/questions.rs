@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use futures::StreamExt;
-use futures::future::{BoxFuture, OptionFuture, join, join_all, join3};
+use futures::future::{BoxFuture, OptionFuture, join, join_all};
 use planner::facts::{Answer, ControllerFacts, DrainFacts, GroupState, GroupStatus, MemberFacts, PodFacts};
 
 use crate::{AdminPort, Caller, Copying, Draining, Master, Members};
@@ -154,10 +154,13 @@ impl Questions {
     pub async fn ask(&self, members: &dyn Members) -> Answers {
         let status = asked(&self.status, |at| members.status(at));
         let status = futures::stream::iter(status).buffer_unordered(MOST_ASKED_AT_A_TIME).collect();
-        let controllers = join_all(asked(&self.controllers, |at| members.controller(at, None)));
+        // Controllers after brokers: then a broker is in a later epoch only if the controllers have lost state.
+        let status = async {
+            (status.await, join_all(asked(&self.controllers, |at| members.controller(at, None))).await)
+        };
         let mounted = asked(&self.mounted, |at| members.mounted(*at));
         let mounted = futures::stream::iter(mounted).buffer_unordered(MOST_ASKED_AT_A_TIME).collect();
-        let (status, controllers, mounted) = join3(status, controllers, mounted).await;
+        let ((status, controllers), mounted) = join(status, mounted).await;
         // All at once: one that does not answer takes its whole time.
         let drains = join_all(asked(&self.drains, |draining| members.drain(draining)));
         let copies = join_all(asked(&self.copies, |copying| members.copies(copying)));

@@ -53,7 +53,7 @@ pub struct Config {
     /// `serverChannelMaxIdleTimeSeconds`: a connection on which nothing happens for so long is closed. Default 120,
     /// 1 to 86400.
     pub server_channel_max_idle_time: Duration,
-    /// `maxConnections`: connections open at once. Default 20000, 1 to 1000000.
+    /// `maxConnections`: connections of clients open at once. Default 20000, 1 to 1000000.
     pub max_connections: usize,
     /// `openFilesReserve`: files that clients leave free for others, where the system allows few. Default 32, 16 to
     /// 1000000, but never more than half of what is allowed.

@@ -1,9 +1,10 @@
 //! Replacing a small file so that a crash leaves the old or the new one, never a mixture.
 
-use std::fs::{self, File};
-use std::io::{self, Write};
-use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
+
+use daemon::files::{self, Mode};
 
 /// A file could not be replaced; the old one is untouched.
 #[derive(Debug, thiserror::Error)]
@@ -14,29 +15,15 @@ pub struct ReplaceError {
     source: io::Error,
 }
 
-/// Replaces `path` by `content`: temporary file, fsync, rename, fsync of the folder. Durable on return. Blocks.
+/// Replaces `path` with `content`, and creates its directory if needed. Durable on return. Blocks.
 ///
 /// # Errors
 /// [`ReplaceError`]; the caller keeps what it had and refuses the change.
 pub fn replace(path: &Path, content: &[u8]) -> Result<(), ReplaceError> {
-    try_replace(path, content).map_err(|source| ReplaceError { path: path.to_owned(), source })
-}
-
-fn try_replace(path: &Path, content: &[u8]) -> io::Result<()> {
-    let folder = match path.parent() {
-        Some(folder) if !folder.as_os_str().is_empty() => folder,
-        _ => Path::new("."),
-    };
-    fs::create_dir_all(folder)?;
-    let mut temporary = path.as_os_str().to_owned();
-    temporary.push(".tmp");
-    // A file of settings may hold passwords.
-    let mode = fs::metadata(path).map_or(0o600, |old| old.permissions().mode());
-    let mut file = File::options().write(true).create(true).truncate(true).mode(mode).open(&temporary)?;
-    file.write_all(content)?;
-    file.sync_all()?;
-    fs::rename(&temporary, path)?;
-    File::open(folder)?.sync_all()
+    path.parent()
+        .map_or(Ok(()), fs::create_dir_all)
+        .and_then(|()| files::replace(path, content, Mode::Preserve))
+        .map_err(|source| ReplaceError { path: path.to_owned(), source })
 }
 
 /// Runs disk work from a handler without holding up the other connections of this thread.
@@ -63,18 +50,6 @@ mod tests {
         let names: Vec<_> =
             fs::read_dir(path.parent().unwrap()).unwrap().map(|e| e.unwrap().file_name()).collect();
         assert_eq!(names, ["file.json"]);
-    }
-
-    #[test]
-    fn a_new_file_is_private_and_a_replaced_one_keeps_its_mode() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("file");
-        let replaced = || {
-            replace(&path, b"secret").map(|()| path.metadata().unwrap().permissions().mode() & 0o777).unwrap()
-        };
-        assert_eq!(replaced(), 0o600);
-        fs::set_permissions(&path, fs::Permissions::from_mode(0o700)).unwrap();
-        assert_eq!(replaced(), 0o700);
     }
 
     #[test]

@@ -12,7 +12,7 @@ use protocol::codes::RequestCode;
 use protocol::frame::FrameView;
 use protocol::json::{self, JsonBody};
 use protocol::requests::{DecodeExt, EncodeExt, KvNamespace};
-use remoting::{Handler, Peer, Reply, Request};
+use remoting::{Class, Handler, Peer, Reply, Request};
 use tracing::debug;
 
 use crate::handlers::admin::{brokers, kv_config, settings, topics};
@@ -197,6 +197,12 @@ impl Handler for Router {
             bytes_out: reply.body.len(),
             latency: begun.elapsed(),
         });
+    }
+
+    fn classify(&self, peer: &Peer, frame: &FrameView<'_>) -> Class {
+        let is_member =
+            peer.tls.may_act_as_member() && self.server.access.is_from_member(peer.socket_ip, frame);
+        if is_member { Class::Member } else { Class::Client }
     }
 
     fn closed(&self, peer: &Peer) {

@@ -15,6 +15,10 @@ pub use crate::ext_fields::{ExtFields, FieldValue};
 pub const FLAG_RESPONSE: i32 = 1;
 /// Bit 1 of `flag`: nobody waits for an answer, so none may be sent.
 pub const FLAG_ONEWAY: i32 = 2;
+/// Bit 8 of a request's `flag`, Gantry's own: the sender accepts responses in parts on this connection.
+pub const FLAG_ACCEPTS_PARTS: i32 = 1 << 8;
+/// Bit 9 of a response's `flag`, Gantry's own: the body continues in the next frame.
+pub const FLAG_PART: i32 = 1 << 9;
 /// The version our servers report: V5_3_3, odd for a release (P§1.6).
 pub const VERSION: i32 = 479;
 /// The language every server answers with: a name that all clients know (P§1.5).

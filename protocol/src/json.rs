@@ -77,6 +77,43 @@ pub fn from_slice<T: DeserializeOwned>(text: &[u8]) -> Result<T, JsonError> {
     loose::from_value(&parse(text)?)
 }
 
+/// Reads a whole table of a broker, which may have more than [`MAX_VALUES`] values: its bare number keys are quoted, so that
+/// the strict reader, which builds no tree, accepts it.
+///
+/// # Errors
+/// As [`from_slice`].
+pub fn from_table<T: DeserializeOwned>(text: &[u8]) -> Result<T, JsonError> {
+    // Only fastjson's own form counts as a reference here: `$ref` may also occur in a filter expression.
+    if memchr::memmem::find(text, br#"{"$ref":"#).is_none()
+        && let Ok(table) = exact::from_slice(text).or_else(|_| exact::from_slice(&quote_number_keys(text)))
+    {
+        return Ok(table);
+    }
+    from_slice(text)
+}
+
+/// Turns `{0:5}` into `{"0":5}`.
+fn quote_number_keys(text: &[u8]) -> Vec<u8> {
+    let mut quoted = Vec::with_capacity(text.len() + text.len() / 4);
+    let (mut in_string, mut is_escaped) = (false, false);
+    for &byte in text {
+        if in_string {
+            in_string = is_escaped || byte != b'"';
+            is_escaped = !is_escaped && byte == b'\\';
+        } else if byte == b'"' {
+            in_string = true;
+        } else if byte == b':' {
+            let digits = quoted.iter().rev().take_while(|byte| matches!(byte, b'0'..=b'9' | b'-')).count();
+            if digits > 0 {
+                quoted.insert(quoted.len() - digits, b'"');
+                quoted.push(b'"');
+            }
+        }
+        quoted.push(byte);
+    }
+    quoted
+}
+
 /// Reads any text of the dialect into a tree. Object keys become their canonical JSON text (compact, names sorted),
 /// number keys their digits; references are expanded or, where they lead in circles or nowhere, null.
 ///

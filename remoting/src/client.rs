@@ -9,14 +9,15 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use protocol::codes::{RequestCode, ResponseCode};
-use protocol::frame::{self, CommandHead};
-use protocol::header::Serialization;
+use protocol::frame::{self, CommandHead, MAX_FRAME};
+use protocol::header::{FLAG_ACCEPTS_PARTS, FLAG_PART, Serialization};
 use protocol::requests::EncodeExt;
 use protocol::signature::{self, Signer};
 use tls::{Connector, Kind, Socket};
 use tokio::sync::{Notify, oneshot, watch};
 
 use crate::incoming::{Answers, Incoming, OnRequest, Response, ServerRequest};
+use crate::parts::{self, MAX_SPLIT_BYTES};
 
 /// A connection without anything to say keeps no larger buffer for requests.
 const MAX_IDLE_OUT: usize = 64 * 1024;
@@ -78,6 +79,14 @@ pub enum CallError {
     /// Too much is waiting to be sent already.
     #[error("{0}: send queue is full")]
     Full(String),
+    /// The request does not fit a frame. It was not sent.
+    #[error("request to {addr}: {bytes} bytes are more than the {MAX_FRAME} of a frame; send less at once")]
+    TooLarge {
+        /// Where to.
+        addr: String,
+        /// Its size.
+        bytes: usize,
+    },
 }
 
 /// A connection to a server; clones share it.
@@ -220,7 +229,7 @@ impl Client {
     ) -> impl Future<Output = Result<Response, CallError>> + use<> {
         let opaque = self.inner.next.fetch_add(1, Ordering::Relaxed);
         let (tx, rx) = oneshot::channel();
-        let head = CommandHead::request(form, code.0, opaque);
+        let head = CommandHead { flag: FLAG_ACCEPTS_PARTS, ..CommandHead::request(form, code.0, opaque) };
         let queued = self.queue(&head, ext, body, Some(tx)).map(|()| Forget { client: self.clone(), opaque });
         async move {
             let call = queued?;
@@ -269,7 +278,13 @@ impl Client {
         if state.out.len() + body.len() > self.inner.options.max_queued_bytes {
             return Err(CallError::Full(self.inner.addr.clone()));
         }
+        let start = state.out.len();
         frame::encode(&mut state.out, head, ext, body);
+        if parts::may_be_oversized(&state.out[start..]) {
+            let bytes = state.out.len() - start - 4;
+            state.out.truncate(start);
+            return Err(CallError::TooLarge { addr: self.inner.addr.clone(), bytes });
+        }
         if let Some(tx) = tx {
             state.waiting.insert(head.opaque, tx);
         }
@@ -310,11 +325,23 @@ impl Inner {
         std::mem::swap(out, &mut self.state.lock().out);
     }
 
-    fn on_frames(self: &Arc<Self>, incoming: &mut Incoming) -> io::Result<()> {
+    /// `parts` is the beginning of the body of a response that arrives in parts.
+    fn on_frames(self: &Arc<Self>, incoming: &mut Incoming, parts: &mut Vec<u8>) -> io::Result<()> {
         while let Some((head, payload)) = incoming.next().map_err(io::Error::other)? {
+            if head.is_response() && head.flag & FLAG_PART != 0 {
+                parts.extend_from_slice(&payload.body());
+                if parts.len() > MAX_SPLIT_BYTES {
+                    return Err(io::ErrorKind::InvalidData.into());
+                }
+                continue;
+            }
             if head.is_response() {
                 let caller = self.state.lock().waiting.remove(&head.opaque);
-                let response = Response::new(head, payload);
+                let mut response = Response::new(head, payload);
+                if !parts.is_empty() {
+                    parts.extend_from_slice(&response.body);
+                    response.body = std::mem::take(parts).into();
+                }
                 if response.code == ResponseCode::GO_AWAY {
                     // For this call and all later ones; earlier ones still get their answers.
                     self.state.lock().lost = true;
@@ -342,7 +369,11 @@ impl Answers for Inner {
         let mut state = self.state.lock();
         // A server that asks without reading gets no more answers than fit.
         if !state.lost && state.out.len() < self.options.max_queued_bytes {
+            let start = state.out.len();
             encode(&mut state.out);
+            if parts::may_be_oversized(&state.out[start..]) {
+                parts::fit(&mut state.out, None);
+            }
         }
         drop(state);
         self.queued.notify_one();
@@ -366,7 +397,7 @@ async fn drive(mut stream: Socket, inner: Arc<Inner>) {
 }
 
 async fn exchange(stream: &mut Socket, inner: &Arc<Inner>) -> io::Result<()> {
-    let mut incoming = Incoming::default();
+    let (mut incoming, mut parts) = (Incoming::default(), Vec::new());
     let (mut out, mut written) = (Vec::new(), 0);
     loop {
         if written == out.len() {
@@ -393,7 +424,7 @@ async fn exchange(stream: &mut Socket, inner: &Arc<Inner>) -> io::Result<()> {
             Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
             Ok(bytes) => {
                 incoming.fill(bytes);
-                inner.on_frames(&mut incoming)?;
+                inner.on_frames(&mut incoming, &mut parts)?;
             }
             Err(e) if e.kind() == io::ErrorKind::WouldBlock => {}
             Err(e) => return Err(e),

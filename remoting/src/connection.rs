@@ -10,17 +10,20 @@ use std::time::Duration;
 
 use protocol::codes::ResponseCode;
 use protocol::frame::{self, CommandHead, FrameView, MalformedFrame};
+use protocol::header::FLAG_ACCEPTS_PARTS;
 use protocol::requests::NoFields;
 use rustix::net::sockopt::set_socket_linger;
 use tls::{Admission, Reason, Refused, Socket};
 use tokio::time::{Instant, Sleep, sleep, sleep_until};
-use tracing::debug;
+use tracing::{debug, warn};
 
 use crate::Shutdown;
 use crate::input::Input;
 use crate::limits::{Reserved, Stats};
 use crate::mailbox::Mailbox;
-use crate::server::Shared;
+use crate::parts::{self, Budget};
+use crate::server::{Open, Shared};
+use crate::slots::Class;
 
 /// How long a stopping connection waits for answers that are still due.
 pub const DRAIN: Duration = Duration::from_secs(3);
@@ -71,6 +74,11 @@ impl Peer {
 /// What a server does on one connection. Runs on the connection's task only; `out` collects whole frames, written in
 /// one go after all frames of a read.
 pub trait Session: Send {
+    /// Says whose the connection is. Called before [`Session::on_frame`] until the connection has a slot.
+    fn classify(&self, _frame: &FrameView<'_>) -> Class {
+        Class::Client
+    }
+
     /// Handles one frame.
     fn on_frame(&mut self, frame: FrameView<'_>, out: &mut Vec<u8>);
 
@@ -148,6 +156,8 @@ pub(crate) enum Ended {
     SlowReader,
     #[error("no budget left to hold {0} bytes")]
     Budget(usize),
+    #[error("too many connections")]
+    Refused,
     #[error("server stops")]
     Stopping,
 }
@@ -176,6 +186,7 @@ pub(crate) async fn run(
     stream: Socket,
     peer: &Peer,
     session: impl Session,
+    open: Open,
     shared: Arc<Shared>,
     shutdown: Shutdown,
 ) {
@@ -191,6 +202,9 @@ pub(crate) async fn run(
         stopping: None,
         going_away: None,
         has_left: false,
+        open,
+        flags: 0,
+        peer: peer.addr,
     };
     // In case this process is killed. Java clients 4.x fail their open requests at a reset; after an ordinary close they
     // wait for the timeout, which stops a consumer for 30 s.
@@ -229,6 +243,10 @@ struct Connection {
     /// The peer has left and takes no more answers. What it sent before is still handled: a consumer that stops commits its
     /// offsets without waiting, and closes.
     has_left: bool,
+    open: Open,
+    /// The union of the flags of all frames that have arrived.
+    flags: i32,
+    peer: SocketAddr,
 }
 
 impl Connection {
@@ -319,7 +337,13 @@ impl Connection {
     async fn handle_frames(&mut self, session: &mut Closing<impl Session>) -> Result<(), Ended> {
         let most = self.shared.limits.max_unanswered_bytes.min(ANSWERS_IN_A_ROW);
         loop {
+            let mut is_refused = false;
             let (used, more) = self.input.each_frame(|frame| {
+                if self.open.is_pending() && !self.open.admit(session.0.classify(&frame)) {
+                    is_refused = true;
+                    return false;
+                }
+                self.flags |= frame.header.flag;
                 if self.going_away.is_some() && !frame.header.is_oneway() && !frame.header.is_response() {
                     go_away(&frame, &mut self.out);
                 } else {
@@ -329,6 +353,9 @@ impl Connection {
             })?;
             session.0.on_read_end(&mut self.out);
             self.input.consume(used);
+            if is_refused {
+                return Err(Ended::Refused);
+            }
             if !more {
                 return Ok(());
             }
@@ -372,6 +399,7 @@ impl Connection {
     }
 
     async fn write(&mut self) -> Result<(), Ended> {
+        let split = parts::may_be_oversized(&self.out).then(|| self.fit_frames());
         let mut at = 0;
         let mut held = None;
         while at < self.out.len() && !self.has_left {
@@ -380,8 +408,9 @@ impl Connection {
                 Ok(n) => at += n,
                 Err(e) if e.kind() == ErrorKind::WouldBlock => {
                     if held.is_none() {
-                        let reserved = Reserved::take(&self.shared, self.out.len());
-                        held = Some(reserved.ok_or(Ended::Budget(self.out.len()))?);
+                        let bytes =
+                            self.out.len().saturating_sub(split.as_ref().map_or(0, |split| split.bytes));
+                        held = Some(Reserved::take(&self.shared, bytes).ok_or(Ended::Budget(bytes))?);
                     }
                     self.writable().await?;
                 }
@@ -393,12 +422,28 @@ impl Connection {
         }
         self.shared.stats.bytes_out.fetch_add(at as u64, Ordering::Relaxed);
         self.out.clear();
+        if split.is_some() {
+            self.out = Vec::new();
+        }
         self.written_in_a_row += at;
         if self.written_in_a_row >= ANSWERS_IN_A_ROW {
             self.written_in_a_row = 0;
             tokio::task::yield_now().await;
         }
         Ok(())
+    }
+
+    /// Splits or refuses the frames that the peer could not read.
+    #[cold]
+    fn fit_frames(&mut self) -> Budget {
+        let mut budget = Budget::new(self.shared.stats.clone());
+        let accepts_parts = self.flags & FLAG_ACCEPTS_PARTS != 0;
+        if let Some(bytes) = parts::fit(&mut self.out, accepts_parts.then_some(&mut budget))
+            && let Some(times) = self.shared.oversized.lock().note(1, std::time::Instant::now())
+        {
+            warn!(peer = %self.peer, bytes, times, "a frame was too large for its peer and was not sent");
+        }
+        budget
     }
 
     /// Waits until the peer takes more. A stopping server does not wait for long.

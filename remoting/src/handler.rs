@@ -10,11 +10,17 @@ use protocol::requests::EncodeExt;
 
 use crate::connection::{Peer, Session};
 use crate::server::Service;
+use crate::slots::Class;
 
 /// A server that answers at once.
 pub trait Handler: Send + Sync + 'static {
     /// Answers one request; `reply` begins as an empty success.
     fn handle(&self, peer: &Peer, request: &Request<'_>, reply: &mut Reply);
+
+    /// See [`Session::classify`].
+    fn classify(&self, _peer: &Peer, _frame: &FrameView<'_>) -> Class {
+        Class::Client
+    }
 
     /// A connection is gone.
     fn closed(&self, _peer: &Peer) {}
@@ -97,6 +103,10 @@ pub struct HandlerSession<H> {
 }
 
 impl<H: Handler> Session for HandlerSession<H> {
+    fn classify(&self, frame: &FrameView<'_>) -> Class {
+        self.handler.classify(&self.peer, frame)
+    }
+
     fn on_frame(&mut self, frame: FrameView<'_>, out: &mut Vec<u8>) {
         if frame.header.is_response() {
             return;

@@ -135,7 +135,7 @@ impl Payload {
         }
     }
 
-    fn body(&self) -> Bytes {
+    pub fn body(&self) -> Bytes {
         self.frame.slice(self.parts.body..)
     }
 }

@@ -2,15 +2,19 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 use crate::networks::Networks;
+use crate::rarely::Rarely;
 use crate::server::Shared;
+use crate::slots::Slots;
 
 /// Bounds of a server's connections.
 #[derive(Debug, Clone)]
 pub struct Limits {
-    /// Connections open at once; further ones are closed when they arrive. `maxConnections`.
+    /// Connections of clients open at once; members have a reserve beyond it. `maxConnections`.
     pub max_connections: usize,
     /// Files that clients leave free for the store and others, where the system allows few. `openFilesReserve`.
     pub open_files_reserve: usize,
@@ -56,7 +60,7 @@ pub struct Stats {
     pub buffered_bytes: AtomicUsize,
     /// Connections accepted.
     pub accepted: AtomicU64,
-    /// Connections closed on arrival, because there were too many.
+    /// Connections closed before they were served, because there were too many.
     pub refused: AtomicU64,
     /// Connections closed because of bytes that are no frame.
     pub malformed: AtomicU64,
@@ -68,6 +72,18 @@ pub struct Stats {
     pub bytes_out: AtomicU64,
     /// Whether a listener was served; what holds for all of them is said once.
     pub(crate) served: AtomicBool,
+    /// Bytes of responses that are being sent in parts.
+    pub(crate) split_bytes: AtomicUsize,
+    pub(crate) slots: Mutex<Slots>,
+    /// When a connection was last refused, and when that was last logged.
+    pub(crate) last_refused: Mutex<(Option<Instant>, Rarely)>,
+}
+
+impl Stats {
+    /// Returns when a connection was last closed because there were too many.
+    pub fn last_refused(&self) -> Option<Instant> {
+        self.last_refused.lock().0
+    }
 }
 
 /// A part of the budget of bytes, given back when dropped.

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 const PAUSE: Duration = Duration::from_secs(60);
 
 /// Counts what happens, and lets the first of a minute speak for all since the last line.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub(crate) struct Rarely {
     last: Option<Instant>,
     since: u64,

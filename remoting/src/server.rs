@@ -21,6 +21,7 @@ use crate::mailbox::Mailbox;
 use crate::open_files::{LOOK, OpenFiles};
 use crate::opening;
 use crate::rarely::Rarely;
+use crate::slots::{Capacity, Class};
 
 /// How long a listener rests when the system gives it no socket.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -44,6 +45,35 @@ pub(crate) struct Shared {
     pub acceptor: Acceptor,
     /// Whom it refused, by reason.
     pub refusals: Mutex<[Rarely; Reason::ALL.len()]>,
+    /// Frames that were too large to be delivered.
+    pub oversized: Mutex<Rarely>,
+    files: Mutex<OpenFiles>,
+}
+
+impl Shared {
+    fn set_files(&self, files: OpenFiles) {
+        *self.files.lock() = files;
+        self.stats.slots.lock().capacity =
+            Capacity { clients: self.limits.max_connections, files: files.connections() };
+    }
+
+    /// Counts and logs connections that were closed before they were served.
+    fn on_refused(&self, connections: u64, lacks_files: bool) {
+        self.stats.refused.fetch_add(connections, Ordering::Relaxed);
+        self.report_limit(connections, lacks_files);
+    }
+
+    fn report_limit(&self, connections: u64, lacks_files: bool) {
+        let (mut last, now) = (self.stats.last_refused.lock(), Instant::now());
+        last.0 = Some(now);
+        match last.1.note(connections, now) {
+            Some(clients) if lacks_files => self.files.lock().warn(clients),
+            Some(clients) => {
+                warn!(clients, "clients refused: maxConnections={} are open", self.limits.max_connections)
+            }
+            None => {}
+        }
+    }
 }
 
 static NEXT_CONNECTION: AtomicU64 = AtomicU64::new(1);
@@ -79,15 +109,16 @@ pub async fn serve_tls(
         claims: Mutex::default(),
         acceptor,
         refusals: Mutex::default(),
+        oversized: Mutex::default(),
+        files: Mutex::new(files),
     });
+    shared.set_files(files);
     let mut door = Door {
         service,
         shared,
         shutdown: shutdown.clone(),
         connections: JoinSet::new(),
         guests: HashMap::new(),
-        files,
-        refused: Rarely::default(),
         failed: Rarely::default(),
     };
     let mut look = tokio::time::interval(LOOK);
@@ -109,7 +140,14 @@ pub async fn serve_tls(
             accepted = listener.accept() => accepted,
         };
         match accepted {
-            Ok((socket, _)) => door.open(socket),
+            Ok((socket, _)) if door.has_room() => door.open(socket),
+            Ok((socket, _)) => {
+                if door.make_room() {
+                    door.open(socket);
+                }
+                // An evicted connection keeps its file until its task has run.
+                tokio::task::yield_now().await;
+            }
             Err(e) => {
                 // The system has no socket to give: go on when some are free again.
                 if let Some(times) = door.failed.note(1, Instant::now()) {
@@ -131,8 +169,6 @@ struct Door<S> {
     connections: JoinSet<()>,
     /// Of each connection's task, to send it away.
     guests: HashMap<Id, Arc<Guest>>,
-    files: OpenFiles,
-    refused: Rarely,
     failed: Rarely,
 }
 
@@ -140,25 +176,25 @@ struct Guest {
     mailbox: Arc<Mailbox>,
     /// Known once it is admitted.
     kind: OnceLock<Kind>,
+    /// Known once it has a slot.
+    slot: OnceLock<Class>,
 }
 
 impl<S: Service> Door<S> {
+    fn has_room(&self) -> bool {
+        self.shared.stats.slots.lock().has_room()
+    }
+
+    /// Closes a pending connection in favour of a new one; false if the new one has to be refused instead.
+    fn make_room(&self) -> bool {
+        let mut slots = self.shared.stats.slots.lock();
+        let (lacks_files, evicted) = (slots.lacks_files(), slots.evict());
+        drop(slots);
+        self.shared.on_refused(1, lacks_files);
+        evicted
+    }
+
     fn open(&mut self, socket: TcpStream) {
-        let (limits, stats) = (&self.shared.limits, &self.shared.stats);
-        let open = stats.connections.load(Ordering::Relaxed);
-        let fit = self.files.connections();
-        if open >= limits.max_connections.min(fit) {
-            drop(socket);
-            stats.refused.fetch_add(1, Ordering::Relaxed);
-            match self.refused.note(1, Instant::now()) {
-                Some(clients) if open >= fit => self.files.warn(clients),
-                Some(clients) => {
-                    warn!(clients, "clients refused: maxConnections={} are open", limits.max_connections);
-                }
-                None => {}
-            }
-            return;
-        }
         let ends = socket.set_nodelay(true).and_then(|()| Ok((socket.peer_addr()?, socket.local_addr()?)));
         let (addr, local) = match ends {
             Ok(ends) => ends,
@@ -168,21 +204,18 @@ impl<S: Service> Door<S> {
             }
         };
         let id = NEXT_CONNECTION.fetch_add(1, Ordering::Relaxed);
-        let guest = Arc::new(Guest { mailbox: Arc::default(), kind: OnceLock::new() });
+        let guest = Arc::new(Guest { mailbox: Arc::default(), kind: OnceLock::new(), slot: OnceLock::new() });
         let mut peer = Peer::new(id, canonical(addr), canonical(local), guest.mailbox.clone());
-        stats.connections.fetch_add(1, Ordering::Relaxed);
-        stats.accepted.fetch_add(1, Ordering::Relaxed);
+        let open = Open::new(id, guest.clone(), self.shared.clone());
         let (service, shared, mut shutdown) =
             (self.service.clone(), self.shared.clone(), self.shutdown.clone());
-        let admitted = guest.clone();
         let task = self.connections.spawn(async move {
-            let _open = Open(shared.stats.clone());
             let socket = match Box::pin(opening::open(socket, &mut peer, &shared, &mut shutdown)).await {
                 Ok(socket) => socket,
                 Err(ended) => return ended.note(&peer, &shared.stats),
             };
-            let _ = admitted.kind.set(socket.kind());
-            connection::run(socket, &peer, service.accept(&peer), shared, shutdown).await;
+            let _ = open.guest.kind.set(socket.kind());
+            connection::run(socket, &peer, service.accept(&peer), open, shared, shutdown).await;
         });
         self.guests.insert(task.id(), guest);
     }
@@ -200,18 +233,26 @@ impl<S: Service> Door<S> {
 
     /// Looks what else is open in this process, and makes room for it.
     fn look(&mut self) {
-        self.files = OpenFiles::look(&self.shared.limits, &self.shared.stats);
-        let open = self.shared.stats.connections.load(Ordering::Relaxed);
-        let surplus = self.files.surplus(open);
+        let (shared, files) = (&self.shared, OpenFiles::look(&self.shared.limits, &self.shared.stats));
+        shared.set_files(files);
+        let evicted = shared.stats.slots.lock().evict_overdue(Instant::now());
+        if evicted > 0 {
+            shared.on_refused(evicted, false);
+        }
+        let open = shared.stats.connections.load(Ordering::Relaxed);
+        let surplus = files.surplus(open);
         if surplus == 0 {
             return;
         }
         // Every listener of the server sends its part away.
         let part = (surplus * self.guests.len()).div_ceil(open.max(1));
-        self.guests.values().take(part).for_each(|guest| guest.mailbox.close());
-        self.shared.stats.expelled.fetch_add(part as u64, Ordering::Relaxed);
-        if let Some(clients) = self.refused.note(part as u64, Instant::now()) {
-            self.files.warn(clients);
+        let with_slot = |slot| self.guests.values().filter(move |guest| guest.slot.get().copied() == slot);
+        // Pending connections first, and no member's.
+        let guests = [None, Some(Class::Client), Some(Class::Forwarded)].into_iter().flat_map(with_slot);
+        let closed = guests.take(part).map(|guest| guest.mailbox.close()).count() as u64;
+        if closed > 0 {
+            shared.stats.expelled.fetch_add(closed, Ordering::Relaxed);
+            shared.report_limit(closed, true);
         }
     }
 }
@@ -221,10 +262,47 @@ pub(crate) fn canonical(addr: SocketAddr) -> SocketAddr {
     SocketAddr::new(addr.ip().to_canonical(), addr.port())
 }
 
-struct Open(Arc<Stats>);
+/// Counts a connection until it is dropped.
+pub(crate) struct Open {
+    id: u64,
+    guest: Arc<Guest>,
+    shared: Arc<Shared>,
+}
+
+impl Open {
+    fn new(id: u64, guest: Arc<Guest>, shared: Arc<Shared>) -> Open {
+        shared.stats.connections.fetch_add(1, Ordering::Relaxed);
+        shared.stats.accepted.fetch_add(1, Ordering::Relaxed);
+        shared.stats.slots.lock().add(id, guest.mailbox.clone(), Instant::now());
+        Open { id, guest, shared }
+    }
+
+    /// Says whether the connection still lacks a slot.
+    #[inline]
+    pub fn is_pending(&self) -> bool {
+        self.guest.slot.get().is_none()
+    }
+
+    /// Tries to take a slot, and says whether a request of this class is to be served.
+    #[cold]
+    pub fn admit(&self, class: Class) -> bool {
+        let mut slots = self.shared.stats.slots.lock();
+        let (slot, lacks_files) = (slots.take(self.id, class), slots.lacks_files());
+        drop(slots);
+        match slot {
+            Some(slot) => self.guest.slot.set(slot).is_ok(),
+            None if class == Class::Undecided => true,
+            None => {
+                self.shared.on_refused(1, lacks_files);
+                false
+            }
+        }
+    }
+}
 
 impl Drop for Open {
     fn drop(&mut self) {
-        self.0.connections.fetch_sub(1, Ordering::Relaxed);
+        self.shared.stats.slots.lock().release(self.id, self.guest.slot.get().copied());
+        self.shared.stats.connections.fetch_sub(1, Ordering::Relaxed);
     }
 }

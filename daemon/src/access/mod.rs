@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use access::{Gate, Keyring, Mode, Policy, Reason, Refused, Server, Visitor, Who, changes_users};
+use access::{Gate, Keyring, Mode, Policy, Rank, Reason, Refused, Server, Visitor, Who, changes_users};
 use parking_lot::Mutex;
 use protocol::codes::RequestCode;
 use protocol::frame::FrameView;
@@ -161,6 +161,12 @@ impl Access {
     /// The request proves nobody's identity; that is not counted.
     pub fn identify(&self, from: IpAddr, frame: &FrameView<'_>) -> Result<Who, Refused> {
         self.gate.identify(from, frame, now_ms())
+    }
+
+    /// Says whether a request is one of those that only members send, and, in mode enforce, whether a member has signed it.
+    pub fn is_from_member(&self, from: IpAddr, frame: &FrameView<'_>) -> bool {
+        let is_inner = || self.identify(from, frame).is_ok_and(|who| who.account.rank == Rank::Inner);
+        self.gate.server().is_for_members(frame) && (self.gate.mode() != Mode::Enforce || is_inner())
     }
 
     /// Counts and logs a refusal, and says whether it is enforced.

@@ -73,7 +73,7 @@ impl From<CallError> for Failure {
         match error {
             CallError::Connect { .. } => Failure::Unavailable(error.to_string()),
             CallError::Lost(_) | CallError::Timeout { .. } => Failure::Unanswered(error.to_string()),
-            CallError::Full(_) => Failure::Full(error.to_string()),
+            CallError::Full(_) | CallError::TooLarge { .. } => Failure::Full(error.to_string()),
         }
     }
 }

@@ -47,11 +47,13 @@ pub fn handle(
     server.keep_connection(peer);
     let registered = server.routes.write().register(registration, &live.rules, now)?;
 
-    let mut reply = RegisterBrokerReply { ha_server_addr: None, master_addr: None };
+    let mut reply =
+        RegisterBrokerReply { ha_server_addr: None, master_addr: None, was_registered: Some(true) };
     let RegisterBroker { cluster_name, broker_name, broker_id, broker_addr, .. } = request;
     match registered {
         Registered::Accepted { is_new, master, change } => {
             server.administrators.set(&server.access, peer.id, request.administrators.as_deref());
+            reply.was_registered = Some(!is_new);
             if is_new {
                 info!(%cluster_name, %broker_name, broker_id, %broker_addr, "broker registered");
             }
@@ -108,6 +110,7 @@ fn registration(peer: &Peer, request: &RegisterBroker<'_>, body: Body) -> Regist
         enable_acting_master: request.enable_acting_master,
         connection: ConnectionId(peer.id),
         topics: body.content.topic_config_serialize_wrapper,
+        part: body.content.gantry_part,
         filter_servers: body.names_filter_servers.then_some(body.content.filter_server_list),
         listeners: ListenerAddresses::default(),
     }

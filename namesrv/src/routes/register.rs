@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use protocol::bodies::data_version::DataVersion;
+use protocol::bodies::register_broker::Part;
 use protocol::bodies::route::{BrokerData, MASTER_ID, QueueData};
 use protocol::bodies::topic_config::{TopicConfig, TopicConfigAndMappingSerializeWrapper, perm};
 use protocol::listeners::ListenerAddresses;
@@ -33,6 +34,8 @@ pub struct Registration {
     pub connection: ConnectionId,
     /// Its topics.
     pub topics: TopicConfigAndMappingSerializeWrapper,
+    /// Present if these are only some of its topics.
+    pub part: Option<Part>,
     /// Its filter servers; absent: unchanged.
     pub filter_servers: Option<Vec<String>>,
     /// Where clients that come by further listeners reach it.
@@ -179,12 +182,7 @@ impl Routes {
         let is_changed = is_first || self.is_changed(address, &topics.data_version);
 
         if rules.delete_topic_with_broker_registration && topics.topic_queue_mapping_info_map.is_empty() {
-            self.topics.retain(|topic, queues| {
-                if !topics.topic_config_table.contains_key(topic) {
-                    queues.remove(broker_name);
-                }
-                !queues.is_empty()
-            });
+            self.remove_unlisted(registration);
         }
         for topic in topics.topic_config_table.values() {
             let queues = self.topics.entry(topic.topic_name.clone()).or_default();
@@ -196,6 +194,27 @@ impl Routes {
             for (topic, mapping) in &topics.topic_queue_mapping_info_map {
                 let by_broker = self.static_queues.entry(topic.clone()).or_default();
                 by_broker.insert(mapping.bname.clone(), mapping.clone());
+            }
+        }
+    }
+
+    /// Takes from a group the topics that its registration shows to be gone.
+    fn remove_unlisted(&mut self, registration: &Registration) {
+        let Registration { broker_name, topics, part, .. } = registration;
+        let whole = Part { from: Some(String::new()), ..Part::default() };
+        let Part { deleted, from, to } = part.as_ref().unwrap_or(&whole);
+        let covered = from.iter().flat_map(|from| self.topics.range(from.clone()..));
+        let unlisted = covered.take_while(|(topic, _)| to.as_ref().is_none_or(|to| *topic < to)).filter(
+            |(topic, queues)| {
+                queues.contains_key(broker_name) && !topics.topic_config_table.contains_key(*topic)
+            },
+        );
+        let unlisted: Vec<String> = unlisted.map(|(topic, _)| topic.clone()).collect();
+        for topic in unlisted.iter().chain(deleted) {
+            let Some(queues) = self.topics.get_mut(topic) else { continue };
+            queues.remove(broker_name);
+            if queues.is_empty() {
+                self.topics.remove(topic);
             }
         }
     }

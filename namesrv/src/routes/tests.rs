@@ -30,6 +30,7 @@ fn broker(name: &str, id: i64, addr: &str) -> Registration {
         enable_acting_master: Some(false),
         connection: ConnectionId(addr.bytes().fold(0, |number, byte| number * 256 + u64::from(byte))),
         topics: topics(1, &["T1", "T2"]),
+        part: None,
         filter_servers: None,
         listeners: ListenerAddresses::default(),
     }
@@ -149,6 +150,30 @@ fn a_registration_can_be_the_whole_truth() {
     routes.register(fewer, &rules, Instant::now()).unwrap();
     assert_eq!(perms(&routes, "T2"), [("b".to_owned(), 6)]);
     assert_eq!(perms(&routes, "T3"), [("a".to_owned(), 6)]);
+}
+
+#[test]
+fn a_partial_registration_removes_only_what_it_covers() {
+    use protocol::bodies::register_broker::Part;
+    let rules = Rules { delete_topic_with_broker_registration: true, ..PLAIN };
+    let range = |from: &str, to: Option<&str>| Part {
+        from: Some(from.into()),
+        to: to.map(Into::into),
+        deleted: vec![],
+    };
+    for (part, left) in [
+        (Part::default(), "A B C D"),
+        (Part { deleted: vec!["A".into(), "X".into()], ..Part::default() }, "B C D"),
+        (range("", Some("C")), "B C D"),
+        (range("B", None), "A B"),
+        (range("D", Some("A")), "A B C D"),
+    ] {
+        let all = Registration { topics: topics(1, &["A", "C", "D"]), ..broker("a", 0, "a0:1") };
+        let mut routes = table(&rules, [all.clone()]);
+        let partial = Registration { topics: topics(2, &["B"]), part: Some(part), ..all };
+        routes.register(partial, &rules, Instant::now()).unwrap();
+        assert_eq!(Vec::from_iter(routes.all_topics().topic_list).join(" "), left);
+    }
 }
 
 #[test]

@@ -12,7 +12,7 @@
 //! A controller that does not lead answers `CONTROLLER_NOT_LEADER`. A life that is not the member's latest is answered
 //! `CONTROLLER_BROKER_NEED_TO_BE_REGISTERED`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -68,8 +68,28 @@ pub struct Heartbeat {
     pub master_lost: Option<u64>,
     /// The epoch in which it leads and can acknowledge.
     pub writable: Option<u64>,
+    /// For how many ms it had heard nothing of that master.
+    pub master_silent_ms: u64,
     /// It is about to stop, or cannot store: it is not to be elected.
     pub unfit: bool,
+    /// It is unfit only because its disk is full, and can be elected when nobody else can.
+    pub full: bool,
+    /// It is unfit because its disk hangs or fails, and cannot hand over either.
+    pub failing: bool,
+    /// Its process has neither led nor caught up with a master yet. Nothing proves that its disk has kept everything.
+    pub restarted: bool,
+    /// How far its log has ever been confirmed, also before its process started.
+    pub ever_confirmed: LogEnd,
+    /// Physical offset of its log's first byte; `None` from a release that reports neither this nor `restarted`.
+    pub begin: Option<u64>,
+    /// A range of its log is damaged.
+    pub damaged: bool,
+    /// Its queues or tables lack entries because of damage.
+    pub has_gaps: bool,
+    /// Its disk is below every threshold of retention.
+    pub has_room: bool,
+    /// Its wall clock, ms since 1970; 0 from a release that does not report it.
+    pub wall_ms: u64,
 }
 
 /// A master asks for another sync state set. If it is granted the version grows, also for the same set.
@@ -109,6 +129,14 @@ pub struct Assignment {
     pub switchover: Option<MemberId>,
     /// Members that say they are [`Heartbeat::unfit`]: the master has them leave the set.
     pub unfit: BTreeSet<MemberId>,
+    /// For a master: the members that could take over, the best first.
+    pub successors: Vec<MemberId>,
+    /// For a master: one of them has room on its disk, so the master deletes nothing before it expires.
+    pub successor_has_room: bool,
+    /// The addresses of the other members that are alive.
+    pub peers: BTreeMap<MemberId, String>,
+    /// The time on which most clocks of the group and its controller agree, ms since 1970.
+    pub group_time_ms: Option<u64>,
 }
 
 /// What controllers have agreed on about a group.

@@ -31,7 +31,21 @@ pub const MAPPINGS_SINCE: i32 = 413;
 #[serde(rename_all = "camelCase", default)]
 pub struct RegisterBrokerBody {
     pub filter_server_list: Vec<String>,
+    /// Gantry's own, in the plain form only: the body has only some of the broker's topics.
+    pub gantry_part: Option<Part>,
     pub topic_config_serialize_wrapper: TopicConfigAndMappingSerializeWrapper,
+}
+
+/// What a partial registration says about the topics that it does not list. Nothing is implied about any other.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Part {
+    /// Topics that were deleted since the previous registration.
+    pub deleted: Vec<String>,
+    /// The list is complete for names from this one on,
+    pub from: Option<String>,
+    /// up to this one, exclusive, or else to the last.
+    pub to: Option<String>,
 }
 
 /// The plain form.

@@ -581,6 +581,7 @@ fn register_body() -> RegisterBrokerBody {
     let bare = TopicConfig { topic_name: "T2".to_owned(), perm: 7, ..TopicConfig::default() };
     RegisterBrokerBody {
         filter_server_list: vec!["10.0.0.1:9000".to_owned()],
+        gantry_part: None,
         topic_config_serialize_wrapper: TopicConfigAndMappingSerializeWrapper {
             data_version: version(4),
             topic_config_table: BTreeMap::from([("T1".to_owned(), topic()), ("T2".to_owned(), bare)]),

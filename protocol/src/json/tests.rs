@@ -81,6 +81,16 @@ fn the_number_of_values_is_bounded() {
 }
 
 #[test]
+fn a_table_with_bare_number_keys_may_have_any_number_of_values() {
+    type Table = std::collections::BTreeMap<String, Vec<std::collections::BTreeMap<i32, i64>>>;
+    let text = format!(r#"{{"$ref\"1:":[{}{{-1:7,20:8}}]}}"#, "{},".repeat(MAX_VALUES));
+    let table: Table = from_table(text.as_bytes()).unwrap();
+    assert_eq!(table["$ref\"1:"][MAX_VALUES], [(-1, 7), (20, 8)].into());
+    let table: Table = from_table(br#"{"a":[{0:1}],"b":{"$ref":"$.a"}}"#).unwrap();
+    assert_eq!(table["b"], [[(0, 1)].into()]);
+}
+
+#[test]
 fn references_are_replaced_by_what_they_name() {
     let text = br#"{"consumers":[{"name":"G1","subs":[{"topic":"T"}]},{"name":"G2","subs":{"$ref":"$.consumers[0].subs"}}]}"#;
     let wanted = json!({"consumers": [

@@ -27,6 +27,22 @@ headers! {
         attributes: Option<Cow<'a, str>> = "attributes",
     }
 
+    /// GET_ALL_TOPIC_CONFIG (21) and GET_ALL_SUBSCRIPTIONGROUP_CONFIG (201), from clients that read in pages (5.3.4 and later).
+    GetPage {
+        /// Index of the first topic, in name order.
+        topic_seq: Option<i32> = "topicSeq",
+        /// Index of the first group, in name order.
+        group_seq: Option<i32> = "groupSeq",
+    }
+
+    /// The response to a request for a page.
+    GetPageReply {
+        /// Topics on all pages.
+        total_topic_num: Option<i32> = "totalTopicNum",
+        /// Groups on all pages.
+        total_group_num: Option<i32> = "totalGroupNum",
+    }
+
     /// DELETE_TOPIC_IN_BROKER (215), GET_TOPIC_CONFIG (351), GET_TOPIC_STATS_INFO (202), QUERY_TOPIC_CONSUME_BY_WHO (300).
     TopicName<'a> {
         /// Topic.

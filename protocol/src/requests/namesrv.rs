@@ -56,6 +56,8 @@ headers! {
         ha_server_addr: Option<Cow<'a, str>> = "haServerAddr",
         /// Address of the master.
         master_addr: Option<Cow<'a, str>> = "masterAddr",
+        /// Gantry's own, from name servers that understand partial registrations: whether the broker was registered already.
+        was_registered: Option<bool> = "gantryWasRegistered",
     }
 
     /// UNREGISTER_BROKER (104) and QUERY_DATA_VERSION (322).

@@ -44,29 +44,33 @@ impl<'a> SendMessage<'a> {
     /// either spelling into either code, so both are accepted.
     #[inline]
     pub fn decode(code: RequestCode, ext: &ExtFields<'a>) -> Result<Self, MissingField> {
-        // A loop of its own, in which it is known what values are: sends come this way by the million.
         if let ExtFields::Binary(mut entries) = *ext {
-            let mut slots = [None; FIELDS + 1];
-            while let Some((letter, value, rest)) = letter_entry(entries) {
-                slots[slot_of(&[letter])] = Some(value);
-                entries = rest;
+            // Clients write the letters in order, so each field is the next entry or absent.
+            let in_order = Self::of_fields(
+                code,
+                #[inline(always)]
+                |wanted| {
+                    let (_, value, rest) = letter_entry(entries).filter(|(letter, ..)| *letter == wanted)?;
+                    entries = rest;
+                    Some(FieldValue::Bytes(value))
+                },
+            );
+            let is_no_field = |(key, _): (&[u8], _)| slot_of(key) == FIELDS;
+            if in_order.is_ok() && ExtFields::Binary(entries).binary_entries().all(is_no_field) {
+                return in_order;
             }
-            for (key, value) in ExtFields::Binary(entries).binary_entries() {
-                slots[slot_of(key)] = Some(value);
-            }
-            return Self::of_fields(code, |letter| slots[slot_of(&[letter])].map(FieldValue::Bytes));
         }
-        Self::of_json(code, ext)
+        Self::of_any_order(code, ext)
     }
 
     #[inline(never)]
-    fn of_json(code: RequestCode, ext: &ExtFields<'a>) -> Result<Self, MissingField> {
+    fn of_any_order(code: RequestCode, ext: &ExtFields<'a>) -> Result<Self, MissingField> {
         let mut slots = [const { None }; FIELDS + 1];
         ext.visit_raw(|key, value| slots[slot_of(key)] = Some(value));
         Self::of_fields(code, |letter| slots[slot_of(&[letter])].take())
     }
 
-    /// `field` gives the value of a V2 letter.
+    /// `field` gives the value of a V2 letter, and is asked in alphabetical order.
     #[inline(always)]
     fn of_fields(
         code: RequestCode,

@@ -3,7 +3,9 @@
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
-use remoting::Limits;
+use protocol::codes::RequestCode;
+use protocol::requests::NoFields;
+use remoting::{CallError, Client, ClientOptions, Limits};
 
 use crate::support::*;
 
@@ -161,4 +163,41 @@ async fn a_frame_that_never_ends_is_cut_off() {
     wire.write(&request(ECHO, 1, b"unfinished")[..12]).await;
     assert_eq!(wire.answer().await, None);
     assert_eq!(server.stats.expelled.load(SeqCst), 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_response_larger_than_a_frame_arrives_in_parts_or_as_an_error() {
+    let server = Server::start(Limits { max_buffered_bytes: MIB, ..Limits::default() }).await;
+    let size = (17 * MIB as u32).to_be_bytes();
+    let client = Client::connect(&server.addr.to_string(), ClientOptions::default()).await.unwrap();
+    let call = |code, body: &[u8]| client.start_call(RequestCode(code), &NoFields, body, DEADLINE);
+    let (large, small) = (call(BIG, &size), call(ECHO, b"next"));
+    assert!(large.await.unwrap().body == vec![7; 17 * MIB]);
+    assert_eq!(small.await.unwrap().body, &b"next"[..]);
+    assert!(matches!(call(ECHO, &vec![0; 16 * MIB]).await, Err(CallError::TooLarge { .. })));
+    assert_eq!(call(ECHO, b"last").await.unwrap().body, &b"last"[..]);
+
+    let mut other = server.connect().await;
+    other.write(&request(BIG, 1, &size)).await;
+    assert_eq!(other.answer().await, Some((1, Vec::new())));
+    other.echo(2).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn silent_connections_keep_no_client_out_and_clients_no_member() {
+    let server = Server::start(Limits { max_connections: 1, ..Limits::default() }).await;
+    let mut silent = Vec::new();
+    for _ in 0..300 {
+        silent.push(server.connect().await);
+    }
+    let mut client = server.connect().await;
+    client.echo(1).await;
+    assert_eq!(silent[0].answer().await, None);
+    for (code, response) in [(ECHO, None), (JOIN, Some((2, Vec::new())))] {
+        let mut late = server.connect().await;
+        late.write(&request(code, 2, b"")).await;
+        assert_eq!(late.answer().await, response);
+    }
+    client.echo(3).await;
+    assert!(server.stats.last_refused().is_some());
 }

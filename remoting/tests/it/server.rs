@@ -71,7 +71,9 @@ async fn a_connection_beyond_the_limit_is_closed_and_a_free_place_is_given_again
     let server = Server::start(Limits { max_connections: 1, ..Limits::default() }).await;
     let mut first = server.connect().await;
     first.echo(1).await;
-    assert_eq!(server.connect().await.answer().await, None);
+    let mut second = server.connect().await;
+    second.write(&request(ECHO, 2, b"")).await;
+    assert_eq!(second.answer().await, None);
     drop(first);
     until("the place is free", || server.stats.connections.load(SeqCst) == 0).await;
     server.connect().await.echo(2).await;

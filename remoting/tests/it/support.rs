@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use protocol::frame::{self, CommandHead, Decoded, FrameView};
 use protocol::header::Serialization;
 use protocol::requests::NoFields;
-use remoting::{Limits, Mailbox, Peer, Service, Session, Stats, serve_tls};
+use remoting::{Class, Limits, Mailbox, Peer, Service, Session, Stats, serve_tls};
 use testkit::wait::asynchronous::{until_within, within};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -32,6 +32,8 @@ pub const WORK: i32 = 6;
 pub const CLOSE: i32 = 7;
 /// Like [`PARK`], from a peer that follows `GO_AWAY`.
 pub const FOLLOW: i32 = 8;
+/// Like [`ECHO`], from a member.
+pub const JOIN: i32 = 9;
 
 /// Shorter than the server's frame and idle timeouts, so that no test passes by waiting for those.
 pub const DEADLINE: Duration = Duration::from_secs(20);
@@ -98,6 +100,10 @@ fn number(body: &[u8]) -> usize {
 }
 
 impl Session for Script {
+    fn classify(&self, frame: &FrameView<'_>) -> Class {
+        if frame.header.code == JOIN { Class::Member } else { Class::Client }
+    }
+
     fn on_frame(&mut self, frame: FrameView<'_>, out: &mut Vec<u8>) {
         self.seen.frames.fetch_add(1, Ordering::SeqCst);
         self.seen.most_waiting.fetch_max(out.len(), Ordering::SeqCst);

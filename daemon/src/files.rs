@@ -1,0 +1,84 @@
+//! Atomic replacement of a small file: readers and crashes see the old or the new content, never a mixture.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
+
+/// The permissions of the new file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mode {
+    /// Only its owner can read it.
+    Private,
+    /// As the umask allows.
+    Public,
+    /// Those of the file that it replaces; private if there is none.
+    Preserve,
+}
+
+/// Replaces `path` with `content`: write `path.tmp`, fsync, rename, fsync the directory. Durable on return. Blocks.
+/// The directory must exist, and the caller must serialize its calls for one path.
+///
+/// # Errors
+/// Any I/O error. The old file is intact, unless the final sync of the directory failed.
+pub fn replace(path: &Path, content: &[u8], mode: Mode) -> io::Result<()> {
+    let temporary = path.with_added_extension("tmp");
+    // A leftover may have wider permissions, or be a link to another file: after a power loss, even to `path` itself.
+    match fs::remove_file(&temporary) {
+        Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
+        _ => {}
+    }
+    let bits = if mode == Mode::Public { 0o666 } else { 0o600 };
+    let mut file = File::options().write(true).create_new(true).mode(bits).open(&temporary)?;
+    let mut write = || {
+        if let (Mode::Preserve, Ok(old)) = (mode, fs::metadata(path)) {
+            file.set_permissions(old.permissions())?;
+        }
+        file.write_all(content)?;
+        file.sync_all()?;
+        fs::rename(&temporary, path)
+    };
+    write().inspect_err(|_| _ = fs::remove_file(&temporary))?;
+    let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty());
+    File::open(directory.unwrap_or(Path::new(".")))?.sync_all()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
+    use super::*;
+
+    #[test]
+    fn a_leftover_temporary_file_is_never_written_to() {
+        let directory = tempfile::tempdir().unwrap();
+        let [path, temporary, other] = ["file", "file.tmp", "other"].map(|name| directory.path().join(name));
+        fs::write(&other, "other").unwrap();
+        fs::hard_link(&other, &temporary).unwrap();
+        replace(&path, b"new", Mode::Private).unwrap();
+        assert_eq!([&path, &other].map(|path| fs::read_to_string(path).unwrap()), ["new", "other"]);
+        assert!(!temporary.exists());
+    }
+
+    #[test]
+    fn permissions_are_private_unless_those_of_an_existing_file_are_preserved() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("file");
+        let replaced = |mode| {
+            replace(&path, b"secret", mode).unwrap();
+            path.metadata().unwrap().permissions().mode() & 0o777
+        };
+        assert_eq!(replaced(Mode::Preserve), 0o600);
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o664)).unwrap();
+        assert_eq!([Mode::Preserve, Mode::Private].map(replaced), [0o664, 0o600]);
+    }
+
+    #[test]
+    fn a_failed_rename_leaves_no_temporary_file() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("directory");
+        fs::create_dir(&path).unwrap();
+        replace(&path, b"new", Mode::Private).unwrap_err();
+        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
+    }
+}

@@ -1,0 +1,160 @@
+//! Responses that are larger than a frame. A client that sets [`FLAG_ACCEPTS_PARTS`] gets one as consecutive frames; any other
+//! gets an error that names the size. Handlers know nothing of this.
+//!
+//! | Frame | Header | Body |
+//! |---|---|---|
+//! | all but the last | the opaque id and [`FLAG_PART`] | the next [`PART`] bytes |
+//! | the last | that of the response | the rest |
+//!
+//! [`FLAG_ACCEPTS_PARTS`]: protocol::header::FLAG_ACCEPTS_PARTS
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+use protocol::codes::ResponseCode;
+use protocol::frame::{self, CommandHead, MAX_FRAME};
+use protocol::header::{self, FLAG_PART, FLAG_RESPONSE, Header, Serialization};
+use protocol::requests::NoFields;
+
+use crate::limits::Stats;
+
+/// Bytes of the responses that a server sends in parts at once, and so of the largest one. They do not count against
+/// `maxBufferedBytes`: a joining slave and clients must not take each other's budget.
+pub const MAX_SPLIT_BYTES: usize = 512 << 20;
+/// Bytes of body in one part.
+const PART: usize = 4 << 20;
+
+/// Says whether encoded frames are so long that one of them may be oversized.
+#[inline]
+pub(crate) fn may_be_oversized(frames: &[u8]) -> bool {
+    frames.len() > MAX_FRAME + 4
+}
+
+/// A share of [`MAX_SPLIT_BYTES`], released when dropped.
+pub(crate) struct Budget {
+    stats: Arc<Stats>,
+    pub bytes: usize,
+}
+
+impl Budget {
+    pub fn new(stats: Arc<Stats>) -> Budget {
+        Budget { stats, bytes: 0 }
+    }
+
+    fn take(&mut self, bytes: usize) -> bool {
+        let add = |used: usize| Some(used + bytes).filter(|used| *used <= MAX_SPLIT_BYTES);
+        self.stats.split_bytes.fetch_update(Relaxed, Relaxed, add).inspect(|_| self.bytes += bytes).is_ok()
+    }
+}
+
+impl Drop for Budget {
+    fn drop(&mut self) {
+        self.stats.split_bytes.fetch_sub(self.bytes, Relaxed);
+    }
+}
+
+/// Rewrites encoded frames so that none is oversized; `budget` is `None` for a peer that accepts no parts. An oversized
+/// request is dropped. Returns the size of the last frame that is not delivered.
+#[cold]
+pub(crate) fn fit(out: &mut Vec<u8>, mut budget: Option<&mut Budget>) -> Option<usize> {
+    let frames = std::mem::replace(out, Vec::with_capacity(out.len() + (out.len() >> 10)));
+    let (mut rest, mut undelivered) = (&frames[..], None);
+    while let Some(length) = rest.first_chunk().map(|length| u32::from_be_bytes(*length) as usize) {
+        let Some((frame, next)) = rest.split_at_checked(4 + length) else { break };
+        rest = next;
+        if length <= MAX_FRAME {
+            out.extend_from_slice(frame);
+            continue;
+        }
+        let Some((header, head, body)) = open(frame).filter(|(header, ..)| header.is_response()) else {
+            undelivered = Some(length);
+            continue;
+        };
+        let (code, why) = match budget.as_mut().map(|budget| budget.take(length)) {
+            Some(true) => {
+                split(out, &header, head, body);
+                continue;
+            }
+            Some(false) if length <= MAX_SPLIT_BYTES => (
+                ResponseCode::SYSTEM_BUSY,
+                format!("and others take the {MAX_SPLIT_BYTES} bytes for large responses; retry later"),
+            ),
+            Some(false) => (
+                ResponseCode::SYSTEM_ERROR,
+                format!("more than the limit of {MAX_SPLIT_BYTES}; request less"),
+            ),
+            None => (
+                ResponseCode::SYSTEM_ERROR,
+                format!("more than the {MAX_FRAME} of a frame; request less, or use the gantry command"),
+            ),
+        };
+        let remark = format!("the response has {length} bytes, {why}");
+        frame::encode(out, &CommandHead::answer(&header, code.0, Some(&remark)), &NoFields, &[]);
+        undelivered = Some(length);
+    }
+    undelivered
+}
+
+/// Returns a frame's header, its bytes before the body, and its body.
+fn open(frame: &[u8]) -> Option<(Header<'_>, &[u8], &[u8])> {
+    let &[_, _, _, _, form, high, middle, low] = frame.first_chunk()?;
+    let serialization = if form == 0 { Serialization::Json } else { Serialization::Binary };
+    let (head, body) = frame.split_at_checked(8 + u32::from_be_bytes([0, high, middle, low]) as usize)?;
+    let header = header::decode(serialization, &head[8..]).ok()?;
+    (head.len() + PART <= MAX_FRAME).then_some((header, head, body))
+}
+
+fn split(out: &mut Vec<u8>, header: &Header<'_>, head: &[u8], body: &[u8]) {
+    let part = CommandHead { flag: FLAG_RESPONSE | FLAG_PART, ..CommandHead::answer(header, 0, None) };
+    let mut parts = body.chunks_exact(PART);
+    parts.by_ref().for_each(|bytes| frame::encode(out, &part, &NoFields, bytes));
+    let start = out.len();
+    out.extend_from_slice(head);
+    out.extend_from_slice(parts.remainder());
+    frame::end(out, start);
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::frame::Decoded;
+    use protocol::requests::Fields;
+
+    use super::*;
+
+    /// Fits a small response, an oversized frame and another small response; returns opaque id, code and body size of each frame.
+    fn fitted(flag: i32, budget: Option<&mut Budget>) -> Vec<(i32, i32, usize)> {
+        let mut out = Vec::new();
+        for (opaque, flag, size) in [(1, FLAG_RESPONSE, 5), (2, flag, MAX_FRAME + 1), (3, FLAG_RESPONSE, 6)] {
+            let head = CommandHead { flag, ..CommandHead::request(Serialization::Json, 7, opaque) };
+            frame::encode(&mut out, &head, &Fields(&[("a", "b")]), &vec![0; size]);
+        }
+        fit(&mut out, budget);
+        let (mut rest, mut found) = (&out[..], Vec::new());
+        while let Decoded::Frame(frame, used) = frame::decode(rest) {
+            found.push((frame.header.opaque, frame.header.code, frame.body.len()));
+            rest = &rest[used..];
+        }
+        assert!(rest.is_empty());
+        found
+    }
+
+    #[test]
+    fn an_oversized_frame_is_split_refused_or_dropped_and_its_neighbours_stay() {
+        let (before, after, part) = ((1, 7, 5), (3, 7, 6), (2, 0, PART));
+        let stats = Arc::<Stats>::default();
+        let mut budget = Budget::new(stats.clone());
+        assert_eq!(
+            fitted(FLAG_RESPONSE, Some(&mut budget)),
+            [before, part, part, part, part, (2, 7, 1), after]
+        );
+        assert_eq!(fitted(FLAG_RESPONSE, None), [before, (2, ResponseCode::SYSTEM_ERROR.0, 0), after]);
+        assert_eq!(fitted(0, Some(&mut budget)), [before, after]);
+        assert!(budget.take(MAX_SPLIT_BYTES - budget.bytes));
+        assert_eq!(
+            fitted(FLAG_RESPONSE, Some(&mut budget)),
+            [before, (2, ResponseCode::SYSTEM_BUSY.0, 0), after]
+        );
+        drop(budget);
+        assert_eq!(stats.split_bytes.load(Relaxed), 0);
+    }
+}

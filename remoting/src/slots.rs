@@ -1,0 +1,179 @@
+//! Which connections a server keeps when there are too many. A connection is pending until its first request shows whose it
+//! is; then it takes a slot of its [`Class`], or is closed. So neither clients nor silent connections can keep members out.
+//! Shared by all listeners of a server; knows no sockets.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use crate::mailbox::Mailbox;
+
+/// Connections that may be pending while clients hold all of theirs. A member loses its connection only if so many others
+/// arrive before its first request.
+const PENDING_RESERVE: usize = 256;
+/// Connections of members beyond `maxConnections`.
+const MEMBER_RESERVE: usize = 4_096;
+/// Forwarded connections per client slot: each client of the two other members of a group may need one.
+const FORWARDED_PER_CLIENT: usize = 2;
+/// How long a connection may stay pending while more than `maxConnections` are open.
+const GRACE: Duration = Duration::from_secs(2);
+
+/// Whose a connection is, judging by a request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Class {
+    /// A client's.
+    Client,
+    /// Members send this request too, so it is served even without a slot; the connection then stays pending.
+    Undecided,
+    /// Another member forwards a client's requests on it.
+    Forwarded,
+    /// Another member's own.
+    Member,
+}
+
+/// What a server may have open.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Capacity {
+    /// `maxConnections`.
+    pub clients: usize,
+    /// Connections that the limit on open files leaves room for.
+    pub files: usize,
+}
+
+/// The open connections of a server.
+#[derive(Default)]
+pub(crate) struct Slots {
+    pub capacity: Capacity,
+    /// By connection id, so the oldest is first.
+    pending: BTreeMap<u64, (Instant, Arc<Mailbox>)>,
+    clients: usize,
+    forwarded: usize,
+    members: usize,
+}
+
+impl std::fmt::Debug for Slots {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Slots").field("capacity", &self.capacity).finish_non_exhaustive()
+    }
+}
+
+impl Slots {
+    /// Says whether a further connection can be pending.
+    pub fn has_room(&self) -> bool {
+        self.pending.len() + self.clients < self.capacity.clients + PENDING_RESERVE
+            && self.pending.len() + self.taken() < self.capacity.files
+    }
+
+    /// Says whether open files, and not `maxConnections`, are what is short.
+    pub fn lacks_files(&self) -> bool {
+        self.pending.len() + self.taken() >= self.files_for_clients()
+    }
+
+    pub fn add(&mut self, id: u64, mailbox: Arc<Mailbox>, now: Instant) {
+        self.pending.insert(id, (now, mailbox));
+    }
+
+    /// Closes the oldest pending connection; false if there is none.
+    pub fn evict(&mut self) -> bool {
+        self.pending.pop_first().map(|(_, (_, mailbox))| mailbox.close()).is_some()
+    }
+
+    /// Closes connections that have been pending for too long, while there are more than `maxConnections`. Returns how many.
+    pub fn evict_overdue(&mut self, now: Instant) -> u64 {
+        let mut evicted = 0;
+        while self.pending.len() + self.clients > self.capacity.clients
+            && self.pending.first_key_value().is_some_and(|(_, (since, _))| now >= *since + GRACE)
+        {
+            evicted += u64::from(self.evict());
+        }
+        evicted
+    }
+
+    /// Gives a connection a slot of its class, or else a client's. Returns which.
+    pub fn take(&mut self, id: u64, class: Class) -> Option<Class> {
+        let has_file = self.taken() < self.files_for_clients();
+        let slot = match class {
+            Class::Member if self.members < MEMBER_RESERVE => class,
+            Class::Forwarded if has_file && self.forwarded < FORWARDED_PER_CLIENT * self.capacity.clients => {
+                class
+            }
+            _ if has_file && self.clients < self.capacity.clients => Class::Client,
+            _ => return None,
+        };
+        self.pending.remove(&id);
+        *self.count(slot) += 1;
+        Some(slot)
+    }
+
+    /// Forgets a connection, given the slot that it had.
+    pub fn release(&mut self, id: u64, slot: Option<Class>) {
+        match slot {
+            Some(slot) => *self.count(slot) -= 1,
+            None => _ = self.pending.remove(&id),
+        }
+    }
+
+    fn count(&mut self, slot: Class) -> &mut usize {
+        match slot {
+            Class::Client | Class::Undecided => &mut self.clients,
+            Class::Forwarded => &mut self.forwarded,
+            Class::Member => &mut self.members,
+        }
+    }
+
+    fn taken(&self) -> usize {
+        self.clients + self.forwarded + self.members
+    }
+
+    fn files_for_clients(&self) -> usize {
+        self.capacity.files - PENDING_RESERVE.min(self.capacity.files / 4)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn slots(clients: usize, files: usize) -> Slots {
+        Slots { capacity: Capacity { clients, files }, ..Slots::default() }
+    }
+
+    #[test]
+    fn each_class_has_its_own_slots() {
+        use Class::*;
+        let mut slots = slots(1, usize::MAX);
+        let taken =
+            [Undecided, Client, Forwarded, Forwarded, Forwarded, Member].map(|class| slots.take(0, class));
+        assert_eq!(taken, [Some(Client), None, Some(Forwarded), Some(Forwarded), None, Some(Member)]);
+        slots.release(0, Some(Client));
+        assert_eq!(slots.take(0, Forwarded), Some(Client));
+    }
+
+    #[test]
+    fn clients_leave_files_for_members() {
+        let mut slots = slots(100, 8);
+        assert_eq!((0..8).filter_map(|id| slots.take(id, Class::Client)).count(), 6);
+        assert!(slots.has_room() && slots.lacks_files());
+        assert_eq!(
+            [Class::Forwarded, Class::Member].map(|class| slots.take(9, class)),
+            [None, Some(Class::Member)]
+        );
+    }
+
+    #[test]
+    fn the_oldest_pending_connections_are_closed_first_and_only_at_the_limit() {
+        let (mut slots, now) = (slots(3, usize::MAX), Instant::now());
+        let mut mailboxes: Vec<Arc<Mailbox>> = Vec::new();
+        while slots.has_room() {
+            mailboxes.push(Arc::default());
+            slots.add(mailboxes.len() as u64, mailboxes[mailboxes.len() - 1].clone(), now);
+        }
+        assert_eq!(mailboxes.len(), 3 + PENDING_RESERVE);
+        slots.take(1, Class::Client);
+        assert!(slots.evict() && slots.has_room());
+        assert_eq!([0, 1, 2].map(|at| mailboxes[at].is_closing()), [false, true, false]);
+        assert_eq!(slots.evict_overdue(now), 0);
+        slots.evict_overdue(now + GRACE);
+        assert_eq!(mailboxes.iter().filter(|mailbox| !mailbox.is_closing()).count(), 3);
+    }
+}
