@@ -5,12 +5,15 @@ use std::collections::BTreeMap;
 
 use protocol::bodies::failover::{Assignment, Heartbeat, MemberId, Policy, Register, Sender};
 
+use crate::election;
 use crate::state::{Command, Group};
 
 /// A leader gives leases only while a majority has answered what it sent within so many ms.
 pub const LEASE_QUORUM_MS: u64 = 500;
 /// For how many ms a master is asked to hand over.
 pub const SWITCHOVER_MS: u64 = 4_000;
+/// Clocks that differ by at most so many ms agree.
+const CLOCKS_AGREE_MS: u64 = 30_000;
 
 /// A moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,6 +60,8 @@ pub struct Heard {
     pub beat: Heartbeat,
     /// When.
     pub at_ms: u64,
+    /// When the first heartbeat of this process came.
+    pub since_ms: u64,
     /// The connection it came on, while that is open.
     pub connection: Option<u64>,
 }
@@ -77,7 +82,10 @@ impl Liveness {
     /// Notes a heartbeat of a member's latest life.
     pub fn on_heartbeat(&mut self, beat: Heartbeat, connection: u64, now: Now) {
         self.confirmed = self.confirmed.max(beat.writable.map(|epoch| (epoch, beat.confirmed)));
-        self.heard.insert(beat.from.member, Heard { beat, at_ms: now.ms, connection: Some(connection) });
+        let before = self.heard.get(&beat.from.member).filter(|heard| heard.beat.from == beat.from);
+        let since_ms = before.map_or(now.ms, |heard| heard.since_ms);
+        self.heard
+            .insert(beat.from.member, Heard { beat, at_ms: now.ms, since_ms, connection: Some(connection) });
     }
 
     /// Notes that a connection has ended.
@@ -151,7 +159,39 @@ impl Liveness {
         let switchover = self.switchover(view).filter(|_| leads);
         let is_unfit = |member: &MemberId| self.alive(view, *member).is_some_and(|beat| beat.unfit);
         let unfit = group.members.keys().copied().filter(is_unfit).collect();
-        Assignment { life: to.life, group: group.state.clone(), policy, lease, switchover, unfit }
+        let successors = if leads { election::successors(self, view) } else { Vec::new() };
+        let others =
+            group.members.iter().filter(|(id, _)| **id != to.member && self.alive(view, **id).is_some());
+        Assignment {
+            life: to.life,
+            group: group.state.clone(),
+            policy,
+            lease,
+            switchover,
+            unfit,
+            successor_has_room: successors
+                .iter()
+                .filter_map(|id| self.alive(view, *id))
+                .any(|beat| beat.has_room),
+            successors,
+            peers: others.map(|(id, member)| (*id, member.address.clone())).collect(),
+            group_time_ms: self.group_time_ms(view),
+        }
+    }
+
+    /// Returns the time on which more than half of the clocks agree: this controller's and those of the living members.
+    fn group_time_ms(&self, view: View<'_>) -> Option<u64> {
+        let heard = self
+            .heard
+            .iter()
+            .filter(|(id, heard)| heard.beat.wall_ms > 0 && self.alive(view, **id).is_some());
+        let of_members = heard
+            .map(|(_, heard)| heard.beat.wall_ms.saturating_add(view.now.ms.saturating_sub(heard.at_ms)));
+        let mut clocks: Vec<u64> = of_members.chain([view.now.wall_ms]).collect();
+        clocks.sort_unstable();
+        let median = clocks[clocks.len() / 2];
+        let agreeing = clocks.iter().filter(|clock| clock.abs_diff(median) <= CLOCKS_AGREE_MS).count();
+        (clocks.len() > 1 && agreeing > clocks.len() / 2).then_some(median)
     }
 
     /// Returns the command that completes the report of the last failover, when that is due.

@@ -8,6 +8,7 @@
 //! | `group_epoch`, `group_writable` | group | the epoch, and whether its master can acknowledge |
 //! | `group_in_sync_members`, `group_alive_members` | group | size of the sync state set; members that send heartbeats |
 //! | `group_last_failover_seconds` | group | from missing the old master until the new one could acknowledge |
+//! | `group_lossy_failover_timestamp_seconds` | group | when the last failover was, if it may have lost acknowledged messages |
 //! | `requests_total`, `request_duration_seconds`, `request_bytes_total`, `response_bytes_total` | request | as of brokers |
 
 use std::sync::Arc;
@@ -79,5 +80,9 @@ fn register_groups(metrics: &Metrics, controller: &Arc<Controller>) {
     gauge("gantry_controller_group_last_failover_seconds", "From a missed master to a writable one.", |it| {
         let failover = it.last_failover.as_ref()?;
         Some(failover.writable_ms?.saturating_sub(failover.missed_ms) as f64 / 1000.0)
+    });
+    let help = "When the last failover was, if it may have lost acknowledged messages.";
+    gauge("gantry_controller_group_lossy_failover_timestamp_seconds", help, |it| {
+        Some(it.last_failover.as_ref().filter(|last| last.possible_loss)?.elected_ms as f64 / 1000.0)
     });
 }

@@ -1,11 +1,12 @@
 //! Consensus among controllers, by openraft. The rest of the crate sees a [`Node`]: proposals in, the agreed state out.
 //!
-//! - `disk`: the one file; `log`, `machine`: openraft's two stores on it
+//! - `disk`: the one file, and `damage` to it; `log`, `machine`: openraft's two stores on it
 //! - `network`: requests between controllers; `peers`: the Raft group follows `controllerPeers`
 
 // The size of openraft's errors is not ours to choose.
 #![allow(clippy::result_large_err)]
 
+mod damage;
 mod disk;
 mod log;
 mod machine;
@@ -23,7 +24,7 @@ use network::{Call, Envelope, Introduction, Network};
 use openraft::{BasicNode, RaftMetrics, ServerState, SnapshotPolicy};
 use protocol::bodies::controller_status::Peer;
 use serde::Serialize;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tracing::info;
 
 use crate::refusal::Refusal;
@@ -51,6 +52,8 @@ pub struct Node {
     disk: Arc<Disk>,
     settings: Arc<Settings>,
     network: Network,
+    /// The leader has found that this node lacks entries that it had acknowledged.
+    reverted: Notify,
 }
 
 /// Where a node stands.
@@ -87,7 +90,8 @@ impl Node {
         let raft =
             openraft::Raft::new(disk.node_id, config, network.clone(), log::Log(disk.clone()), machine);
         let raft = raft.await.map_err(io::Error::other)?;
-        let node = Node { metrics: raft.metrics(), raft, state, disk, settings, network };
+        let node =
+            Node { metrics: raft.metrics(), raft, state, disk, settings, network, reverted: Notify::new() };
         node.finish_founding().await?;
         Ok(node)
     }
@@ -235,6 +239,10 @@ impl Node {
             Call::Append(request) => encode(&self.raft.append_entries(request).await),
             Call::Vote(request) => encode(&self.raft.vote(request).await),
             Call::Snapshot(request) => encode(&self.raft.install_snapshot(request).await),
+            Call::Reverted => {
+                self.reverted.notify_one();
+                encode(&Ok::<(), ()>(()))
+            }
         }
     }
 
@@ -253,9 +261,26 @@ impl Node {
     /// Resolves with the reason when Raft cannot go on, as after a failed write.
     pub async fn failed(&self) -> String {
         let mut metrics = self.metrics.clone();
-        let ended = metrics.wait_for(|metrics| metrics.running_state.is_err()).await.ok();
-        let fatal = ended.and_then(|metrics| metrics.running_state.clone().err());
-        fatal.map_or_else(|| "its task has ended".to_owned(), |fatal| fatal.to_string())
+        let fatal = async {
+            let ended = metrics.wait_for(|metrics| metrics.running_state.is_err()).await.ok();
+            ended.and_then(|metrics| metrics.running_state.clone().err())
+        };
+        tokio::select! {
+            fatal = fatal => fatal.map_or_else(|| "its task has ended".to_owned(), |fatal| fatal.to_string()),
+            () = self.reverted.notified() => self.give_up_id().await,
+        }
+    }
+
+    /// A node that has lost entries may have lost votes too, so it must not vote again under its id.
+    async fn give_up_id(&self) -> String {
+        self.stop().await;
+        let what = "the database has reverted to an earlier state";
+        match self.disk.set_aside().await {
+            Ok(copy) => {
+                format!("{what} and was moved to {}; the next start joins as a new node", copy.display())
+            }
+            Err(e) => format!("{what} and could not be moved: {e}; empty controllerStorePath"),
+        }
     }
 
     pub async fn stop(&self) {

@@ -44,11 +44,12 @@ pub fn replica_info(controller: &Controller, asked: &GetReplicaInfo<'_>) -> Hand
     })
 }
 
-/// `getSyncStateSet`. Groups that are not known are left out.
+/// `getSyncStateSet`. Groups that are not known are left out. An empty list asks for all groups, which only Gantry answers.
 pub fn sync_state_data(controller: &Controller, body: &[u8]) -> Handled {
     controller.check_leads()?;
     let (asked, mut replicas_info_table) = (json::from_slice::<Vec<String>>(body)?, BTreeMap::new());
-    for name in controller.node.state().groups.keys().filter(|name| asked.contains(name)) {
+    for name in controller.node.state().groups.keys().filter(|name| asked.is_empty() || asked.contains(name))
+    {
         replicas_info_table
             .insert(name.clone(), controller.with_group(name, |liveness, view| replicas(liveness, view))?);
     }

@@ -12,7 +12,7 @@
 use std::fs::{self, File};
 use std::hash::{BuildHasher, RandomState};
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::time::SystemTime;
 
@@ -20,8 +20,9 @@ use redb::{Database, ReadTransaction, ReadableDatabase, ReadableTable, TableDefi
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
+use tracing::warn;
 
-use super::NodeId;
+use super::{NodeId, damage};
 
 pub(super) const LOG: TableDefinition<u64, &[u8]> = TableDefinition::new("log");
 pub(super) const META: TableDefinition<&str, &[u8]> = TableDefinition::new("meta");
@@ -39,6 +40,7 @@ pub(super) struct Lineage {
 
 pub struct Disk {
     database: Database,
+    file: PathBuf,
     pub(super) node_id: NodeId,
     lineage: OnceLock<Lineage>,
     /// A snapshot is on its way from the leader and not stored yet.
@@ -46,29 +48,50 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// Opens the file or creates it, and locks it against other processes.
+    /// Opens the file or creates it, and locks it against other processes. A damaged one is set aside.
     pub async fn open(folder: &Path) -> io::Result<Arc<Disk>> {
         let folder = folder.to_owned();
         blocking(move || {
             fs::create_dir_all(&folder)?;
-            let database = Database::builder()
-                .set_cache_size(CACHE_BYTES)
-                .set_check_integrity_on_open(true)
-                .create(folder.join("controller.redb"))?;
-            let write = database.begin_write()?;
-            let format = get_or_put(&write, "format", FORMAT)?;
-            if format != FORMAT {
-                return Err(format!("it has format {format}, this version reads {FORMAT}").into());
-            }
-            write.open_table(LOG)?;
-            let node_id = get_or_put(&write, "node", RandomState::new().hash_one(SystemTime::now()))?;
-            let lineage: Option<Lineage> = get(&write.open_table(META)?, "lineage")?;
-            write.commit()?;
-            File::open(&folder)?.sync_all()?;
-            let lineage = lineage.map_or_else(OnceLock::new, OnceLock::from);
-            Ok(Arc::new(Disk { database, node_id, lineage, awaits_snapshot: watch::Sender::new(false) }))
+            let file = folder.join("controller.redb");
+            let why = match std::panic::catch_unwind(|| Disk::open_file(&file)) {
+                Ok(Err(e)) if damage::is_damage(&*e, &file) => e.to_string(),
+                Ok(opened) => return opened,
+                // redb asserts some properties of its header.
+                Err(_) => "redb panicked on it".to_owned(),
+            };
+            let copy = damage::set_aside(&file)?;
+            warn!(
+                "the database is damaged and was moved to {}, starting as a new node: {why}",
+                copy.display()
+            );
+            Disk::open_file(&file)
         })
         .await
+    }
+
+    fn open_file(file: &Path) -> Fallible<Arc<Disk>> {
+        let database =
+            Database::builder().set_cache_size(CACHE_BYTES).set_check_integrity_on_open(true).create(file)?;
+        let write = database.begin_write()?;
+        let format = get_or_put(&write, "format", FORMAT)?;
+        if format != FORMAT {
+            return Err(format!("it has format {format}, this version reads {FORMAT}").into());
+        }
+        check_values(&write.open_table(LOG)?)?;
+        check_values(&write.open_table(META)?)?;
+        let node_id = get_or_put(&write, "node", RandomState::new().hash_one(SystemTime::now()))?;
+        let lineage: Option<Lineage> = get(&write.open_table(META)?, "lineage")?;
+        write.commit()?;
+        File::open(file.parent().unwrap_or(Path::new(".")))?.sync_all()?;
+        let (file, lineage) = (file.to_owned(), lineage.map_or_else(OnceLock::new, OnceLock::from));
+        Ok(Arc::new(Disk { database, file, node_id, lineage, awaits_snapshot: watch::Sender::new(false) }))
+    }
+
+    /// Moves the file away, so that the next start is that of a new node; returns where to. Raft must have stopped.
+    pub(super) async fn set_aside(&self) -> io::Result<PathBuf> {
+        let file = self.file.clone();
+        blocking(move || Ok(damage::set_aside(&file)?)).await
     }
 
     pub(super) fn lineage(&self) -> Option<&Lineage> {
@@ -134,6 +157,14 @@ pub(super) fn get<T: DeserializeOwned>(
 
 pub(super) fn put(write: &WriteTransaction, key: &str, value: &impl Serialize) -> Fallible<()> {
     write.open_table(META)?.insert(key, serde_json::to_vec(value)?.as_slice())?;
+    Ok(())
+}
+
+/// Fails on a value that is no JSON, before Raft meets it at every start.
+fn check_values<K: redb::Key + 'static>(table: &impl ReadableTable<K, &'static [u8]>) -> Fallible<()> {
+    for row in table.iter()? {
+        serde_json::from_slice::<serde_json::Value>(row?.1.value())?;
+    }
     Ok(())
 }
 

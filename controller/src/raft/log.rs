@@ -62,7 +62,14 @@ impl RaftLogStorage<Types> for Log {
     }
 
     async fn read_vote(&mut self) -> Stored<Option<Vote<NodeId>>> {
-        self.0.meta("vote").await.map_err(|e| StorageIOError::read_vote(&e).into())
+        let mut vote: Option<Vote<NodeId>> =
+            self.0.meta("vote").await.map_err(|e| StorageIOError::read_vote(&e))?;
+        // With a committed vote for itself openraft resumes as the leader. From a file that was restored to an earlier state
+        // it would then write different entries under ids that its followers have already.
+        if let Some(own) = vote.as_mut().filter(|vote| vote.leader_id.node_id == self.0.node_id) {
+            own.committed = false;
+        }
+        Ok(vote)
     }
 
     async fn append<I>(&mut self, entries: I, flushed: LogFlushed<Types>) -> Stored<()>

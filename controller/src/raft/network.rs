@@ -13,7 +13,7 @@ use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
     VoteRequest, VoteResponse,
 };
-use openraft::{BasicNode, RaftNetwork, RaftNetworkFactory};
+use openraft::{BasicNode, LogId, RaftNetwork, RaftNetworkFactory};
 use parking_lot::Mutex;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
@@ -44,6 +44,8 @@ pub(super) enum Call {
     Append(AppendEntriesRequest<Types>),
     Vote(VoteRequest<NodeId>),
     Snapshot(InstallSnapshotRequest<Types>),
+    /// The receiver lacks entries that it has acknowledged.
+    Reverted,
 }
 
 /// Who is at an address.
@@ -63,6 +65,8 @@ pub(super) struct Network {
     connections: Arc<Mutex<BTreeMap<String, Connection>>>,
     /// Term and sending time of the last request in which each node accepted this one as its leader.
     answered: Arc<Mutex<BTreeMap<NodeId, (u64, Instant)>>>,
+    /// The term in which each node last acknowledged entries, and the highest index that it acknowledged then.
+    acknowledged: Arc<Mutex<BTreeMap<NodeId, (u64, u64)>>>,
     /// Where each node last introduced itself; stronger than its address in the membership.
     located: Arc<Mutex<BTreeMap<NodeId, String>>>,
 }
@@ -74,6 +78,7 @@ impl Network {
             settings,
             connections: Arc::default(),
             answered: Arc::default(),
+            acknowledged: Arc::default(),
             located: Arc::default(),
         }
     }
@@ -176,6 +181,18 @@ impl Link {
             Err(e) => Err(Unreachable::new(&e).into()),
         }
     }
+
+    fn on_acknowledged(&self, term: u64, last: Option<LogId<NodeId>>) {
+        let Some(last) = last else { return };
+        let mut acknowledged = self.network.acknowledged.lock();
+        let known = acknowledged.entry(self.target).or_default();
+        *known = (term, last.index).max(*known);
+    }
+
+    fn has_acknowledged(&self, term: u64, entry: Option<LogId<NodeId>>) -> bool {
+        let known = self.network.acknowledged.lock().get(&self.target).copied();
+        known.zip(entry).is_some_and(|((of, index), entry)| of == term && entry.index <= index)
+    }
 }
 
 impl RaftNetwork<Types> for Link {
@@ -185,7 +202,18 @@ impl RaftNetwork<Types> for Link {
         _: RPCOption,
     ) -> Answer<AppendEntriesResponse<NodeId>> {
         let sent = (request.vote.leader_id.term, Instant::now());
+        let (term, previous) = (sent.0, request.prev_log_id);
+        let last = request.entries.last().map(|entry| entry.log_id).or(previous);
         let answer: Answer<_> = self.call(Call::Append(request)).await;
+        match answer {
+            Ok(AppendEntriesResponse::Success) => self.on_acknowledged(term, last),
+            // openraft must not see this: it assumes that no log reverts, and would panic or never replicate to the node again.
+            Ok(AppendEntriesResponse::Conflict) if self.has_acknowledged(term, previous) => {
+                let _: Answer<()> = self.call(Call::Reverted).await;
+                return Err(Unreachable::new(&io::Error::other("its log has reverted")).into());
+            }
+            _ => {}
+        }
         if !matches!(answer, Err(_) | Ok(AppendEntriesResponse::HigherVote(_))) {
             self.network.answered.lock().insert(self.target, sent);
         }
@@ -201,7 +229,12 @@ impl RaftNetwork<Types> for Link {
         request: InstallSnapshotRequest<Types>,
         _: RPCOption,
     ) -> Answer<InstallSnapshotResponse<NodeId>, RaftError<NodeId, InstallSnapshotError>> {
-        self.call(Call::Snapshot(request)).await
+        let (vote, last) = (request.vote, request.meta.last_log_id.filter(|_| request.done));
+        let response: InstallSnapshotResponse<NodeId> = self.call(Call::Snapshot(request)).await?;
+        if response.vote == vote {
+            self.on_acknowledged(vote.leader_id.term, last);
+        }
+        Ok(response)
     }
 
     fn backoff(&self) -> Backoff {

@@ -1,6 +1,7 @@
 //! Three controllers. On a busy machine their leader may change at any moment, so it is looked for anew each time.
 
 use std::collections::BTreeSet;
+use std::fs;
 use std::time::Instant;
 
 use protocol::bodies::controller_status::Order;
@@ -133,4 +134,57 @@ async fn a_controller_of_another_identity_stays_out() {
     let answer =
         seats[2].call(RequestCode::CONTROLLER_RAFT, &[("token", TOKEN)], vote.to_string().as_bytes()).await;
     assert_eq!(answer.remark.unwrap(), "this controller is in another Raft group, theirs");
+}
+
+#[tokio::test]
+async fn a_controller_with_a_damaged_or_missing_database_comes_back_as_a_voter() {
+    let mut seats = three().await;
+    let [mut master, _slave] = Broker::pair(&seats).await;
+    let before = master.beat(&seats).await.group;
+    let flip_bits = |mut bytes: Vec<u8>| {
+        // In every copy of the page, since only one of them is in use.
+        let places: Vec<_> = (0..bytes.len()).filter(|at| bytes[*at..].starts_with(b"founder")).collect();
+        places.into_iter().for_each(|at| bytes[at] ^= 1);
+        Some(bytes)
+    };
+    let faults: [fn(Vec<u8>) -> _; 3] = [flip_bits, |bytes| Some(bytes[..5_000].to_vec()), |_| None];
+    for fault in faults {
+        let victim = (leader(&seats).await.0 + 1) % 3;
+        let old_id = seats[victim].status().await.node_id;
+        seats[victim].kill();
+        let file = seats[victim].folder.path().join("store/controller.redb");
+        match fault(fs::read(&file).unwrap()) {
+            Some(bytes) => fs::write(&file, bytes).unwrap(),
+            None => fs::remove_file(&file).unwrap(),
+        }
+        seats[victim].start();
+        assert_ne!(seats[victim].status().await.node_id, old_id);
+        until_voters_are(&seats, &[0, 1, 2]).await;
+        assert_eq!(master.beat(&seats).await.group, before);
+    }
+}
+
+#[tokio::test]
+async fn a_controller_whose_database_was_restored_to_an_earlier_state_comes_back_as_a_voter() {
+    let mut seats = three().await;
+    for behind_leader in [1, 0] {
+        let victim = (leader(&seats).await.0 + behind_leader) % 3;
+        let file = seats[victim].folder.path().join("store/controller.redb");
+        // Raft is idle, so the copy is consistent.
+        let earlier = fs::read(&file).unwrap();
+        let life = Broker::register(&seats, 0).await.says.from.life;
+        until_voters_are(&seats, &[0, 1, 2]).await;
+        seats[victim].kill();
+        fs::write(&file, earlier).unwrap();
+        seats[victim].start();
+        let later = Broker::register(&seats, 0).await.says.from.life;
+        assert!(later > life);
+        // Whether it keeps its id depends on whether the leader has changed meanwhile.
+        until("it is a voter that has caught up", async || {
+            let (id, peers) = (seats[victim].status().await.node_id, leader(&seats).await.1.peers);
+            let all_vote = peers.len() == 3 && peers.iter().all(|peer| peer.voter && peer.caught_up);
+            (all_vote && peers.iter().any(|peer| peer.node_id == id)).then_some(())
+        })
+        .await;
+    }
 }

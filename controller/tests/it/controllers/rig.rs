@@ -52,18 +52,25 @@ impl Seat {
         let live = Some(self.folder.path().join("live")).filter(|file| file.exists());
         let (ports, kill) = (self.ports.each_ref().map(|port| port.try_clone().unwrap()), Shutdown::new());
         let killed = kill.clone();
-        let thread = std::thread::spawn(move || {
+        let run = move || {
             tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
-                let [remoting, health, admin] = ports.map(|port| {
+                let [remoting, health, admin] = ports.each_ref().map(|port| {
                     port.set_nonblocking(true).unwrap();
-                    tokio::net::TcpListener::from_std(port).unwrap()
+                    tokio::net::TcpListener::from_std(port.try_clone().unwrap()).unwrap()
                 });
                 let listeners = Listeners { remoting, health: Some(health), admin: Some(admin) };
                 tokio::select! {
-                    ended = controller::run(config, live, listeners, Shutdown::new()) => panic!("{ended:?}"),
-                    () = killed.wait() => {}
+                    ended = controller::run(config.clone(), live.clone(), listeners, Shutdown::new()) => Some(format!("{ended:?}")),
+                    () = killed.wait() => None,
                 }
-            });
+            })
+        };
+        // One that has set its database aside ends, and is restarted once, as by a supervisor.
+        let thread = std::thread::spawn(move || {
+            if let Some(ended) = run() {
+                assert!(ended.contains("joins as a new node"), "{ended}");
+                assert_eq!(run(), None);
+            }
         });
         self.running = Some((kill, thread));
     }

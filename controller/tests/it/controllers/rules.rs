@@ -51,6 +51,7 @@ impl Story {
         let mut beat = Heartbeat {
             from: self.sender(member),
             log: LogEnd { epoch: 0, physical },
+            begin: Some(0),
             ..Heartbeat::default()
         };
         edit(&mut beat);
@@ -168,6 +169,16 @@ fn a_doubtful_member_leads_only_when_all_of_the_set_are_back() {
 }
 
 #[test]
+fn among_doubtful_members_one_with_gaps_loses_to_a_shorter_log() {
+    let mut story = Story::led(2);
+    [(0, 80), (1, 90), (2, 70)].into_iter().for_each(|(member, end)| story.start(member, true, end));
+    story.beat(1, 90, |beat| beat.has_gaps = true);
+    assert_eq!(story.outcome(), "Soon");
+    story.ms += 50;
+    assert_eq!(story.outcome(), "0 of {0, 1, 2} MasterEnded lossy");
+}
+
+#[test]
 fn a_member_that_returns_with_less_than_was_acknowledged_is_noticed() {
     let mut story = Story::led(2);
     for (physical, lost) in [(99, true), (100, false)] {
@@ -272,4 +283,129 @@ fn a_member_that_has_seen_a_later_epoch_shows_that_the_controllers_are_outdated(
         .register(Register { promised: 2, ..crate::controllers::rig::registration(1) })
         .unwrap_err();
     assert!(why.to_string().ends_with("rebuild them"), "{why}");
+}
+
+impl Story {
+    /// Everything has restarted, the controllers too; these members are back with logs of these lengths.
+    fn restart(&mut self, logs: &[(u32, u64)]) {
+        for (member, end) in logs {
+            self.start(*member, false, *end);
+            self.beat(*member, *end, |beat| beat.restarted = true);
+        }
+    }
+
+    fn after_a_crash(floor: usize) -> Story {
+        let story = Story::led(floor);
+        Story { liveness: Liveness::new(0), ..story }
+    }
+}
+
+#[test]
+fn a_restarted_member_is_not_elected_before_its_log_is_compared_with_a_second_one() {
+    let mut story = Story::after_a_crash(2);
+    story.restart(&[(2, 40)]);
+    assert_eq!(story.outcome(), "waiting for members 0, 1 to compare logs");
+    // Alone it could not acknowledge, however long it waits.
+    story.ms += 60_000;
+    story.beat(2, 40, |beat| beat.restarted = true);
+    assert_eq!(story.outcome(), "waiting for members 0, 1 to compare logs");
+    story.restart(&[(1, 100)]);
+    story.outcome();
+    assert_eq!(story.state.groups["a"].master(), Some(1));
+}
+
+#[test]
+fn a_restarted_member_of_an_older_release_does_not_overrule_longer_logs() {
+    let mut story = Story::after_a_crash(2);
+    story.ms += 1_000;
+    story.restart(&[(0, 100), (1, 100), (2, 40)]);
+    story.beat(2, 40, |beat| beat.begin = None);
+    story.outcome();
+    story.ms += 50;
+    story.outcome();
+    assert_eq!(story.state.groups["a"].master(), Some(0));
+}
+
+#[test]
+fn with_a_floor_of_one_a_restarted_member_leads_alone_after_ten_election_timeouts() {
+    let mut story = Story::after_a_crash(1);
+    story.restart(&[(0, 40)]);
+    assert_eq!(story.outcome(), "waiting for members 1, 2 to compare logs");
+    story.ms += 30_000;
+    story.beat(0, 40, |beat| beat.restarted = true);
+    assert_eq!(story.outcome(), "0 of {0} MasterEnded");
+}
+
+#[test]
+fn a_member_outside_the_set_wins_when_the_set_lacks_what_it_has_seen_confirmed() {
+    let mut story = Story::led(1);
+    assert!(story.alter(&[0], &[]));
+    story.restart(&[(0, 40)]);
+    story.beat(1, 90, |beat| beat.ever_confirmed = LogEnd { epoch: 0, physical: 90 });
+    assert_eq!(story.outcome(), "Soon");
+    story.ms += 50;
+    assert_eq!(story.outcome(), "1 of {1} MasterEnded lossy");
+}
+
+#[test]
+fn among_members_in_sync_the_one_that_can_store_and_read_everything_wins() {
+    let handicaps: [fn(&mut Heartbeat); 3] = [
+        |beat| beat.begin = Some(50),
+        |beat| beat.damaged = true,
+        |beat| (beat.unfit, beat.full) = (true, true),
+    ];
+    for handicap in handicaps {
+        let mut story = Story::led(2);
+        story.liveness.on_close(0);
+        story.misses_master(2, 100);
+        story.beat(1, 120, |beat| {
+            beat.master_lost = Some(1);
+            handicap(beat);
+        });
+        assert!(story.outcome().starts_with("2 of"));
+    }
+}
+
+#[test]
+fn a_full_disk_wins_only_against_no_master_at_all() {
+    let mut story = Story::led(2);
+    let full = |beat: &mut Heartbeat| (beat.unfit, beat.full, beat.master_lost) = (true, true, Some(1));
+    (0..3).for_each(|member| story.beat(member, 100, full));
+    assert_eq!(story.outcome(), "waiting for members 0, 1, 2");
+    story.liveness.on_close(0);
+    assert_eq!(story.outcome(), "1 of {0, 1} MasterEnded");
+}
+
+#[test]
+fn a_master_whose_disk_fails_gets_no_time_to_hand_over() {
+    let mut story = Story::led(2);
+    story.beat(0, 100, |beat| (beat.unfit, beat.failing) = (true, true));
+    assert_eq!(story.outcome(), "Soon");
+    story.ms += 50;
+    assert_eq!(story.outcome(), "1 of {1, 2} MasterUnfit");
+}
+
+#[test]
+fn the_timeout_of_an_isolated_master_counts_from_its_followers_last_contact() {
+    let mut story = Story::led(2);
+    story.beat(0, 100, |_| {});
+    (1..3).for_each(|member| {
+        story.beat(member, 100, |beat| (beat.master_lost, beat.master_silent_ms) = (Some(1), 2_900))
+    });
+    assert_eq!(story.outcome(), "Soon");
+    story.ms += 100;
+    assert_eq!(story.outcome(), "1 of {1, 2} MasterIsolated");
+}
+
+#[test]
+fn the_time_of_a_group_is_that_of_most_of_its_clocks() {
+    let (mut story, year) = (Story::led(2), 365 * 86_400_000);
+    let now = story.ms;
+    assert_eq!(story.assignment(0, 0).group_time_ms, None);
+    story.beat(0, 100, |beat| beat.wall_ms = now + year);
+    assert_eq!(story.assignment(0, 0).group_time_ms, None);
+    story.beat(1, 100, |beat| beat.wall_ms = now);
+    assert_eq!(story.assignment(0, 0).group_time_ms, Some(now));
+    (1..3).for_each(|member| story.beat(member, 100, |beat| beat.wall_ms = now + year));
+    assert_eq!(story.assignment(0, 0).group_time_ms, Some(now + year));
 }
