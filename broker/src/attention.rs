@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 use protocol::names::DLQ_PREFIX;
 
 use crate::broker::Broker;
+use crate::disk_health;
 
 /// How long a half message may be without a verdict. With the defaults a producer that is there was asked 15 times by then.
 const LONGEST_OPEN: Duration = Duration::from_secs(600);
@@ -32,6 +33,10 @@ impl Attention {
         };
         // Each member has its own disk.
         found.extend(early_deletion(broker.store.removed_early_ms(), now_ms));
+        found.extend(broker.repairs.lasting(broker));
+        found.extend(crate::clock::attention(&broker.store));
+        found.extend(crate::tables::limits::attention(broker));
+        found.extend(crate::session::attention(broker));
         *self.0.lock() = found;
     }
 
@@ -39,6 +44,12 @@ impl Attention {
     pub fn found(&self) -> Vec<String> {
         self.0.lock().clone()
     }
+}
+
+/// Returns all that needs a person. Waits for nothing: the last look may be stuck on a disk that hangs.
+pub fn all(broker: &Broker) -> Vec<String> {
+    let disk = disk_health::fault(broker).map(|fault| format!("DiskFailing: {fault}"));
+    disk.into_iter().chain(broker.repairs.current()).chain(broker.attention.found()).collect()
 }
 
 /// `gave_up` are the groups with dead letters of the last hour. Numbers would change all the time, and each change is a write

@@ -39,6 +39,7 @@ use crate::reads::selector::Expressions;
 use crate::reads::waiting::Waiting;
 use crate::refusal::Refusal;
 use crate::relay::Relay;
+use crate::repair::Repairs;
 use crate::role::elected::{self, Failover, decide::slave_id};
 use crate::role::joins::Joins;
 use crate::role::slave::SlaveLink;
@@ -49,19 +50,18 @@ use crate::settings::live::{Change, ChangeError, Live, LiveSettings};
 use crate::stats::Stats;
 use crate::tables::clients::Clients;
 use crate::tables::groups::{self, Groups};
+use crate::tables::limits::{self, Table};
 use crate::tables::locks::QueueLocks;
 use crate::tables::offsets::{self, Offsets, Queues};
-use crate::tables::persist::{self, LoadError};
+use crate::tables::persist::LoadError;
 use crate::tables::requesters::Requesters;
 use crate::tables::topics::{self, Topics};
 use crate::tables::users::Users;
 use crate::transactions::verdicts::Transactions;
 use crate::writes::sendable::Sendable;
 
-/// Topics from which on clients make none any more: all of them must fit the frame that registers a broker.
-const MAX_AUTOMATIC_TOPICS: usize = 50_000;
-/// Groups from which on clients make none any more: all of them must fit the answer that lists them.
-const MAX_AUTOMATIC_GROUPS: usize = 20_000;
+/// Topics or groups of one request that share a write to the disk. Other changes wait for no more than that.
+const MAX_BATCH: usize = 256;
 
 /// A broker.
 pub struct Broker {
@@ -113,6 +113,8 @@ pub struct Broker {
     pub lite: Lite,
     /// Who is connected.
     pub clients: Clients,
+    /// Its connections, on all ports for clients.
+    pub connections: Arc<remoting::Stats>,
     /// Queues held for ordered consumption.
     pub locks: QueueLocks,
     /// Queues that sends have been admitted to.
@@ -145,6 +147,8 @@ pub struct Broker {
     pub stats: Stats,
     /// What needs a person.
     pub attention: Attention,
+    /// What is damaged on its disk, or was lately.
+    pub repairs: Repairs,
     /// When it started, ms since 1970.
     pub boot_ms: i64,
     stopping: AtomicBool,
@@ -165,8 +169,7 @@ impl Broker {
         requests: RequestMetrics,
     ) -> Result<Broker, LoadError> {
         let folder = config.store_dir.join("config");
-        std::fs::create_dir_all(&folder)
-            .and_then(|()| persist::sync_folder(&folder))
+        let repairs = Repairs::open(&config, &store, &folder)
             .map_err(|source| LoadError::Io { path: folder.clone(), source })?;
         let failover = config.live.elected.then(|| Arc::new(Failover::new(config.id as u32)));
         let duty = match &failover {
@@ -208,6 +211,7 @@ impl Broker {
             expressions: Expressions::default(),
             lite: Lite::default(),
             clients: Clients::default(),
+            connections: Arc::default(),
             locks: QueueLocks::default(),
             sendable: Sendable::default(),
             waiting: Waiting::new(config.max_parked_pulls),
@@ -234,6 +238,7 @@ impl Broker {
             rates: Rates::default(),
             stats: Stats::default(),
             attention: Attention::default(),
+            repairs,
             boot_ms: now_ms(),
             stopping: AtomicBool::new(false),
             config,
@@ -257,18 +262,27 @@ impl Broker {
         self.put_topics(vec![topic])
     }
 
-    /// As [`Broker::put_topic`] for each, up to the first error. Name servers are told once: a registration lists all topics.
+    /// As [`Broker::put_topic`] for each, up to the first error. Name servers are told once.
     pub fn put_topics(&self, topics: Vec<TopicConfig>) -> Result<(), Refusal> {
-        let stored = blocking(|| topics.into_iter().try_for_each(|topic| self.store_topic(topic)));
+        let size = batch_size(self.topics.len() + topics.len(), self.config.max_topics);
+        let stored = blocking(|| topics.chunks(size).try_for_each(|batch| self.store_topics(batch)));
         self.changed.notify_one();
         stored
     }
 
-    fn store_topic(&self, topic: TopicConfig) -> Result<(), Refusal> {
+    fn check_room_for_topic(&self, name: &str) -> Result<(), Refusal> {
+        Table::Topics.check_room(self, &format!("topic[{name}]"), self.topics.get(name).is_none().into())
+    }
+
+    fn check_room_for_group(&self, name: &str) -> Result<(), Refusal> {
+        Table::Groups.check_room(self, &format!("group[{name}]"), self.groups.get(name).is_none().into())
+    }
+
+    fn store_topics(&self, topics: &[TopicConfig]) -> Result<(), Refusal> {
+        topics.iter().try_for_each(|topic| self.check_room_for_topic(&topic.topic_name))?;
         let make = |changes: &mut Vec<MetadataChange>| {
-            if self.topics.put(topic.clone(), now_ms())? {
-                changes.push(MetadataChange::PutTopic(topic));
-            }
+            let changed = self.topics.put_changed(topics.iter(), now_ms())?;
+            changes.extend(changed.into_iter().map(MetadataChange::PutTopic));
             Ok(())
         };
         self.metadata.change(self, make).map_err(Refusal::failed)
@@ -284,11 +298,7 @@ impl Broker {
             let remark = format!("Sending message to topic[{name}] is forbidden.");
             return Err(Refusal::new(ResponseCode::NO_PERMISSION, remark));
         }
-        if self.topics.len() >= MAX_AUTOMATIC_TOPICS {
-            return Err(Refusal::failed(format!(
-                "topic[{name}] not made: this broker has {MAX_AUTOMATIC_TOPICS} topics, more are made by an administrator only"
-            )));
-        }
+        self.check_room_for_topic(name)?;
         let make = |changes: &mut Vec<MetadataChange>| {
             let (topic, made) = self.topics.put_if_absent(topic, now_ms())?;
             if made {
@@ -356,11 +366,7 @@ impl Broker {
             // Its master makes it, and has a slave take it over; reads go on meanwhile.
             return Ok(Some(Arc::new(groups::new_group(group))));
         }
-        if self.groups.len() >= MAX_AUTOMATIC_GROUPS {
-            return Err(Refusal::failed(format!(
-                "group[{group}] not made: this broker has {MAX_AUTOMATIC_GROUPS} groups, more are made by an administrator only"
-            )));
-        }
+        self.check_room_for_group(group)?;
         let make = |changes: &mut Vec<MetadataChange>| {
             let (group, made) = self.groups.get_or_create(group, now_ms())?;
             if made {
@@ -377,12 +383,27 @@ impl Broker {
 
     /// Makes or changes a group; its forbidden topics stay as they are. Durable on return.
     pub fn put_group(&self, group: SubscriptionGroupConfig) -> Result<(), Refusal> {
-        self.edit_group(&group.group_name.clone(), |old| {
-            *old = SubscriptionGroupConfig {
-                forbidden_topics: std::mem::take(&mut old.forbidden_topics),
-                ..group
-            };
-        })
+        self.put_groups(vec![group])
+    }
+
+    /// As [`Broker::put_group`] for each, up to the first error.
+    pub fn put_groups(&self, mut groups: Vec<SubscriptionGroupConfig>) -> Result<(), Refusal> {
+        let size = batch_size(self.groups.len() + groups.len(), self.config.max_groups);
+        blocking(|| groups.chunks_mut(size).try_for_each(|batch| self.store_groups(batch)))
+    }
+
+    fn store_groups(&self, groups: &mut [SubscriptionGroupConfig]) -> Result<(), Refusal> {
+        groups.iter().try_for_each(|group| self.check_room_for_group(&group.group_name))?;
+        let make = |changes: &mut Vec<MetadataChange>| {
+            for group in groups.iter_mut() {
+                let old = self.groups.get(&group.group_name);
+                group.forbidden_topics = old.map(|old| old.forbidden_topics.clone()).unwrap_or_default();
+            }
+            let changed = self.groups.put_changed(groups.iter(), now_ms())?;
+            changes.extend(changed.into_iter().map(MetadataChange::PutGroup));
+            Ok(())
+        };
+        self.metadata.change(self, make).map_err(Refusal::failed)
     }
 
     /// Edits a group, or a new one with the defaults; no other change comes in between. Durable on return.
@@ -391,6 +412,7 @@ impl Broker {
         name: &str,
         edit: impl FnOnce(&mut SubscriptionGroupConfig),
     ) -> Result<(), Refusal> {
+        self.check_room_for_group(name)?;
         let make = |changes: &mut Vec<MetadataChange>| {
             let mut group =
                 self.groups.get(name).map_or_else(|| groups::new_group(name), Arc::unwrap_or_clone);
@@ -431,6 +453,7 @@ impl Broker {
 
     /// Has a group go on elsewhere in a topic, also while its consumers run. Durable on return.
     pub fn reset_offsets(&self, group: &str, topic: &str, queues: &Queues) -> Result<(), Refusal> {
+        limits::check_offsets(self, group, topic, queues.keys().copied())?;
         let key = offsets::key(topic, group);
         let make = |changes: &mut Vec<MetadataChange>| {
             self.offsets.reset(&key, queues);
@@ -462,6 +485,7 @@ impl Broker {
     /// Takes over what a client commits. Durable and known to slaves a little later; see [`Broker::tell_offsets`]. Of a group
     /// that was reset it counts only when the client goes on from there.
     pub fn commit_offset(&self, group: &str, topic: &str, queue: i32, offset: i64) -> Result<(), Refusal> {
+        limits::check_offsets(self, group, topic, std::iter::once(queue))?;
         let commit = || self.offsets.commit(group, topic, queue, offset);
         if self.terms.leads() || !self.offsets.accepts(group, topic, queue, offset) {
             commit();
@@ -575,6 +599,11 @@ impl Broker {
     pub fn is_stopping(&self) -> bool {
         self.stopping.load(Ordering::Relaxed)
     }
+}
+
+/// Near a limit entries are stored one by one, so that exactly the one that is too many is refused.
+fn batch_size(entries_afterwards: usize, limit: usize) -> usize {
+    if entries_afterwards <= limit { MAX_BATCH } else { 1 }
 }
 
 /// Writes entries as messages have them.

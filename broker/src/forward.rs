@@ -3,7 +3,9 @@
 //! for up to `slaveTimeout`. This is one connection's part of that; its requests keep their order.
 //!
 //! - `which`: the requests that are meant; `upstream`: the connection to the master; `replies`: what comes down it
+//! - `producers`: heartbeats go up and transaction checks come down
 
+mod producers;
 mod replies;
 mod upstream;
 mod which;
@@ -60,10 +62,10 @@ pub enum Released {
 
 impl Forwarder {
     /// Makes one, where masters are elected.
-    pub fn new(broker: &Arc<Broker>) -> Option<Box<Forwarder>> {
+    pub fn new(broker: &Arc<Broker>, peer: &Peer) -> Option<Box<Forwarder>> {
         let failover = broker.failover.clone()?;
         let options = remoting::ClientOptions {
-            on_request: Some(replies::pass_on(broker.clone())),
+            on_request: Some(replies::pass_on(broker.clone(), peer.mailbox.clone())),
             ..broker.client_options()
         };
         Some(Box::new(Forwarder {
@@ -83,6 +85,10 @@ impl Forwarder {
         if RequestCode(frame.header.code) == RequestCode::FORWARDED_FOR && frame.header.is_oneway() {
             self.on_introduction(frame, peer);
             return true;
+        }
+        if matches!(RequestCode(frame.header.code), RequestCode::HEART_BEAT | RequestCode::UNREGISTER_CLIENT)
+        {
+            self.upstream.announce(frame, self.broker.access.gate.is_on());
         }
         if self.held.is_empty() && self.enter() {
             return false;

@@ -16,6 +16,7 @@
 //! - [`transactions`]: half messages and their verdicts
 //! - [`pop`]: consumers that share queues and acknowledge each message
 //! - [`lite`]: lite topics and their consumers
+//! - [`repair`]: what is damaged on its disk is fetched from other replicas; [`disk_health`]: I/O that hangs or fails
 //! - [`role`]: master and slave; [`name_servers`]: keeps them informed
 //!
 //! Handlers speak the wire's words, tables ours, the store bytes.
@@ -27,6 +28,7 @@ pub mod attention;
 pub mod broker;
 pub mod caller;
 pub mod clock;
+pub mod disk_health;
 mod forward;
 pub mod handlers;
 pub mod later;
@@ -42,6 +44,7 @@ pub mod rates;
 pub mod reads;
 pub mod refusal;
 pub mod relay;
+pub mod repair;
 pub mod role;
 pub mod router;
 mod run;

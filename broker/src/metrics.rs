@@ -6,6 +6,8 @@
 //! | `log_begin_bytes`, `log_end_bytes`, `log_flushed_bytes` | physical offsets of the commit log |
 //! | `unflushed_bytes`, `tail_cache_bytes` | against `maxUnflushedBytes` and `tailCacheBytes` |
 //! | `disk_used_percent`, `writes_refused` | disk use and whether it stops writes |
+//! | `damaged_bytes`, `repaired_bytes_total`, `scrubbed_bytes_total`, `set_aside_bytes_total` | damage of the log, and its repair |
+//! | `attention` {reason} | 1 for each reason for which the broker needs a person |
 //! | `delayed_messages`, `delayed_made_total`, `delayed_dropped_total` | messages that wait for their time |
 //! | `delay_level_messages` {level, delay}, `delayed_late_seconds` | a master: the same by level, how late they come |
 //! | `timer_messages`, `timer_bytes`, `timer_limit_bytes`, `timers_recalled_total`, `timers_carried_total` | a master: timers |
@@ -24,7 +26,7 @@
 //! | `log_cut_bytes_total`, `forwarded_requests_total` | the same: what a member did for another master |
 //! | `connections`, `buffered_bytes`, `connections_*_total`, `network_*_bytes_total` | the remoting port |
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
@@ -91,6 +93,7 @@ pub fn register(metrics: &Metrics, broker: &Arc<Broker>, stats: &Arc<Stats>) {
     gauge("gantry_broker_filter_expressions", "Subscriptions by an SQL92 expression.", |b| {
         b.clients.subscriptions_of_type("SQL92") as f64
     });
+    of_damage(metrics, broker);
     of_waiting(metrics, broker);
     of_groups(metrics, broker);
     let shown_as = |is_it: fn(Role<'_>) -> bool| {
@@ -115,6 +118,41 @@ pub fn register(metrics: &Metrics, broker: &Arc<Broker>, stats: &Arc<Stats>) {
         of_failover(metrics, failover);
     }
     of_network(metrics, stats);
+}
+
+fn of_damage(metrics: &Metrics, broker: &Arc<Broker>) {
+    let read = |read: fn(&store::Store) -> u64| {
+        let store = broker.store.clone();
+        move || read(&store) as f64
+    };
+    let damaged = read(|store| store.damaged().iter().map(|range| range.end - range.start).sum());
+    metrics.gauge("gantry_broker_damaged_bytes", "Bytes of the log that wait for a repair.", damaged);
+    metrics.counter(
+        "gantry_broker_repaired_bytes",
+        "Bytes of the log restored from other replicas.",
+        read(|store| store.repaired_bytes()),
+    );
+    metrics.counter(
+        "gantry_broker_scrubbed_bytes",
+        "Bytes verified in the background.",
+        read(|store| store.scrubbed_bytes()),
+    );
+    metrics.counter(
+        "gantry_broker_set_aside_bytes",
+        "Bytes copied before the log was truncated.",
+        read(|store| store.set_aside_bytes()),
+    );
+    let broker = broker.clone();
+    metrics.gauges(
+        "gantry_broker_attention",
+        "1 for each reason for which the broker needs a person.",
+        move |emit| {
+            let found = crate::attention::all(&broker);
+            let reasons: BTreeSet<_> =
+                found.iter().filter_map(|text| Some(text.split_once(':')?.0)).collect();
+            reasons.into_iter().for_each(|reason| emit(&[("reason", reason)], 1.0));
+        },
+    );
 }
 
 fn of_failover(metrics: &Metrics, failover: &Arc<Failover>) {

@@ -1,4 +1,4 @@
-//! Keeps every name server informed: registers at the start, every 30 s, at once when anything that they know changes,
+//! Keeps every name server informed: registers all topics at the start and every 30 s, and changes at once,
 //! and leaves when the broker stops (P§9). A name server that goes from the list is informed a while longer, for clients
 //! still ask it. A slave learns from the answers where its master is.
 //!
@@ -8,11 +8,13 @@
 //! | File | Does |
 //! |---|---|
 //! | `name_servers/registration.rs` | decides what is said |
+//! | `name_servers/frames.rs` | cuts it into frames |
 //! | `name_servers/name_server.rs` | the life with one name server |
 //! | `name_servers/resolver.rs` | where it is now |
 //! | `name_servers/known.rs` | who waits until they know a topic |
 //! | `name_servers/voice.rs` | decides what people are told of it |
 
+mod frames;
 mod known;
 mod name_server;
 mod registration;
@@ -83,8 +85,11 @@ pub async fn run_lingering(
                 continue;
             }
         }
-        next_round = Instant::now() + broker.config.register_period;
-        crew.rounds.send_modify(|round| *round += 1);
+        let is_periodic = Instant::now() >= next_round;
+        if is_periodic {
+            next_round = Instant::now() + broker.config.register_period;
+        }
+        crew.rounds.send_modify(|period| *period += u64::from(is_periodic));
         crew.follow_the_list(linger);
     }
     // Nobody is to wait for its report to be read.

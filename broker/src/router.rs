@@ -151,14 +151,16 @@ pub fn answer(
             once_known(broker, Answer::done().once(broker.metadata.promise(broker)))
         }
         RequestCode::UPDATE_AND_CREATE_TOPIC_LIST => {
-            topics::put_list(broker, decode_body(text)?)?;
+            blocking(|| topics::put_list(broker, decode_body(text)?))?;
             once_known(broker, Answer::done().once(broker.metadata.promise(broker)))
         }
         RequestCode::DELETE_TOPIC_IN_BROKER => {
             topics::delete(broker, &decode(frame)?)?;
             once_known(broker, Answer::done().once(broker.metadata.promise(broker)))
         }
-        RequestCode::GET_ALL_TOPIC_CONFIG => Answer::body(&topics::all(broker)),
+        RequestCode::GET_ALL_TOPIC_CONFIG => {
+            blocking(|| decode(frame).map(|page| topics::all(broker, &page)))?
+        }
         RequestCode::GET_TOPIC_CONFIG => Answer::body(&*topics::get(broker, &decode(frame)?)?),
         RequestCode::GET_TOPIC_STATS_INFO => Answer::body(&topics::stats(broker, &decode(frame)?)?),
         RequestCode::GET_SYSTEM_TOPIC_LIST_FROM_BROKER => Answer::body(&topics::system(broker)),
@@ -168,14 +170,16 @@ pub fn answer(
             Answer::done().once(broker.metadata.promise(broker))
         }
         RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST => {
-            groups::put_list(broker, decode_body(text)?)?;
+            blocking(|| groups::put_list(broker, decode_body(text)?))?;
             Answer::done().once(broker.metadata.promise(broker))
         }
         RequestCode::DELETE_SUBSCRIPTIONGROUP => {
             groups::delete(broker, &decode(frame)?)?;
             Answer::done().once(broker.metadata.promise(broker))
         }
-        RequestCode::GET_ALL_SUBSCRIPTIONGROUP_CONFIG => Answer::body(&groups::all(broker)),
+        RequestCode::GET_ALL_SUBSCRIPTIONGROUP_CONFIG => {
+            blocking(|| decode(frame).map(|page| groups::all(broker, &page)))?
+        }
         RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG => Answer::body(&*groups::get(broker, &decode(frame)?)?),
         RequestCode::UPDATE_AND_GET_GROUP_FORBIDDEN => {
             Answer::body(&groups::forbidden(broker, decode(frame)?)?).once(broker.metadata.promise(broker))
@@ -208,7 +212,7 @@ pub fn answer(
             Answer::done().once(broker.metadata.promise(broker))
         }
         RequestCode::GET_CONSUME_STATS => Answer::body(&offsets::consume_stats(broker, &decode(frame)?)?),
-        RequestCode::GET_ALL_CONSUMER_OFFSET => Answer::body(&offsets::all(broker)),
+        RequestCode::GET_ALL_CONSUMER_OFFSET => blocking(|| Answer::body(&offsets::all(broker))),
         RequestCode::QUERY_TOPIC_CONSUME_BY_WHO => {
             Answer::body(&offsets::groups_of_topic(broker, &decode(frame)?)?)
         }
@@ -247,7 +251,7 @@ pub fn answer(
         // Always done already: index entries go with their segment, and queues with their topic.
         RequestCode::CLEAN_EXPIRED_CONSUMEQUEUE | RequestCode::CLEAN_UNUSED_TOPIC => Answer::done(),
 
-        RequestCode::GET_SEALED_USERS | RequestCode::EXCHANGE_BROKER_HA_INFO
+        RequestCode::GET_SEALED_USERS | RequestCode::GET_LOG_RANGE | RequestCode::EXCHANGE_BROKER_HA_INFO
             if !peer.tls.may_act_as_member() =>
         {
             return Err(Refusal::new(
@@ -256,10 +260,10 @@ pub fn answer(
             ));
         }
         RequestCode::EXCHANGE_BROKER_HA_INFO => {
-            match replication::exchange_ha_info(broker, peer, &decode(frame)?)? {
+            match blocking(|| replication::exchange_ha_info(broker, peer, &decode(frame)?))? {
                 None => Answer::done(),
                 Some((fields, None)) => Answer::fields(fields),
-                Some((fields, Some(join))) => Answer::fields_and_bytes(fields, join.encode()),
+                Some((fields, Some(join))) => Answer::fields_and_bytes(fields, blocking(|| join.encode())),
             }
         }
         RequestCode::RESET_MASTER_FLUSH_OFFSET => {
@@ -268,6 +272,7 @@ pub fn answer(
             Answer::done()
         }
         RequestCode::GET_SEALED_USERS => Answer::body(&access::StoredUsers { users: broker.users.all() }),
+        RequestCode::GET_LOG_RANGE => Answer::bytes(replication::log_range(broker, frame.body)?),
         RequestCode::GET_ALL_DELAY_OFFSET => Answer::body(&replication::delay_offsets(broker)?),
         RequestCode::GET_ALL_MESSAGE_REQUEST_MODE => Answer::body(&broker.request_modes.all()),
         RequestCode::GET_TIMER_CHECK_POINT => Answer::bytes(replication::timer_checkpoint(broker)?.encode()),

@@ -11,8 +11,8 @@ use daemon::health::Health;
 use daemon::metrics::Metrics;
 use daemon::signals::Shutdown;
 use daemon::tls::{self, Port, Tls};
-use protocol::names::HIDDEN_TOPICS;
 use remoting::Stats;
+use store::disk::mirror;
 use store::disk::real::RealDisk;
 use store::{OpenError, Store};
 use tokio::net::TcpListener;
@@ -28,8 +28,9 @@ use crate::session::BrokerService;
 use crate::settings::config::Config;
 use crate::settings::live_file::Basis;
 use crate::settings::live_watch::LiveWatch;
+use crate::tables::fit;
 use crate::tables::persist::LoadError;
-use crate::{later, metadata, metrics, name_servers};
+use crate::{disk_health, later, metadata, metrics, name_servers, repair};
 
 /// How often silent clients are looked for (P§8.3) and rates are noted.
 const CLIENT_SCAN: std::time::Duration = std::time::Duration::from_secs(10);
@@ -268,20 +269,31 @@ impl Process {
         let mut broker = Broker::new(config, store.clone(), address, metrics::requests())?;
         broker.tls = self.tls.clone();
         let broker = Arc::new(broker);
+        tokio::select! {
+            biased;
+            repaired = repair::before_start(&broker, &self.health) => repaired.map_err(RunError::Start)?,
+            () = self.shutdown.wait() => return Ok(()),
+        }
         tokio::task::block_in_place(|| metadata::apply::recover(&broker)).map_err(RunError::Recover)?;
         tokio::task::block_in_place(|| crate::takeover::run(&broker)).map_err(RunError::Takeover)?;
         tokio::task::block_in_place(|| elected::prepare(&broker)).map_err(RunError::Start)?;
         if broker.terms.leads() {
-            restore_topics(&broker);
+            // A master must start on a full disk too; what is moved back holds in memory.
+            if let Err(e) = tokio::task::block_in_place(|| fit::fit_to_log(&broker)) {
+                warn!(
+                    "consumer offsets that were moved back to the ends of their queues are not written yet: {e}"
+                );
+            }
         }
         self.health.set_started();
         self.tasks.spawn(self.health.clone().keep_beating(self.shutdown.clone()));
-        let stats = Arc::<Stats>::default();
+        let stats = broker.connections.clone();
         metrics::register(&self.metrics, &broker, &stats);
         self.tasks.spawn(broker.access.clone().watch());
         // Before anything is removed.
         tokio::task::block_in_place(|| later::hold::look(&broker));
         store.start().map_err(RunError::Start)?;
+        store.set_scrub_rate(broker.config.scrub_bytes_per_second);
         tokio::task::block_in_place(|| self.member.serve(&broker));
         let served = serve(&broker, sockets, secure, &stats, &self.health, &self.shutdown).await;
         self.health.set_not_ready("stopping");
@@ -302,30 +314,15 @@ fn open(config: &Config, health: &Health) -> Result<Arc<Store>, RunError> {
     let begun = Instant::now();
     let fail = |source| RunError::Open { dir: config.store_dir.display().to_string(), source };
     std::fs::create_dir_all(&config.store_dir).map_err(|e| fail(e.into()))?;
+    if !config.live.elected {
+        // Removing that file is how a store returns to a fixed master.
+        mirror::accept_removal(&RealDisk, &config.store_dir.join("epochs.json"))
+            .map_err(|e| fail(e.into()))?;
+    }
     let open = || Store::open_watched(config.store(), Arc::new(RealDisk), &|| health.beat());
     let store = tokio::task::block_in_place(open).map_err(fail)?;
     info!(took = ?begun.elapsed(), "store is open");
     Ok(store)
-}
-
-/// Topics whose messages are in the log and whose configuration is not: power was lost between the two.
-fn restore_topics(broker: &Broker) {
-    for (topic, last_queue) in broker.store.topics() {
-        if broker.topics.get(&topic).is_some() || HIDDEN_TOPICS.contains(&&*topic) {
-            continue;
-        }
-        let queues = (last_queue as i32 + 1).max(broker.config.default_queues.min(4));
-        warn!(topic = &*topic, queues, "topic has messages but no configuration; made anew");
-        let config = protocol::bodies::topic_config::TopicConfig {
-            topic_name: topic.to_string(),
-            read_queue_nums: queues,
-            write_queue_nums: queues,
-            ..Default::default()
-        };
-        if let Err(refusal) = broker.put_topic(config) {
-            warn!(topic = &*topic, "{}", refusal.remark);
-        }
-    }
 }
 
 async fn serve(
@@ -360,6 +357,8 @@ async fn serve(
     let mut failover = elected::start(broker);
     let mut chores = JoinSet::new();
     chores.spawn(persist_offsets(broker.clone()));
+    chores.spawn(repair::run(broker.clone()));
+    chores.spawn(disk_health::watch(broker.clone(), health.clone()));
     chores.spawn(crate::admission::keep_sealed(broker.clone()));
     chores.spawn(watch_clients(broker.clone()));
     chores.spawn(crate::lite::expiry::run(broker.clone()));

@@ -4,12 +4,12 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use access::Visitor;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::FrameView;
-use remoting::{Peer, Service, Session};
+use remoting::{Class, Peer, Service, Session};
 use store::{Batch, Stored};
 
 use crate::admission;
@@ -17,7 +17,7 @@ use crate::broker::Broker;
 use crate::caller::Caller;
 use crate::forward::{Forwarder, Released};
 use crate::handlers::send_message::{self, Hindrance, LastTopic, PendingSend, SendReply};
-use crate::handlers::{first_send, send_reply};
+use crate::handlers::{clients, first_send, send_reply};
 use crate::owing::{Owing, SendAnswers, SentBatch};
 use crate::router;
 use crate::writes::append::{self, Appended};
@@ -28,6 +28,19 @@ const MAX_BATCH_BYTES: usize = 1 << 20;
 const FIRST_WITH_GO_AWAY: i32 = 476;
 /// Stands for a record that was not stored, whose send is refused.
 const NOWHERE: Stored = Stored { queue_offset: 0, physical: 0, size: 0 };
+
+/// How long a refused connection is reported.
+const REFUSAL_SHOWN: Duration = Duration::from_secs(60);
+
+/// Returns the attention reason while connections are being refused.
+pub fn attention(broker: &Broker) -> Option<String> {
+    (broker.connections.last_refused()?.elapsed() < REFUSAL_SHOWN).then(|| {
+        format!(
+            "ConnectionLimit: connections were refused within the last minute, raise maxConnections={} or the limit on open files",
+            broker.config.limits.max_connections
+        )
+    })
+}
 
 /// Makes sessions.
 pub struct BrokerService(pub Arc<Broker>);
@@ -66,7 +79,7 @@ impl BrokerSession {
     fn new(broker: Arc<Broker>, peer: Peer) -> BrokerSession {
         BrokerSession {
             owing: Owing::new(broker.clone(), peer.clone()),
-            forwarder: Forwarder::new(&broker),
+            forwarder: Forwarder::new(&broker, &peer),
             address: broker.address(),
             broker,
             peer,
@@ -103,14 +116,19 @@ impl BrokerSession {
         // What is asked behind a send sees its message.
         self.commit(out);
         let (caller, begun) = (Caller::of(frame), Instant::now());
+        let is_forwarded = || self.forwarder.as_ref().is_some_and(|forwarder| forwarder.serves_a_member());
+        let handle = || match caller.code {
+            RequestCode::HEART_BEAT if is_forwarded() => {
+                clients::forwarded_heartbeat(&self.broker, &self.peer, frame)
+            }
+            _ => router::answer(&self.broker, &self.peer, &caller, frame),
+        };
         let answer = if send_reply::is_reply(caller.code) {
-            let is_forwarded = self.forwarder.as_ref().is_some_and(|forwarder| forwarder.serves_a_member());
-            send_reply::send(&self.broker, &self.peer, is_forwarded, frame)
+            send_reply::send(&self.broker, &self.peer, is_forwarded(), frame)
         } else if self.broker.access.gate.is_on() || access::changes_users(caller.code) {
-            let handle = || router::answer(&self.broker, &self.peer, &caller, frame);
             admission::serve(&self.broker, &self.peer, frame, handle)
         } else {
-            router::answer(&self.broker, &self.peer, &caller, frame)
+            handle()
         };
         self.owing.give(caller, begun, answer, out);
     }
@@ -212,6 +230,18 @@ impl BrokerSession {
 }
 
 impl Session for BrokerSession {
+    fn classify(&self, frame: &FrameView<'_>) -> Class {
+        let is_member = self.peer.tls.may_act_as_member()
+            && self.broker.access.is_from_member(self.peer.socket_ip, frame);
+        match RequestCode(frame.header.code) {
+            RequestCode::FORWARDED_FOR if is_member => Class::Forwarded,
+            _ if is_member => Class::Member,
+            // A slave's join begins with it, and `gantry status` learns of the limit by it.
+            RequestCode::GET_BROKER_RUNTIME_INFO => Class::Undecided,
+            _ => Class::Client,
+        }
+    }
+
     fn on_frame(&mut self, frame: FrameView<'_>, out: &mut Vec<u8>) {
         // Every frame of every client passes here, and nothing has looked at it before.
         if frame.header.is_response() {

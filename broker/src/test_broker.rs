@@ -3,18 +3,28 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use store::Store;
 use store::disk::Disk;
+use store::disk::memory::MemoryDisk;
+use store::{Store, StoreConfig};
 
 use crate::broker::Broker;
 use crate::settings::config::Config;
 
 /// Opens one; a master unless `settings` say otherwise.
 pub fn open(dir: &Path, disk: Arc<dyn Disk>, settings: &[(&str, &str)]) -> Arc<Broker> {
+    open_with(dir, disk, settings, crate::clock::now_ms)
+}
+
+/// Opens a master whose store times come from `clock`.
+pub fn open_with_clock(dir: &Path, clock: fn() -> i64) -> Arc<Broker> {
+    open_with(dir, Arc::new(MemoryDisk::new(64 << 20)), &[], clock)
+}
+
+fn open_with(dir: &Path, disk: Arc<dyn Disk>, settings: &[(&str, &str)], clock: fn() -> i64) -> Arc<Broker> {
     let usual = [("storePathRootDir", dir.to_str().unwrap()), ("mappedFileSizeCommitLog", "16MiB")];
     let settings: Vec<_> =
         usual.iter().chain(settings).map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
     let config = Config::from_properties(&settings).unwrap();
-    let store = Store::open(config.store(), disk).unwrap();
+    let store = Store::open(StoreConfig { clock, ..config.store() }, disk).unwrap();
     Arc::new(Broker::new(config, store, "127.0.0.1:1".parse().unwrap(), crate::metrics::requests()).unwrap())
 }

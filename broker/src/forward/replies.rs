@@ -6,7 +6,7 @@ use std::sync::Arc;
 use protocol::codes::RequestCode;
 use protocol::frame::FrameView;
 use protocol::requests::{DecodeExt, PushReply, SendMessage};
-use remoting::{OnRequest, Peer, Reply, ServerRequest};
+use remoting::{Mailbox, OnRequest, Peer, Reply, ServerRequest};
 
 use crate::broker::Broker;
 use crate::handlers::send_message::is_send;
@@ -25,8 +25,11 @@ pub(super) fn note_requester(broker: &Broker, peer: &Peer, frame: &FrameView<'_>
 }
 
 /// Returns what takes the master's requests. `maxRelayed` bounds the tasks that wait.
-pub(super) fn pass_on(broker: Arc<Broker>) -> OnRequest {
+pub(super) fn pass_on(broker: Arc<Broker>, client: Arc<Mailbox>) -> OnRequest {
     OnRequest::new(move |request| {
+        if request.code() == RequestCode::CHECK_TRANSACTION_STATE {
+            return super::producers::pass_check(&broker, &client, &request);
+        }
         if request.code() != RequestCode::PUSH_REPLY_MESSAGE_TO_CLIENT {
             return;
         }

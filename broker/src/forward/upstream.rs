@@ -5,14 +5,14 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 
 use protocol::codes::RequestCode;
-use protocol::frame::OwnedFrame;
+use protocol::frame::{FrameView, OwnedFrame};
 use protocol::requests::ForwardedFor;
 use remoting::{Client, ClientOptions, Reply, Response};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use super::{Released, unavailable};
+use super::{Released, producers, unavailable};
 use crate::caller::Caller;
 use crate::owed::Answer;
 use crate::role::elected::{Route, Standing};
@@ -20,7 +20,9 @@ use crate::role::elected::{Route, Standing};
 /// A master that takes no connection is tried again after this.
 const RETRY: Duration = Duration::from_millis(50);
 /// No answer is waited for longer; clients have given up by then, also on pulls that are held.
-const PATIENCE: Duration = Duration::from_secs(90);
+pub(super) const PATIENCE: Duration = Duration::from_secs(90);
+/// Bytes of a heartbeat that is kept for a later connection. After a larger one the master waits for the next.
+const MAX_KEPT_HEARTBEAT: usize = 64 << 10;
 
 /// An answer, and the bytes that its request had.
 type Answered = (Released, usize);
@@ -37,12 +39,42 @@ pub(super) struct Upstream {
     bytes: usize,
     /// What [`Upstream::progress`] has taken out of `calls`.
     first: Option<Answered>,
+    /// The client's last heartbeat, and whether its signature may matter.
+    heartbeat: Option<(OwnedFrame, bool)>,
 }
 
 impl Upstream {
     pub fn new(standing: watch::Receiver<Standing>, options: ClientOptions) -> Upstream {
         let (connecting, calls) = (JoinSet::new(), JoinSet::new());
-        Upstream { standing, options, epoch: 0, client: None, connecting, calls, bytes: 0, first: None }
+        Upstream {
+            standing,
+            options,
+            epoch: 0,
+            client: None,
+            connecting,
+            calls,
+            bytes: 0,
+            first: None,
+            heartbeat: None,
+        }
+    }
+
+    /// Takes a heartbeat or an unregistration for the master, now or once there is a connection. It opens none: consumers
+    /// send heartbeats to every member.
+    #[cold]
+    pub fn announce(&mut self, frame: &FrameView<'_>, may_be_signed: bool) {
+        let is_kept = RequestCode(frame.header.code) == RequestCode::HEART_BEAT
+            && frame.body.len() <= MAX_KEPT_HEARTBEAT;
+        let frame = OwnedFrame::of(frame);
+        self.client.iter().for_each(|master| producers::announce(master, &frame, may_be_signed));
+        self.heartbeat = is_kept.then_some((frame, may_be_signed));
+    }
+
+    fn on_connected(&mut self, client: Option<Client>) {
+        if let Some((master, (heartbeat, may_be_signed))) = client.as_ref().zip(self.heartbeat.as_ref()) {
+            producers::announce(master, heartbeat, *may_be_signed);
+        }
+        self.client = client;
     }
 
     /// Returns the connection to the master of an epoch, or begins to make it.
@@ -51,7 +83,7 @@ impl Upstream {
             (self.epoch, self.client, self.connecting) = (epoch, None, JoinSet::new());
         }
         if let Some(connected) = self.connecting.try_join_next() {
-            self.client = connected.ok().flatten();
+            self.on_connected(connected.ok().flatten());
         }
         self.client.take_if(|client| client.is_lost() || client.is_outdated());
         if self.client.is_none() && self.connecting.is_empty() {
@@ -94,7 +126,7 @@ impl Upstream {
     pub async fn progress(&mut self) {
         tokio::select! {
             Some(done) = self.calls.join_next(), if self.first.is_none() => self.first = done.ok(),
-            Some(connected) = self.connecting.join_next() => self.client = connected.ok().flatten(),
+            Some(connected) = self.connecting.join_next() => self.on_connected(connected.ok().flatten()),
             else => std::future::pending().await,
         }
     }

@@ -16,6 +16,7 @@ use remoting::Peer;
 
 use crate::admission;
 use crate::broker::Broker;
+use crate::owed::Answer;
 use crate::reads::selector;
 use crate::refusal::Refusal;
 use crate::tables::groups;
@@ -58,6 +59,14 @@ pub fn heartbeat(
     let mut promise = if is_new && broker.terms.leads() { broker.metadata.promise(broker) } else { None };
     promise.iter_mut().for_each(|promise| promise.hurry(Instant::now() + LONGEST_WAIT));
     Ok((HeartbeatReply { heartbeat_v2: true, sub_change }, promise))
+}
+
+/// Registers only the producers of a heartbeat that another member passes on: it relays transaction checks, but nothing
+/// that a broker sends to consumers.
+pub fn forwarded_heartbeat(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> Result<Answer, Refusal> {
+    let data = HeartbeatData { consumer_data_set: Vec::new(), ..read_heartbeat(frame.body)? };
+    broker.clients.heartbeat(peer, &frame.header, &data, |_| false, Instant::now());
+    Ok(Answer::done())
 }
 
 /// Lists the clients behind a proxy. Tools find a group's brokers by its retry topic, so that is created here too.

@@ -265,7 +265,7 @@ pub fn answer(
     }
     entries.clear();
     let selected = match &pull.selector.expression {
-        None => select(pull, max, entries),
+        None => select(broker, pull, max, entries),
         Some(program) => select_by_expression(broker, pull, max, program, entries),
     };
     let selected = match selected {
@@ -282,11 +282,21 @@ pub fn answer(
         // Everything was filtered away. At the end a client that waits is spared a round trip for nothing new.
         return tell(broker, caller, ResponseCode::PULL_RETRY_IMMEDIATELY, &found, out);
     }
-    let begin = frame::begin(out, &caller.head(ResponseCode::SUCCESS, None), &found);
-    let read = match broker.store.read_entries(entries, false, out) {
-        Err(ReadError::WouldBlock) => blocking(|| broker.store.read_entries(entries, true, out)),
-        other => other,
-    };
+    let head = caller.head(ResponseCode::SUCCESS, None);
+    let (begin, body) = (frame::begin(out, &head, &found), out.len());
+    let read = read_records(broker, entries, out).map(|count| {
+        if let Some(damaged) = entries.get(count) {
+            let records = out.split_off(body);
+            out.truncate(begin);
+            frame::begin(
+                out,
+                &head,
+                &PullMessageReply { next_begin_offset: damaged.queue_offset as i64, ..found },
+            );
+            out.extend(records);
+            entries.truncate(count);
+        }
+    });
     match read {
         Ok(()) if caller.oneway => out.truncate(begin),
         Ok(()) => {
@@ -434,14 +444,14 @@ pub(crate) fn choose(
     };
     let mut chosen = Vec::new();
     let selected = match &selector.expression {
-        None => select(&pull, offsets.end, &mut chosen),
+        None => select(broker, &pull, offsets.end, &mut chosen),
         Some(program) => select_by_expression(broker, &pull, offsets.end, program, &mut chosen),
     };
     Ok((chosen, selected?.next))
 }
 
 /// Chooses the messages of an answer, of those before the offset `end`.
-fn select(pull: &Pull, end: u64, chosen: &mut Vec<Entry>) -> std::io::Result<Selected> {
+fn select(broker: &Broker, pull: &Pull, end: u64, chosen: &mut Vec<Entry>) -> std::io::Result<Selected> {
     let mut next = pull.offset as u64;
     let mut last = None;
     let mut bytes = 0;
@@ -454,6 +464,7 @@ fn select(pull: &Pull, end: u64, chosen: &mut Vec<Entry>) -> std::io::Result<Sel
         };
         block.clear();
         fetch(&pull.queue, next..end, want, &mut block)?;
+        stop_at_hole(broker, pull, next, &mut block)?;
         if block.is_empty() {
             return Ok(Selected { next, last });
         }
@@ -486,11 +497,11 @@ fn select_by_expression(
         block.clear();
         records.clear();
         fetch(&pull.queue, next..end, EXPRESSION_BLOCK, &mut block)?;
-        let read = match broker.store.read_entries(&block, false, &mut records) {
-            Err(ReadError::WouldBlock) => blocking(|| broker.store.read_entries(&block, true, &mut records)),
-            other => other,
-        };
-        read.map_err(std::io::Error::other)?;
+        stop_at_hole(broker, pull, next, &mut block)?;
+        match read_records(broker, &block, &mut records) {
+            Err(ReadError::Damaged { .. }) if last.is_some() => return Ok(Selected { next, last }),
+            read => block.truncate(read.map_err(std::io::Error::other)?),
+        }
         let mut rest = &records[..];
         for entry in &block {
             let (record, behind) = rest.split_at(entry.size as usize);
@@ -509,6 +520,43 @@ fn select_by_expression(
         if block.is_empty() || chosen.len() >= pull.max_messages || is_enough {
             return Ok(Selected { next, last });
         }
+    }
+}
+
+/// Keeps a consumer from skipping messages that are missing from the index because the log is damaged: it gets what stands
+/// before them, and then an error.
+fn stop_at_hole(broker: &Broker, pull: &Pull, next: u64, block: &mut Vec<Entry>) -> std::io::Result<()> {
+    if block.last().is_none_or(|last| last.queue_offset < next + block.len() as u64) {
+        return Ok(());
+    }
+    let dense = block.iter().zip(next..).take_while(|(entry, offset)| entry.queue_offset == *offset).count();
+    let (missing, behind) = (next + dense as u64, block[dense].queue_offset);
+    if !broker.store.is_in_hole(&pull.queue, missing) {
+        return Ok(());
+    }
+    if missing == pull.offset as u64 {
+        return Err(std::io::Error::other(format!(
+            "the messages from offset {missing} to {} of {:?} are damaged, and no other replica has supplied a copy; to skip them, reset the group's offset to {behind}",
+            behind - 1,
+            pull.queue
+        )));
+    }
+    block.truncate(dense);
+    Ok(())
+}
+
+/// Appends the records of entries to `out`, and returns how many: a consumer gets those before a damaged one, and an error
+/// only when that is the first.
+pub(crate) fn read_records(
+    broker: &Broker,
+    entries: &[Entry],
+    out: &mut Vec<u8>,
+) -> Result<usize, ReadError> {
+    match broker.store.read_entries(entries, false, out) {
+        Err(ReadError::WouldBlock | ReadError::Damaged { .. }) => {
+            blocking(|| broker.store.read_until_damage(entries, out))
+        }
+        read => read.map(|()| entries.len()),
     }
 }
 

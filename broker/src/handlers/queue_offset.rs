@@ -52,7 +52,7 @@ fn first_time(broker: &Broker, queue: &Queue) -> Result<i64, Refusal> {
     let mut first = Vec::with_capacity(1);
     blocking(|| {
         queue.entries(queue.bounds().0, 1, true, &mut first).map_err(Refusal::failed)?;
-        first.first().map_or(Ok(-1), |e| Ok(broker.store.store_time(e)?))
+        first.first().map_or(Ok(-1), |e| Ok(broker.store.intact_store_time(e)?.unwrap_or(-1)))
     })
 }
 

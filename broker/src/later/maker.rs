@@ -36,6 +36,8 @@ struct Line {
     next: u64,
     /// When the message at `next` is due, ms since 1970; `None` when there is none, or it was not looked at yet.
     due: Option<i64>,
+    /// A queue offset and a time: the messages before it were stored by then, whatever a wrong clock wrote into them.
+    stored_by: (u64, i64),
 }
 
 /// Makes the messages of all levels.
@@ -47,6 +49,8 @@ pub struct Maker {
     noted: Delayed,
     noted_at: i64,
     noted_end: u64,
+    /// The time of the last round.
+    last_ms: i64,
     /// The log takes nothing, and that was told.
     is_stuck: bool,
 }
@@ -76,7 +80,8 @@ impl Maker {
         let count = old.last().map_or(0, |queue| queue.id + 1).max(levels.last());
         let line = |queue: Arc<Queue>| {
             let next = noted.next(&queue)?;
-            Ok(Line { delay_ms: levels.delay_ms(queue.id + 1), queue, next, due: None })
+            let stored_by = (queue.next(), store.now_ms());
+            Ok(Line { delay_ms: levels.delay_ms(queue.id + 1), queue, next, due: None, stored_by })
         };
         let queues = (0..count).filter_map(|id| store.queue_or_create(SCHEDULE_TOPIC, id));
         let mut lines: Vec<Line> = queues.map(line).collect::<io::Result<_>>()?;
@@ -102,6 +107,7 @@ impl Maker {
             noted: noted.progress,
             noted_at: 0,
             noted_end: noted.end,
+            last_ms: store.now_ms(),
             is_stuck: false,
         })
     }
@@ -110,7 +116,13 @@ impl Maker {
     /// the device.
     pub fn make(&mut self, broker: &Broker, now_ms: i64) -> Option<Next> {
         let (mut at, mut failure) = (None, None);
+        let clock_ms = broker.store.now_ms();
+        // Also ahead: a bound from a clock that was behind would make every message due.
+        let has_jumped = crate::clock::has_jumped(std::mem::replace(&mut self.last_ms, clock_ms), clock_ms);
         for line in &mut self.lines {
+            if has_jumped {
+                (line.due, line.stored_by) = (None, (line.queue.next(), broker.store.now_ms()));
+            }
             match line.make(broker, &mut self.batch, now_ms) {
                 Ok(due) => at = [at, due].into_iter().flatten().min(),
                 Err(e) => failure = Some(e),
@@ -182,9 +194,19 @@ impl Line {
         if let Some(entry) = &first {
             // Further on only when somebody took away what retention leaves.
             self.next = entry.queue_offset;
-            self.due = Some(store.store_time(entry).map_err(io::Error::other)? + self.delay_ms);
+            let stored_ms = store.store_time(entry).map_err(io::Error::other)?;
+            if self.next >= self.stored_by.0 && stored_ms > store.now_ms() {
+                self.stored_by = (self.queue.next(), store.now_ms());
+            }
+            self.due = Some(self.due_at(self.next, stored_ms));
         }
         Ok(first)
+    }
+
+    /// Returns when the message at an offset is due.
+    fn due_at(&self, offset: u64, stored_ms: i64) -> i64 {
+        let (end, latest_ms) = self.stored_by;
+        self.delay_ms + if offset < end { stored_ms.min(latest_ms) } else { stored_ms }
     }
 
     /// Makes a batch if something is due; returns when the message behind it is.
@@ -195,12 +217,15 @@ impl Line {
         }
         let Some(due) = self.due.filter(|due| *due <= now_ms) else { return Ok(self.due) };
         broker.delays.late.note(now_ms, now_ms - due);
-        // Store times grow along a queue.
-        let end =
-            store.offset_at_or_after(&self.queue, now_ms - self.delay_ms + 1).map_err(io::Error::other)?;
-        let count = end.saturating_sub(self.next).min(MAX_BATCH);
         let mut entries = Vec::new();
-        self.queue.entries(self.next, count as usize, true, &mut entries)?;
+        self.queue.entries(self.next, MAX_BATCH as usize, true, &mut entries)?;
+        // Store times grow along a queue unless a clock was wrong, so `append` checks each message again.
+        let is_due = |entry: &store::Entry| {
+            !store
+                .store_time(entry)
+                .is_ok_and(|stored_ms| self.due_at(entry.queue_offset, stored_ms) > now_ms)
+        };
+        entries.truncate(entries.partition_point(is_due).max(1));
         let mut bytes = 0;
         let fits = |entry: &&store::Entry| {
             bytes += u64::from(entry.size);
@@ -209,20 +234,32 @@ impl Line {
         let count = entries.iter().take_while(fits).count();
         let mut records = Vec::new();
         store.read_entries(&entries[..count], true, &mut records).map_err(io::Error::other)?;
-        let appended = self.append(broker, batch, &records);
+        let appended = self.append(broker, batch, &records, now_ms);
         self.first(store)?;
         appended.map(|()| self.due)
     }
 
     /// Appends what becomes of parked records, and goes on behind those that are done with.
-    fn append(&mut self, broker: &Broker, batch: &mut Batch, mut records: &[u8]) -> io::Result<()> {
+    fn append(
+        &mut self,
+        broker: &Broker,
+        batch: &mut Batch,
+        mut records: &[u8],
+        now_ms: i64,
+    ) -> io::Result<()> {
         batch.clear();
         // Where each is, and its number in the batch unless nothing is made of it.
-        let mut done = Vec::new();
-        while let Decoded::Record(record) = message::decode(records, records.len()) {
+        let (mut done, mut late_ms) = (Vec::new(), 0);
+        while let Decoded::Record(record) = message::decode(records, records.len())
+            && let due = self.due_at(record.queue_offset as u64, record.store_timestamp)
+            && due <= now_ms
+        {
+            late_ms = late_ms.max(now_ms - due);
             done.push((record.queue_offset as u64, made::push(broker, batch, &record, 0)));
             records = &records[record.total_size..];
         }
+        // After a wrong clock the first message is not always the latest.
+        broker.delays.late.note(now_ms, late_ms);
         let failure = if batch.is_empty() { None } else { append(broker, batch, Instant::now()).failure };
         for (offset, number) in done {
             let counter = match number {
@@ -454,5 +491,57 @@ mod tests {
             maker.make(&broker, FAR).unwrap();
             assert_eq!(bodies(&broker, "T", 0), ["waits"]);
         }
+    }
+
+    thread_local!(static CLOCK_MS: std::cell::Cell<i64> = const { std::cell::Cell::new(0) });
+
+    #[test]
+    fn a_store_time_in_the_future_delays_by_the_level_and_no_longer() {
+        const NOW: i64 = 1_800_000_000_000;
+        // By a year, which the store corrects, and by half a minute, which it keeps.
+        for (ahead_ms, is_restarted) in [(31_536_000_000, false), (31_536_000_000, true), (30_000, false)] {
+            let dir = tempfile::tempdir().unwrap();
+            let broker = test_broker::open_with_clock(dir.path(), || CLOCK_MS.get());
+            broker.topics.put(topic(), 1).unwrap();
+            CLOCK_MS.set(NOW + ahead_ms);
+            let mut maker = Maker::go_on(&broker, broker.store.term()).unwrap();
+            let make_at = |maker: &mut Maker, now_ms| {
+                CLOCK_MS.set(now_ms);
+                // One call makes one batch.
+                (0..2).for_each(|_| _ = maker.make(&broker, now_ms).unwrap());
+                bodies(&broker, "T", 0).len()
+            };
+            park(&broker, 1, "wrong");
+            assert_eq!(make_at(&mut maker, NOW + ahead_ms), 0);
+            CLOCK_MS.set(NOW);
+            park(&broker, 1, "right");
+            if is_restarted {
+                maker = Maker::go_on(&broker, broker.store.term()).unwrap();
+            }
+            assert_eq!([300, 999, 1_300].map(|after| make_at(&mut maker, NOW + after)), [0, 0, 2]);
+            if ahead_ms > 60_000 {
+                assert_eq!(broker.delays.late.longest_ms(NOW + 1_300), 300);
+            }
+            park(&broker, 1, "later");
+            assert_eq!([1_300, 2_299, 2_300].map(|after| make_at(&mut maker, NOW + after)), [2, 2, 3]);
+        }
+    }
+
+    #[test]
+    fn a_start_with_a_clock_that_is_behind_delivers_nothing_early() {
+        const NOW: i64 = 1_800_000_000_000;
+        let dir = tempfile::tempdir().unwrap();
+        let broker = test_broker::open_with_clock(dir.path(), || CLOCK_MS.get());
+        broker.topics.put(topic(), 1).unwrap();
+        CLOCK_MS.set(NOW);
+        park(&broker, 1, "x");
+        CLOCK_MS.set(0);
+        let mut maker = Maker::go_on(&broker, broker.store.term()).unwrap();
+        let mut make_at = |now_ms| {
+            CLOCK_MS.set(now_ms);
+            maker.make(&broker, now_ms).unwrap();
+            bodies(&broker, "T", 0).len()
+        };
+        assert_eq!([1, NOW + 999, NOW + 1_000].map(&mut make_at), [0, 0, 1]);
     }
 }

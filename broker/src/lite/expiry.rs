@@ -41,7 +41,12 @@ pub fn expire(broker: &Broker, now_ms: i64) -> Result<(), Refusal> {
             .groups
             .by_name
             .retain(|name, _| broker.groups.get(name).is_some_and(|g| g.lite_parent().is_some()));
-        state.groups.by_name.values_mut().for_each(|group| group.expire(since_ms));
+        for group in state.groups.by_name.values_mut() {
+            // Times from a clock that was ahead would keep messages invisible, and silent clients, for that long.
+            group.shares.values_mut().for_each(|share| share.correct_times(now_ms));
+            group.clients.values_mut().for_each(|client| client.renewed_ms = client.renewed_ms.min(now_ms));
+            group.expire(since_ms);
+        }
         state.directory.parents().iter().try_for_each(|parent| expire_topics(broker, state, parent, now_ms))
     })
 }

@@ -102,7 +102,6 @@ fn with_state<T>(broker: &Broker, work: impl FnOnce(&mut State) -> Result<T, Ref
 }
 
 fn load(broker: &Broker) -> Result<State, Refusal> {
-    offsets::fit_to_log(broker).map_err(Refusal::failed)?;
     Ok(State { directory: Directory::load(broker)?, groups: Groups::default() })
 }
 

@@ -1,8 +1,6 @@
 //! How far a group has acknowledged each lite topic: an ordinary consumer offset on its slot. A slot's offsets only grow,
 //! so what a group has committed for an ended lite topic never skips a message of the next one there.
 
-use std::io;
-
 use protocol::names::LITE_TOPIC;
 
 use super::directory::LiteTopic;
@@ -25,28 +23,6 @@ pub(super) fn position(broker: &Broker, group: &str, topic: &LiteTopic) -> u64 {
 
 pub(super) fn commit(broker: &Broker, group: &str, topic: &LiteTopic, offset: u64) {
     broker.offsets.set(group, &key_topic(topic), topic.slot.id as i32, offset as i64);
-}
-
-/// Moves offsets back that are past the end of their slots: the log's end was lost with the power or with a master, and
-/// they would skip the next messages. Durable on return.
-pub(super) fn fit_to_log(broker: &Broker) -> io::Result<()> {
-    let (mut ahead, mut has_any) = (Vec::new(), false);
-    broker.offsets.visit(|key, slots| {
-        if key.starts_with(LITE_TOPIC) {
-            has_any = true;
-            for (id, offset) in slots {
-                let end = broker.store.queue(LITE_TOPIC, *id as u32).map_or(0, |slot| slot.next() as i64);
-                ahead.extend((*offset > end).then(|| (key.to_owned(), *id, end)));
-            }
-        }
-    });
-    ahead.into_iter().for_each(|(key, id, end)| broker.offsets.put(&key, [(id, end)].into()));
-    // Also when none was ahead: an earlier attempt may have failed here.
-    if has_any {
-        broker.persist_offsets()?;
-        broker.tell_offsets();
-    }
-    Ok(())
 }
 
 fn key_topic(topic: &LiteTopic) -> String {

@@ -1,17 +1,17 @@
 //! Whose messages a folder holds: `store.json`, written before anything else. It keeps a broker from serving or
 //! following with another broker's data, on a volume that was attached to the wrong member say.
 
-use std::fs;
 use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use store::disk::real::RealDisk;
+use store::disk::{Disk, mirror};
 use store::format::{self, FORMAT, Later};
 
 use crate::clock::now_ms;
 use crate::settings::config::Config;
-use crate::tables::persist;
 use crate::takeover::position::Position;
 
 /// The owner of a folder.
@@ -115,15 +115,25 @@ impl Identity {
     pub fn open(config: &Config) -> Result<Identity, IdentityError> {
         let (path, found) = (path(config), Identity::find(config)?);
         let identity = match check(&path, found, config)? {
-            Some(identity) if identity.broker_id == config.id => return Ok(identity),
+            Some(identity) if identity.broker_id == config.id => {
+                if let Ok(Some((text, false))) = mirror::find(&RealDisk, &path) {
+                    mirror::restore(&RealDisk, &path, &text);
+                }
+                return Ok(identity);
+            }
             Some(identity) => Identity { broker_id: config.id, ..identity },
             None => Identity::new(config),
         };
-        fs::create_dir_all(&config.store_dir)
-            .and_then(|()| persist::sync_folder(&config.store_dir))
+        RealDisk
+            .create_dir_all(&config.store_dir)
             .and_then(|()| {
-                persist::replace(&path, &serde_json::to_vec(&Text { format: FORMAT, identity: &identity })?)
+                mirror::write(
+                    &RealDisk,
+                    &path,
+                    &serde_json::to_vec(&Text { format: FORMAT, identity: &identity })?,
+                )
             })
+            .and_then(|()| RealDisk.sync_dir(&config.store_dir))
             .map_err(|source| IdentityError::Io { path, source })?;
         Ok(identity)
     }
@@ -134,14 +144,20 @@ impl Identity {
     /// [`IdentityError::Later`], [`IdentityError::Damaged`] and [`IdentityError::Io`].
     pub fn find(config: &Config) -> Result<Option<Identity>, IdentityError> {
         let path = path(config);
-        match fs::read(&path) {
-            Ok(text) => match (format::check(&text), serde_json::from_slice(&text)) {
-                (Err(later), _) => Err(IdentityError::Later { path, later }),
-                (Ok(()), Ok(identity)) => Ok(Some(identity)),
-                (Ok(()), Err(e)) => Err(IdentityError::Damaged { path, error: e.to_string() }),
-            },
-            Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
-            Err(source) => Err(IdentityError::Io { path, source }),
+        let text = match mirror::find(&RealDisk, &path) {
+            Ok(Some((text, _))) => text,
+            Ok(None) => return Ok(None),
+            Err(source) => return Err(IdentityError::Io { path, source }),
+        };
+        let is_expected = |found: &Identity| Some(&found.store_id) == config.live.expected_store_id.as_ref();
+        // A later version may keep no copy, or another kind.
+        let own = std::fs::read(&path).unwrap_or_default();
+        match (format::check(&own).and(format::check(&text)), serde_json::from_slice::<Identity>(&text)) {
+            // People remove the file to give a directory a new identity. Only the expected store has lost it by accident.
+            (_, found) if !path.exists() && !found.as_ref().is_ok_and(is_expected) => Ok(None),
+            (Err(later), _) => Err(IdentityError::Later { path, later }),
+            (Ok(()), Ok(identity)) => Ok(Some(identity)),
+            (Ok(()), Err(e)) => Err(IdentityError::Damaged { path, error: e.to_string() }),
         }
     }
 
@@ -194,6 +210,8 @@ fn check(path: &Path, found: Option<Identity>, config: &Config) -> Result<Option
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     fn config(dir: &Path, cluster: &str, name: &str, id: i64) -> Config {

@@ -59,7 +59,7 @@ fn add_broker(status: &mut AdminStatus, broker: &Broker) {
     status.log_begin = Some(broker.store.begin());
     status.log_end = Some(broker.store.written());
     status.disk_used_percent = Some(broker.store.used_percent().into());
-    status.attention = broker.attention.found();
+    status.attention = crate::attention::all(broker);
     status.registered_at = broker.known.name_servers();
     status.broker_id = broker.terms.id();
     status.role = Role::Slave;

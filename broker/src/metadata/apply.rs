@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use protocol::message;
 use protocol::names::{METADATA_GROUP, METADATA_TOPIC};
-use store::{Entry, Queue};
+use store::{Entry, Queue, ReadError};
 use tracing::warn;
 
 use super::{Change, Decoded, decode};
@@ -46,9 +46,11 @@ fn replay_offsets(broker: &Broker) -> io::Result<()> {
         return Ok(());
     };
     let since = store.last_store_time() - 3 * broker.config.offset_interval.as_millis() as i64;
-    let first = store.offset_at_or_after(&queue, since).map_err(io::Error::other)?;
+    let first = store.offset_at_or_after(&queue, since).unwrap_or(queue.next());
     Cursor::new(METADATA_TOPIC, 0, first).read(store, |entry| {
-        let changes = (entry.physical >= epoch.begin).then(|| read(broker, entry).changes);
+        // Offsets that cannot be read cost a repetition, and must not prevent the start that repairs them.
+        let changes =
+            (entry.physical >= epoch.begin).then(|| read(broker, entry).unwrap_or_default().changes);
         for change in changes.into_iter().flatten() {
             match change {
                 Change::Offsets { .. } | Change::Lock(_) | Change::Unlock(_) => apply(broker, change)?,
@@ -96,6 +98,24 @@ pub fn prepare_to_follow(broker: &Broker) -> io::Result<()> {
     broker.persist_offsets()
 }
 
+/// Says whether the log from a physical offset on changes any table but those of offsets and locks. If it is truncated, those
+/// changes have to be undone by the master's tables.
+pub fn changes_tables_from(broker: &Broker, physical: u64) -> bool {
+    let Some(queue) = broker.store.queue(METADATA_TOPIC, 0) else { return false };
+    let is_minor = |change: &Change| {
+        matches!(change, Change::Offsets { queues: Some(_), .. } | Change::Lock(_) | Change::Unlock(_))
+    };
+    for offset in (queue.bounds().0..queue.next()).rev() {
+        let mut entry = Vec::new();
+        match queue.entries(offset, 1, true, &mut entry).map(|()| entry.pop()) {
+            Ok(Some(entry)) if entry.physical < physical => return false,
+            Ok(Some(entry)) if read(broker, &entry).is_ok_and(|it| it.changes.iter().all(is_minor)) => {}
+            _ => return true,
+        }
+    }
+    false
+}
+
 /// How far a slave has taken over what its log tells.
 fn mark(broker: &Broker) -> Option<i64> {
     broker.offsets.get(METADATA_GROUP, METADATA_TOPIC, 0)
@@ -129,33 +149,44 @@ fn take_over_record(broker: &Broker, link: Option<&SlaveLink>, entry: &Entry) ->
     if link.is_some_and(|link| link.applied.is_in_tables(entry.physical)) {
         return Ok(());
     }
-    let decoded = read(broker, entry);
+    let decoded = read(broker, entry).unwrap_or_else(|e| {
+        warn!("a change of the tables cannot be read; the master's tables are fetched instead: {e}");
+        link.inspect(|link| link.applied.set_current(false));
+        Decoded::default()
+    });
     if let (Some(unknown), Some(link)) = (decoded.unknown, link)
         && link.applied.is_first_unknown()
     {
         warn!("the master tells of changes that this version does not know, a newer one would: {unknown}");
     }
-    for change in decoded.changes {
-        if let Some(link) = link {
-            link.applied.count(&change);
-        }
-        apply(broker, change)?;
+    if let Some(link) = link {
+        decoded.changes.iter().for_each(|change| link.applied.count(change));
     }
-    Ok(())
+    put_together(broker, &decoded.changes)?;
+    decoded.changes.into_iter().try_for_each(|change| apply(broker, change))
 }
 
-fn read(broker: &Broker, entry: &Entry) -> Decoded {
-    let bytes = match broker.store.read_record(entry.physical) {
-        Ok(bytes) => bytes,
-        Err(e) => {
-            warn!("a change of the tables cannot be read; the tables are asked for now and then: {e}");
-            return Decoded::default();
-        }
-    };
-    let message::Decoded::Record(record) = message::decode(&bytes, bytes.len()) else {
-        return Decoded::default();
-    };
-    decode(record.body)
+/// Stores the topics or groups that a record begins with in one write; [`apply`] then finds them unchanged. With an fsync
+/// for each, a slave would report nothing for seconds and its master would be replaced.
+fn put_together(broker: &Broker, changes: &[Change]) -> io::Result<()> {
+    let topics = changes.iter().map_while(|change| match change {
+        Change::PutTopic(topic) if !broker.topics.is_system(&topic.topic_name) => Some(topic),
+        _ => None,
+    });
+    let groups = changes.iter().map_while(|change| match change {
+        Change::PutGroup(group) => Some(group),
+        _ => None,
+    });
+    broker.topics.put_changed(topics, now_ms())?;
+    broker.groups.put_changed(groups, now_ms()).map(drop)
+}
+
+fn read(broker: &Broker, entry: &Entry) -> Result<Decoded, ReadError> {
+    let bytes = broker.store.read_record(entry.physical)?;
+    Ok(match message::decode(&bytes, bytes.len()) {
+        message::Decoded::Record(record) => decode(record.body),
+        _ => Decoded::default(),
+    })
 }
 
 fn apply(broker: &Broker, change: Change) -> io::Result<()> {

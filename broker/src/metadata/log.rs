@@ -58,11 +58,12 @@ impl MetadataLog {
     }
 
     /// This broker leads no more: from the return on nothing is changed here, and it is off. Before [`Store::end_term`].
-    pub fn end_term(&self) {
+    /// Returns whether the tables hold changes that never reached the log.
+    pub fn end_term(&self) -> bool {
         let mut owed = self.owed.lock();
         self.over.store(true, Ordering::SeqCst);
         self.on.store(false, Ordering::SeqCst);
-        owed.clear();
+        !std::mem::take(&mut *owed).is_empty()
     }
 
     /// This broker leads again: its tables are its own, and whoever joins asks for them.

@@ -6,15 +6,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::namesrv::{self, Registered};
+use protocol::bodies::data_version::DataVersion;
+use protocol::json::JsonBody;
 use remoting::{Client, ClientOptions};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep};
 use tracing::{info, warn};
 
-use super::registration::{Registration, Registrations, identity};
+use super::frames::Frames;
+use super::registration::{Registration, Registrations, Scope, decide_topics, identity};
 use super::resolver::Resolver;
 use super::voice::{Line, Voice};
 use crate::broker::Broker;
+use crate::clock::blocking;
 use crate::role::slave::Addresses;
 
 /// A name server that does not know the broker is tried again after this long: a cluster that starts waits for it.
@@ -66,7 +70,7 @@ pub(super) struct NameServer {
     /// Whether it belongs to another cluster.
     pub(super) external: bool,
     pub(super) registrations: Arc<Registrations>,
-    /// Another number: something is to be told.
+    /// Notifies when something is to be told. Its number grows with each `registerNameServerPeriod`.
     pub(super) rounds: watch::Receiver<u64>,
     pub(super) stay: watch::Receiver<Stay>,
     pub(super) reports: mpsc::Sender<Report>,
@@ -79,6 +83,20 @@ struct Connected {
     told: Option<String>,
     /// Whether it has taken a registration.
     knows: bool,
+    /// The last registration that it has taken completely.
+    last: Option<Sent>,
+}
+
+/// What a name server holds.
+struct Sent {
+    scope: Scope,
+    period: u64,
+    generation: u64,
+    version: DataVersion,
+    understands_parts: bool,
+    /// Whether it gets only changes. One that does not understand parts may be set to delete the topics that a registration
+    /// omits, so it gets all of them every time, unless they take several frames anyway.
+    is_incremental: bool,
 }
 
 impl NameServer {
@@ -128,13 +146,13 @@ impl NameServer {
         let options =
             if self.external { ClientOptions::default() } else { self.registrations.broker.client_options() };
         let (client, peer) = connect(&options, resolver).await?;
-        let connected = slot.insert(Connected { client, told: None, knows: false });
+        let connected = slot.insert(Connected { client, told: None, knows: false, last: None });
         let elsewhere = || format!("its name does not lead to {peer} any more");
         loop {
-            let round = *self.rounds.borrow_and_update();
+            let period = *self.rounds.borrow_and_update();
             let registration = match self.external {
                 true => self.registrations.external(&self.name),
-                false => Some(self.registrations.of(round)),
+                false => Some(self.registrations.internal()),
             };
             let Some(registration) = registration else {
                 self.rounds.changed().await.map_err(|e| e.to_string())?;
@@ -146,12 +164,11 @@ impl NameServer {
                 true => Some(std::mem::replace(&mut connected.client, connect_to(&options, peer).await?)),
                 false => None,
             };
-            let registered = tokio::select! {
-                told = connected.tell(broker, &registration, self.external) => told?,
+            let (registered, generation) = tokio::select! {
+                told = connected.tell(broker, &registration, period, self.external) => told?,
                 () = resolver.moved_from(peer) => return Err(elsewhere()),
             };
-            let generation = registration.generation;
-            drop((registration, outdated));
+            drop(outdated);
             connected.knows = true;
             match voice.on_registered() {
                 Some(Line::Registered) => info!(name_server = self.name, %peer, "registered"),
@@ -185,28 +202,70 @@ impl NameServer {
 }
 
 impl Connected {
+    /// Returns the name server's response, and the generation of the topics that it has now.
     async fn tell(
         &mut self,
         broker: &Broker,
         registration: &Registration,
+        period: u64,
         external: bool,
-    ) -> Result<Registered, String> {
+    ) -> Result<(Registered, u64), String> {
+        let address = &registration.scope.address;
         // Noted first: a request that nobody waits for any more may have been carried out.
-        let before = self.told.replace(registration.address.clone());
-        let header = registration.header(&broker.config);
-        let registered = namesrv::register_broker(&self.client, &header, &registration.body).await;
-        let registered = registered.map_err(|e| e.to_string())?;
-        if let Some(before) = before.filter(|before| *before != registration.address) {
+        let before = self.told.replace(address.clone());
+        let registered = self.register(broker, registration, period).await?;
+        if let Some(before) = before.filter(|before| before != address) {
             // Only now, so that the routes are never without the broker.
             let left = namesrv::unregister_broker(&self.client, &identity(broker, &before)).await;
             left.map_err(|e| e.to_string())?;
             if external {
                 // A name server of RocketMQ 4 unregisters by id, so it has dropped the new address.
-                let again = namesrv::register_broker(&self.client, &header, &registration.body).await;
-                again.map_err(|e| e.to_string())?;
+                self.last = None;
+                return self.register(broker, registration, period).await;
             }
         }
         Ok(registered)
+    }
+
+    /// Sends the topics that have changed where that suffices, and otherwise all.
+    async fn register(
+        &mut self,
+        broker: &Broker,
+        registration: &Registration,
+        period: u64,
+    ) -> Result<(Registered, u64), String> {
+        let (header, scope) = (registration.header(&broker.config), &registration.scope);
+        let last = self.last.take();
+        let understands_parts = last.as_ref().is_some_and(|last| last.understands_parts);
+        let last = last.filter(|last| last.scope == *scope);
+        let since = last.as_ref().filter(|last| last.is_incremental && last.period == period);
+        let frames = blocking(|| {
+            let changes = since.and_then(|last| broker.topics.changes_since(last.generation));
+            let snapshot = decide_topics(changes.unwrap_or_else(|| broker.topics.snapshot()), scope);
+            let is_changed = last.as_ref().is_none_or(|last| last.version != snapshot.version);
+            Frames::new(snapshot, understands_parts, is_changed)
+        });
+        let (is_full, mut registered) = (frames.snapshot.deleted.is_none(), Registered::default());
+        for frame in 0..frames.count() {
+            let body = blocking(|| frames.body(frame).encode());
+            registered =
+                namesrv::register_encoded(&self.client, &header, &body).await.map_err(|e| e.to_string())?;
+            if registered.was_registered == Some(false) && (frame > 0 || !is_full) {
+                // Reconnecting registers all topics again.
+                return Err("it has dropped the earlier registration".to_owned());
+            }
+        }
+        let (understands_parts, generation) =
+            (registered.was_registered.is_some(), frames.snapshot.generation);
+        self.last = Some(Sent {
+            scope: scope.clone(),
+            period,
+            generation,
+            version: frames.snapshot.version,
+            understands_parts,
+            is_incremental: understands_parts || !is_full || frames.count() > 1,
+        });
+        Ok((registered, generation))
     }
 }
 

@@ -1,45 +1,52 @@
 //! What the broker says of itself to name servers (103): where it is, at each listener, and which topics it has.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-use parking_lot::Mutex;
 use protocol::bodies::data_version::DataVersion;
-use protocol::bodies::register_broker::RegisterBrokerBody;
-use protocol::bodies::topic_config::{TopicConfig, TopicConfigSerializeWrapper, perm};
+use protocol::bodies::topic_config::perm;
 use protocol::listeners::{INTERNAL, ListenerAddresses};
 use protocol::requests::{BrokerIdentity, RegisterBroker};
 
 use crate::broker::Broker;
 use crate::settings::config::Config;
+use crate::tables::topics::Snapshot;
 
 const READ_WRITE: i32 = perm::READ | perm::WRITE;
 
-/// One registration, the same for all name servers of the cluster.
+/// A registration without its topics.
 pub(super) struct Registration {
-    /// What the broker is in its group: 0 for the master.
-    id: i64,
-    /// Where inside clients reach the broker; with the cluster, who it is.
-    pub(super) address: String,
+    pub(super) scope: Scope,
     ha_address: String,
     /// Where it is reached by other listeners.
     listeners: Option<String>,
     /// A master's users who may administer name servers.
     administrators: Option<access::Sealed>,
-    /// That of the topics in the body, or an older one.
-    pub(super) generation: u64,
-    pub(super) body: RegisterBrokerBody,
+}
+
+/// What concerns every topic: when it changes, all of them are registered again.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Scope {
+    /// What the broker is in its group: 0 for the master.
+    id: i64,
+    /// Where inside clients reach the broker; with the cluster, who it is.
+    pub(super) address: String,
+    permission: i32,
+    /// Whether topics were ever registered with any permission.
+    opened: bool,
+    /// Where masters are elected.
+    epoch: Option<i64>,
 }
 
 impl Registration {
     pub(super) fn header<'a>(&'a self, config: &'a Config) -> RegisterBroker<'a> {
         RegisterBroker {
             broker_name: Cow::Borrowed(&config.name),
-            broker_addr: Cow::Borrowed(&self.address),
+            broker_addr: Cow::Borrowed(&self.scope.address),
             cluster_name: Cow::Borrowed(&config.cluster),
             ha_server_addr: Cow::Borrowed(&self.ha_address),
-            broker_id: self.id,
+            broker_id: self.scope.id,
             heartbeat_timeout_millis: None,
             // Without a word name servers take a slave for one of RocketMQ 4 and pass its topics over: one that starts
             // while a master is away would know none of them.
@@ -64,74 +71,53 @@ pub(super) fn identity<'a>(broker: &'a Broker, address: &'a str) -> BrokerIdenti
     }
 }
 
-/// Makes registrations; name servers that are told in the same round share one.
+/// Makes registrations.
 pub(super) struct Registrations {
     pub(super) broker: Arc<Broker>,
-    last: Mutex<Last>,
-}
-
-#[derive(Default)]
-struct Last {
-    round: u64,
-    /// Gone when everybody has sent it: topics may be many.
-    made: Weak<Registration>,
     /// Whether topics were told with any permission.
-    opened: bool,
+    opened: AtomicBool,
 }
 
 impl Registrations {
     pub(super) fn new(broker: Arc<Broker>) -> Self {
-        Self { broker, last: Mutex::default() }
+        Self { broker, opened: AtomicBool::new(false) }
     }
 
-    /// Returns the registration of a round.
-    pub(super) fn of(&self, round: u64) -> Arc<Registration> {
-        let mut last = self.last.lock();
-        if let Some(made) = last.made.upgrade().filter(|_| last.round == round) {
-            return made;
-        }
+    /// Returns the registration for a name server of the cluster.
+    pub(super) fn internal(&self) -> Registration {
         let live = self.broker.live.load();
-        last.opened |= live.permission != 0;
         let (address, listeners) = addresses(&live.listeners, &self.broker.address().to_string());
-        let plain = self.plain(address, live.permission, last.opened);
-        let administrators = self.broker.users.administrators().filter(|_| plain.id == 0);
-        let made = Arc::new(Registration { listeners, administrators, ..plain });
-        (last.round, last.made) = (round, Arc::downgrade(&made));
-        made
+        let plain = self.plain(address, live.permission, !0);
+        let administrators = self.broker.users.administrators().filter(|_| plain.scope.id == 0);
+        Registration { listeners, administrators, ..plain }
     }
 
     /// Returns the registration for an external name server, which knows one address per broker; `None` if the broker is
     /// about to leave it.
-    pub(super) fn external(&self, name_server: &str) -> Option<Arc<Registration>> {
-        let mut last = self.last.lock();
+    pub(super) fn external(&self, name_server: &str) -> Option<Registration> {
         let live = self.broker.live.load();
         live.external_in_effect().find(|name| *name == name_server)?;
-        last.opened |= live.permission != 0;
         let address = live.listeners.get(&live.external_listener);
         let address = address.map_or_else(|| self.broker.address().to_string(), str::to_owned);
-        Some(Arc::new(self.plain(address, live.permission & live.external_permission, last.opened)))
+        Some(self.plain(address, live.permission, live.external_permission))
     }
 
-    /// Returns a registration without Gantry's additions.
-    fn plain(&self, address: String, permission: i32, opened: bool) -> Registration {
-        // First: what changes in between may be in the body already, and is told again.
-        let generation = self.broker.topics.generation();
-        let mut topics = decide_topics(self.broker.topics.all(), permission, opened);
-        if self.broker.failover.is_some() {
-            // Name servers leave id 0 to the later epoch. Before the id, so that a deposed master never claims it with that.
-            topics.data_version.state_version = self.broker.store.epochs().promised as i64;
-        }
+    /// Returns a registration without Gantry's additions, with the bits of the broker's permission that `mask` has.
+    fn plain(&self, address: String, permission: i32, mask: i32) -> Registration {
+        let opened = self.opened.fetch_or(permission != 0, Relaxed) || permission != 0;
+        // Name servers leave id 0 to the later epoch. Before the id, so that a deposed master never claims it with that.
+        let epoch = self.broker.failover.is_some().then(|| self.broker.store.epochs().promised as i64);
         Registration {
-            id: self.broker.terms.id(),
-            address,
+            scope: Scope {
+                id: self.broker.terms.id(),
+                address,
+                permission: permission & mask,
+                opened,
+                epoch,
+            },
             ha_address: self.broker.ha_address(),
             listeners: None,
             administrators: None,
-            generation,
-            body: RegisterBrokerBody {
-                filter_server_list: Vec::new(),
-                topic_config_serialize_wrapper: topics.into(),
-            },
         }
     }
 }
@@ -145,41 +131,37 @@ fn addresses(listeners: &ListenerAddresses, own: &str) -> (String, Option<String
 
 /// Decides what is said of topics. A broker that may not be written or read says so for each of them, and with another
 /// version, for name servers look at nothing else. One that may do neither, and never could, says that it has none.
-fn decide_topics(
-    (mut topics, version): (BTreeMap<String, TopicConfig>, DataVersion),
-    permission: i32,
-    opened: bool,
-) -> TopicConfigSerializeWrapper {
+pub(super) fn decide_topics(mut snapshot: Snapshot, scope: &Scope) -> Snapshot {
+    let (version, permission) = (snapshot.version, scope.permission);
+    snapshot.version.state_version = scope.epoch.unwrap_or(version.state_version);
     if permission & READ_WRITE == READ_WRITE {
-        return TopicConfigSerializeWrapper { data_version: version, topic_config_table: topics };
+        return snapshot;
     }
-    if opened {
-        topics.values_mut().for_each(|topic| topic.perm &= permission);
+    if scope.opened {
+        snapshot.topics.iter_mut().for_each(|topic| Arc::make_mut(topic).perm &= permission);
     } else {
-        topics.clear();
+        snapshot.topics.clear();
     }
     // The counter belongs to the topics, and the state version to the election of masters.
     let timestamp = version.timestamp - i64::from(READ_WRITE - permission);
-    TopicConfigSerializeWrapper {
-        data_version: DataVersion { timestamp, ..version },
-        topic_config_table: topics,
-    }
+    Snapshot { version: DataVersion { timestamp, ..snapshot.version }, ..snapshot }
 }
 
 #[cfg(test)]
 mod tests {
+    use protocol::bodies::topic_config::TopicConfig;
+
     use super::*;
 
     fn told(permission: i32, opened: bool) -> (Vec<(String, i32)>, DataVersion) {
         let topic = |name: &str, perm| {
-            let config = TopicConfig { topic_name: name.to_owned(), perm, ..TopicConfig::default() };
-            (name.to_owned(), config)
+            Arc::new(TopicConfig { topic_name: name.to_owned(), perm, ..TopicConfig::default() })
         };
         let version = DataVersion { counter: 3, state_version: 2, timestamp: 1_000 };
-        let all = BTreeMap::from([topic("inherited", 7), topic("read", 4), topic("write", 2)]);
-        let told = decide_topics((all, version), permission, opened);
-        let perms = told.topic_config_table.into_iter().map(|(name, topic)| (name, topic.perm));
-        (perms.collect(), told.data_version)
+        let topics = vec![topic("inherited", 7), topic("read", 4), topic("write", 2)];
+        let all = Snapshot { generation: 1, version, topics, deleted: None };
+        let told = decide_topics(all, &Scope { permission, opened, ..Scope::default() });
+        (told.topics.iter().map(|topic| (topic.topic_name.clone(), topic.perm)).collect(), told.version)
     }
 
     #[test]

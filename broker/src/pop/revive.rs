@@ -29,14 +29,22 @@ const MAX_BYTES: usize = 1 << 20;
 const GRACE_RETRIES: i32 = 2;
 /// In a crowded share, a message that its consumer has put off for longer than this waits as a timer.
 const LONG_MS: i64 = 60_000;
+/// How often all leases are checked for times from a wrong clock; also whenever the clock jumps.
+const CHECK_TIMES_MS: i64 = 10_000;
 
 /// Revives what is due. Returns true if more is. Waits for the disk.
 pub fn round(broker: &Broker, shares: &Shares, now_ms: i64) -> bool {
     let mut is_behind = false;
+    let period = now_ms / CHECK_TIMES_MS;
+    let checks_times = shares.times_checked.swap(period, Relaxed) != period;
     for subscription in shares.all() {
         let reviver = Reviver { broker, shares, subscription: &subscription, now_ms };
         let mut moved = 0;
         for slot in subscription.lock().slots.values_mut() {
+            if checks_times {
+                slot.share.correct_times(now_ms);
+                slot.due_ms = 0;
+            }
             moved += reviver.revive(slot);
             is_behind |= slot.due_ms <= now_ms;
         }

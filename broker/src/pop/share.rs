@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use store::time::is_future;
 
 /// One group's progress in one queue.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -26,9 +27,12 @@ pub struct Lease {
     /// The pop time in the one handle that is valid, ms since 1970.
     #[serde(rename = "p")]
     pub popped_ms: i64,
-    /// When it becomes visible again; always later than `popped_ms`, so the next handle differs.
+    /// When it becomes visible again; never at `popped_ms`, so the next handle differs.
     #[serde(rename = "u")]
     pub until_ms: i64,
+    /// From when `until_ms` was counted, if not from `popped_ms`.
+    #[serde(rename = "f", skip_serializing_if = "is_default")]
+    pub from_ms: Option<i64>,
     /// Earlier deliveries from this place in the queue.
     #[serde(rename = "a", skip_serializing_if = "is_default")]
     pub attempts: i32,
@@ -196,9 +200,21 @@ impl Share {
         let old = self.find(offset, popped_ms)?;
         let popped_ms = if old.orderly { popped_ms } else { now_ms.max(popped_ms + 1) };
         let until_ms = now_ms.max(popped_ms).saturating_add(invisible_ms).max(popped_ms + 1);
-        let lease = Lease { popped_ms, until_ms, changed: true, suspended, ..old };
+        let from_ms = (now_ms > popped_ms).then_some(now_ms);
+        let lease = Lease { popped_ms, until_ms, from_ms, changed: true, suspended, ..old };
         self.set(offset, Some(lease));
         Ok(lease)
+    }
+
+    /// Restarts the invisible time of leases that began in the future, under a wrong clock. Their handles stay valid.
+    pub fn correct_times(&mut self, now_ms: i64) {
+        for (offset, lease) in &mut self.leases {
+            let from_ms = lease.from_ms.unwrap_or(lease.popped_ms);
+            if is_future(from_ms, now_ms) {
+                (lease.until_ms, lease.from_ms) = (lease.until_ms - (from_ms - now_ms), Some(now_ms));
+                self.touched.extend((*offset < self.saved_next).then_some(*offset));
+            }
+        }
     }
 
     /// Counts a message as done.
@@ -251,7 +267,10 @@ impl Share {
     fn undo_early_acks(&mut self) {
         let early = self.leases.iter().filter(|(_, lease)| lease.acked);
         for (offset, lease) in Vec::from_iter(early.map(|(offset, lease)| (*offset, *lease))) {
-            self.set(offset, Some(Lease { acked: false, until_ms: lease.popped_ms + 1, ..lease }));
+            self.set(
+                offset,
+                Some(Lease { acked: false, until_ms: lease.popped_ms + 1, from_ms: None, ..lease }),
+            );
             self.give_back(offset);
         }
     }

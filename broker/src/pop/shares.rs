@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicI64, AtomicUsize, Ordering::Relaxed};
 
 use parking_lot::{Mutex, RwLock};
 use store::Term;
@@ -21,6 +21,8 @@ pub struct Shares {
     subscriptions: RwLock<BTreeMap<String, Arc<Subscription>>>,
     journal: Mutex<Journal>,
     in_flight: AtomicUsize,
+    /// The period in which [`super::revive::round`] last checked the times of all leases.
+    pub(super) times_checked: AtomicI64,
 }
 
 /// Where a group is in a queue that it pops.
@@ -69,6 +71,7 @@ impl Shares {
             subscriptions: RwLock::default(),
             journal: Mutex::new(journal),
             in_flight: 0.into(),
+            times_checked: 0.into(),
         };
         for ((topic, group, id), mut share) in saved {
             let Some(queue) =

@@ -105,6 +105,13 @@ impl Subscription {
         let near_end =
             !from_first && state.slots.is_empty() && broker.offsets.of(&self.group, &self.topic).is_empty();
         let missing: Vec<u32> = (0..queues).filter(|id| !state.slots.contains_key(id)).collect();
+        crate::tables::limits::check_offsets(
+            broker,
+            &self.group,
+            &self.topic,
+            missing.iter().map(|id| *id as i32),
+        )
+        .map_err(|refusal| io::Error::other(refusal.remark))?;
         for queue in missing.into_iter().filter_map(|id| broker.store.queue_or_create(&self.topic, id)) {
             let published = broker.offsets.get(&self.group, &self.topic, queue.id as i32);
             let start = if near_end { start_near_end(broker, &queue)? } else { start_at(&queue, published) };

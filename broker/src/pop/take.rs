@@ -11,7 +11,7 @@ use protocol::message::{self, Decoded, Record};
 use protocol::pop::{MAX_MESSAGES, Source};
 use protocol::properties::{self, names};
 use protocol::requests::{POP_FROM_FIRST, PeekMessage, PopMessage};
-use store::{Entry, Queue, ReadError};
+use store::{Entry, Queue};
 
 use super::choose::decide_order;
 use super::haul::{Found, Haul};
@@ -247,11 +247,11 @@ impl Ask {
             pass.is_cut_short |= next < max;
         }
         let fitting = fitting(&entries, pass.haul.body.len(), broker.config.max_pull_bytes.min(MAX_BYTES));
-        if let Some(left) = entries.drain(fitting..).next() {
+        let mut bytes = Vec::new();
+        let mut found = read(broker, &entries[..fitting], &mut bytes)?;
+        if let Some(left) = entries.get(found.len()) {
             (next, pass.is_full, pass.is_cut_short) = (left.queue_offset, true, true);
         }
-        let mut bytes = Vec::new();
-        let mut found = read(broker, &entries, &mut bytes)?;
         found.retain(|(record, _)| record.topic == self.topic || is_retry_of(record, &self.group));
         let mut attempts = vec![0; found.len()];
         if self.takes {
@@ -300,7 +300,7 @@ pub(super) fn entries_at(
     offsets.into_iter().map(entry).collect()
 }
 
-/// Reads the records of these entries into an empty buffer.
+/// Reads the records of these entries into an empty buffer, up to the first damaged one.
 pub(super) fn read<'b>(
     broker: &Broker,
     entries: &[Entry],
@@ -309,10 +309,7 @@ pub(super) fn read<'b>(
     if entries.is_empty() {
         return Ok(Vec::new());
     }
-    match broker.store.read_entries(entries, false, bytes) {
-        Err(ReadError::WouldBlock) => blocking(|| broker.store.read_entries(entries, true, bytes))?,
-        other => other?,
-    }
+    let entries = &entries[..pull_message::read_records(broker, entries, bytes)?];
     let mut rest = &bytes[..];
     let decode = |entry: &Entry| {
         let one = rest.split_off(..entry.size as usize).unwrap_or_default();

@@ -24,6 +24,7 @@ use crate::later::{delays, timers};
 use crate::metadata::apply;
 use crate::pop;
 use crate::settings::live::FlushMode;
+use crate::tables::fit;
 use crate::transactions::checks;
 
 /// What the disk does not take is tried again after this.
@@ -184,7 +185,9 @@ fn end_writes(broker: &Broker) {
         broker.transactions.end_term(broker);
         broker.pop.end_term(broker);
         broker.lite.end_term();
-        broker.metadata.end_term();
+        if broker.metadata.end_term() {
+            broker.terms.link().applied.set_current(false);
+        }
     });
     // Whatever was checked before and is not stored yet is refused.
     broker.store.end_term();
@@ -202,6 +205,7 @@ fn take_up(broker: &Arc<Broker>, order: Order) -> io::Result<()> {
             if broker.failover.is_some() {
                 broker.metadata.switch_on(&broker.offsets);
             }
+            fit::fit_to_log(broker)?;
         }
         Duty::Follow { .. } => apply::prepare_to_follow(broker)?,
         Duty::Wait { .. } => {}

@@ -71,12 +71,23 @@ pub struct Config {
     /// `maxRelayed`: replies and questions of tools that clients have not answered yet; further ones are refused. Default
     /// 10000, 1 to 1000000.
     pub max_relayed: usize,
+    /// `maxTopics`: topics, including system, retry and dead-letter topics. Default 400000, 100 to 1000000.
+    pub max_topics: usize,
+    /// `maxConsumerGroups`: consumer groups. Default 200000, 100 to 500000.
+    pub max_groups: usize,
+    /// `maxConsumerOffsets`: consumer offsets, one per group and queue. Default 4000000, 100 to 10000000.
+    pub max_offsets: usize,
     /// `mappedFileSizeCommitLog`: bytes of a commit-log segment, for segments still to be made. Default 1GiB, 64KiB to
     /// 1GiB; it must hold the largest message.
     pub segment_bytes: u64,
     /// `flushPrewriteBytes`: zeros written ahead of the log's end at a time, which makes small synchronous flushes faster.
     /// Default 1MiB, up to 16MiB; 0 for none, and for no padding of writes.
     pub prewrite_bytes: u64,
+    /// `scrubBytesPerSecond`: how fast the store is read in the background to find damage. Default 8MiB, up to 1GiB; 0 turns the
+    /// scrub off.
+    pub scrub_bytes_per_second: u64,
+    /// `startWithoutRepair`: a fixed master whose newest segment is damaged starts although no slave has answered. Default false.
+    pub start_without_repair: bool,
     /// `pageCacheKeepBytes`: bytes of the log's end that stay in the page cache while new pages slow appends down, and older
     /// ones are evicted to make room. Default 128MiB, up to 64GiB; 0 never evicts.
     pub page_cache_keep_bytes: u64,
@@ -212,7 +223,7 @@ pub struct HaConfig {
 /// Bounds of connections.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ConnectionLimits {
-    /// `maxConnections`: connections open at once. Default 20000, 1 to 1000000.
+    /// `maxConnections`: connections of clients open at once. Default 20000, 1 to 1000000.
     pub max_connections: usize,
     /// `openFilesReserve`: files that clients leave free for the store, where the system allows few. Default 256, 16 to
     /// 1000000, but never more than half of what is allowed.
@@ -267,10 +278,15 @@ impl Config {
             admin_token_file: read.optional("adminTokenFile").map(PathBuf::from),
             store_dir: read.optional("storePathRootDir").map_or_else(default_store_dir, PathBuf::from),
             max_unflushed_bytes: read.bytes("maxUnflushedBytes", 256 << 20, 1 << 20..=64 << 30),
+            max_topics: read.number("maxTopics", 400_000, 100..=1_000_000),
+            max_groups: read.number("maxConsumerGroups", 200_000, 100..=500_000),
+            max_offsets: read.number("maxConsumerOffsets", 4_000_000, 100..=10_000_000),
             max_relayed: read.number("maxRelayed", 10_000, 1..=1_000_000),
             max_unanswered_sends: read.number("maxUnansweredSends", 8192, 1..=1_000_000),
             segment_bytes: read.bytes("mappedFileSizeCommitLog", 1 << 30, 64 << 10..=1 << 30),
             prewrite_bytes: read.bytes("flushPrewriteBytes", 1 << 20, 0..=16 << 20),
+            scrub_bytes_per_second: read.bytes("scrubBytesPerSecond", 8 << 20, 0..=1 << 30),
+            start_without_repair: read.boolean("startWithoutRepair", false),
             page_cache_keep_bytes: read.bytes("pageCacheKeepBytes", 128 << 20, 0..=64 << 30),
             cache_bytes: read.bytes("tailCacheBytes", 64 << 20, 1 << 20..=64 << 30),
             space_bytes: read.bytes("storeSpaceBytes", 0, 0..=1 << 60),
@@ -380,6 +396,7 @@ impl Config {
             flush_interval: self.live.flush_interval,
             space_bytes: Some(self.space_bytes).filter(|bytes| *bytes > 0),
             retention: self.live.retention(&self.delete_when),
+            clock: crate::clock::now_ms,
             ..StoreConfig::new(&self.store_dir)
         }
     }

@@ -9,10 +9,11 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use daemon::config::{self, ConfigErrors, Reader, UnknownKey};
+use store::disk;
+use store::disk::real::RealDisk;
 
 use crate::settings::config::Config;
 use crate::settings::live::LiveSettings;
-use crate::tables::persist;
 
 const REVISION: &str = "configRevision";
 /// Stands for the pod's own address, which whoever writes the text does not know.
@@ -165,7 +166,7 @@ pub fn find(store_dir: &Path) -> io::Result<Option<String>> {
 /// # Errors
 /// The disk failed.
 pub fn keep(store_dir: &Path, text: &str) -> io::Result<()> {
-    persist::replace(&path(store_dir), text.as_bytes())
+    disk::replace(&RealDisk, &path(store_dir), text.as_bytes())
 }
 
 fn path(store_dir: &Path) -> PathBuf {

@@ -58,6 +58,20 @@ impl Groups {
         Ok(())
     }
 
+    /// As [`Self::put_all`] for the groups that differ from the stored ones, which it returns. Of several with one name the last
+    /// counts.
+    pub fn put_changed<'a>(
+        &self,
+        groups: impl Iterator<Item = &'a SubscriptionGroupConfig>,
+        now_ms: i64,
+    ) -> io::Result<Vec<SubscriptionGroupConfig>> {
+        let last: BTreeMap<_, _> = groups.map(|group| (&group.group_name, group)).collect();
+        let differs =
+            |group: &&SubscriptionGroupConfig| self.get(&group.group_name).is_none_or(|old| *old != **group);
+        let changed: Vec<_> = last.into_values().filter(differs).cloned().collect();
+        self.put_all(changed.clone(), now_ms).map(|()| changed)
+    }
+
     fn insert(
         &self,
         journal: &mut Journal,
@@ -124,8 +138,16 @@ impl Groups {
 
     /// Returns all groups and the version they have.
     pub fn all(&self) -> (BTreeMap<String, SubscriptionGroupConfig>, DataVersion) {
+        let (groups, version) = self.snapshot();
+        (groups.iter().map(|group| (group.group_name.clone(), (**group).clone())).collect(), version)
+    }
+
+    /// Returns all groups in name order, without copying them, and the version they have.
+    pub fn snapshot(&self) -> (Vec<Arc<SubscriptionGroupConfig>>, DataVersion) {
         let version = *self.version.lock();
-        (self.table.read().iter().map(|(k, v)| (k.clone(), (**v).clone())).collect(), version)
+        let mut groups: Vec<_> = self.table.read().values().cloned().collect();
+        groups.sort_unstable_by(|a, b| a.group_name.cmp(&b.group_name));
+        (groups, version)
     }
 }
 

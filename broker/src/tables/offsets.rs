@@ -1,16 +1,20 @@
 //! How far each group has consumed each queue. In memory; what changed is appended to the table's file every few
 //! seconds, so a killed broker repeats that much and skips nothing.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+mod table;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 use protocol::bodies::data_version::DataVersion;
 
 use crate::tables::persist::{Journal, LoadError};
 use crate::tables::resets::Resets;
+use table::Table;
 
 /// Queue -> offset.
 pub type Queues = BTreeMap<i32, i64>;
@@ -20,12 +24,13 @@ pub struct Offsets {
     inner: Mutex<Inner>,
     /// Whether a reset waits for its consumers; pulls look here first. Changes only under the lock.
     resetting: AtomicBool,
+    count: Arc<AtomicUsize>,
     journal: Mutex<Journal>,
 }
 
 #[derive(Default)]
 struct Inner {
-    table: HashMap<String, Queues>,
+    table: Table,
     /// Changed since they were written to the file.
     dirty: BTreeSet<String>,
     /// Changed since slaves were told; `None` when nobody wants to know.
@@ -44,18 +49,14 @@ impl Inner {
     }
 
     fn set(&mut self, key: String, queue: i32, offset: i64) {
-        if self.table.get_mut(&key).and_then(|q| q.insert(queue, offset)) == Some(offset) {
-            return;
+        if self.table.set(&key, queue, offset) {
+            self.changed(key);
         }
-        self.table.entry(key.clone()).or_default().insert(queue, offset);
-        self.changed(key);
     }
 
     fn put(&mut self, key: &str, queues: impl IntoIterator<Item = (i32, i64)>) {
-        let mut next = self.table.get(key).cloned().unwrap_or_default();
-        next.extend(queues);
-        if self.table.get(key) != Some(&next) && !next.is_empty() {
-            self.table.insert(key.to_owned(), next);
+        let set = |(queue, offset): &(i32, i64)| self.table.set(key, *queue, *offset);
+        if queues.into_iter().filter(set).count() > 0 {
             self.changed(key.to_owned());
         }
     }
@@ -80,10 +81,16 @@ impl Offsets {
         let version = DataVersion { counter: 0, state_version: 0, timestamp: now_ms };
         let inner = Inner { table: table.into_iter().collect(), version, ..Inner::default() };
         Ok(Offsets {
+            count: inner.table.count.clone(),
             inner: Mutex::new(inner),
             resetting: AtomicBool::new(false),
             journal: Mutex::new(journal),
         })
+    }
+
+    /// Returns how many offsets there are, over all groups and queues. Takes no lock.
+    pub fn count(&self) -> usize {
+        self.count.load(Ordering::Relaxed)
     }
 
     /// Returns the next offset a group will consume.
@@ -144,38 +151,27 @@ impl Offsets {
 
     /// Returns the topics a group has offsets on.
     pub fn topics_of(&self, group: &str) -> Vec<String> {
-        self.pairs(|_, g| g == group).into_iter().map(|(topic, _)| topic).collect()
+        self.inner.lock().table.topics_of(group).map(str::to_owned).collect()
     }
 
     /// Returns the groups that have offsets on a topic.
     pub fn groups_of(&self, topic: &str) -> Vec<String> {
-        self.pairs(|t, _| t == topic).into_iter().map(|(_, group)| group).collect()
-    }
-
-    fn pairs(&self, wanted: impl Fn(&str, &str) -> bool) -> Vec<(String, String)> {
-        let inner = self.inner.lock();
-        let split = inner.table.keys().filter_map(|k| k.rsplit_once('@'));
-        let mut found: Vec<_> =
-            split.filter(|(t, g)| wanted(t, g)).map(|(t, g)| (t.to_owned(), g.to_owned())).collect();
-        found.sort();
-        found
+        self.inner.lock().table.groups_of(topic).map(str::to_owned).collect()
     }
 
     /// Forgets all offsets of a group.
     pub fn remove_group(&self, group: &str) {
-        self.remove(|_, g| g == group);
+        self.remove(|table| table.topics_of(group).map(|topic| key(topic, group)).collect());
     }
 
     /// Forgets all offsets on a topic.
     pub fn remove_topic(&self, topic: &str) {
-        self.remove(|t, _| t == topic);
+        self.remove(|table| table.groups_of(topic).map(|group| key(topic, group)).collect());
     }
 
-    fn remove(&self, gone: impl Fn(&str, &str) -> bool) {
+    fn remove(&self, keys: impl FnOnce(&Table) -> Vec<String>) {
         let mut inner = self.inner.lock();
-        let is_gone = |k: &String| k.rsplit_once('@').is_some_and(|(t, g)| gone(t, g));
-        let keys: Vec<String> = inner.table.keys().filter(|k| is_gone(k)).cloned().collect();
-        for key in keys {
+        for key in keys(&inner.table) {
             inner.table.remove(&key);
             inner.resets.forget(&key);
             inner.changed(key);
@@ -209,7 +205,11 @@ impl Offsets {
     /// Returns the whole table and the version it has.
     pub fn all(&self) -> (BTreeMap<String, Queues>, DataVersion) {
         let inner = self.inner.lock();
-        (inner.table.iter().map(|(k, v)| (k.clone(), v.clone())).collect(), inner.version)
+        let (entries, version) =
+            (Vec::from_iter(inner.table.iter().map(|(k, v)| (k.clone(), v.clone()))), inner.version);
+        // Commits need not wait for the sorting.
+        drop(inner);
+        (entries.into_iter().collect(), version)
     }
 
     // ---- telling slaves ----

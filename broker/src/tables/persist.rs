@@ -1,30 +1,42 @@
-//! A table on disk: one JSON line per change, `{"k":key,"v":value}`, a null value for a removal. Read from the front,
-//! the last line of a key wins; a torn last line was never acknowledged. Rewritten when most of it is old.
+//! A table on disk: one JSON line per change, `{"k":key,"v":value,"c":crc}`, a null value for a removal. `c` is the CRC-32 of
+//! the line before `,"c":`; older releases wrote none. Read from the front, the last line of a key wins; a torn last line
+//! was never acknowledged. Rewritten when most of it is old.
+//!
+//! `<table>.end`, a [`Marker`], holds the length and the CRC-32 of what was durable, so that lost lines are noticed.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write};
+use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use serde::Serialize;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
+use store::disk::marker::Marker;
+use store::disk::real::RealDisk;
+use store::disk::{self, Create, Disk, File};
 
 /// Lines beyond twice the live ones after which the file is rewritten.
 const SLACK: usize = 1000;
+const CHECKSUM: &[u8] = br#","c":"#;
 
 /// The file of a table.
 pub struct Journal {
     path: PathBuf,
-    file: File,
+    file: Arc<dyn File>,
+    /// `None` if it could not be created, on a full disk.
+    end: Option<Marker>,
     lines: usize,
     /// Bytes of whole lines; what is behind them was written by an append that failed.
     good: u64,
+    crc: crc32fast::Hasher,
 }
 
-#[derive(serde::Serialize, serde::Deserialize)]
+#[derive(serde::Deserialize)]
+#[serde(deny_unknown_fields)]
 struct Line<K, V> {
     k: K,
     v: Option<V>,
+    c: Option<u32>,
 }
 
 /// Why a table cannot be read.
@@ -45,7 +57,7 @@ pub enum LoadError {
     #[error("{0}")]
     Access(String),
     /// A line in the middle is damaged.
-    #[error("{path}, line {line}: {error}; mend or remove that line, the broker will not guess")]
+    #[error("{path}, line {line}: {error}; correct that line and remove its field c, or remove the line")]
     Damaged {
         /// The file.
         path: PathBuf,
@@ -62,13 +74,9 @@ impl Journal {
         path: &Path,
     ) -> Result<(Journal, BTreeMap<String, V>), LoadError> {
         let fail = |source| LoadError::Io { path: path.to_owned(), source };
-        let text = match fs::read(path) {
-            Ok(text) => text,
-            Err(e) if e.kind() == io::ErrorKind::NotFound => Vec::new(),
-            Err(e) => return Err(fail(e)),
-        };
+        let text = disk::read_all(&RealDisk, path).map_err(fail)?.unwrap_or_default();
         // A last line without its end was never acknowledged, and nothing may be appended behind it.
-        let good = text.iter().rposition(|b| *b == b'\n').map_or(0, |at| at + 1);
+        let good = whole_lines(&text).len();
         if good < text.len() {
             tracing::warn!(path = %path.display(), "last line was not complete");
         }
@@ -76,21 +84,23 @@ impl Journal {
         let mut lines = 0;
         for line in text[..good].split_inclusive(|b| *b == b'\n') {
             lines += 1;
-            match serde_json::from_slice::<Line<String, V>>(line) {
-                Ok(Line { k, v: Some(v) }) => _ = table.insert(k, v),
-                Ok(Line { k, v: None }) => _ = table.remove(&k),
-                Err(e) => {
-                    return Err(LoadError::Damaged {
-                        path: path.to_owned(),
-                        line: lines,
-                        error: e.to_string(),
-                    });
-                }
+            match decode::<String, V>(line) {
+                Ok(Line { k, v: Some(v), .. }) => _ = table.insert(k, v),
+                Ok(Line { k, v: None, .. }) => _ = table.remove(&k),
+                Err(error) => return Err(LoadError::Damaged { path: path.to_owned(), line: lines, error }),
             }
         }
-        let file = OpenOptions::new().append(true).create(true).open(path).map_err(fail)?;
-        sync_folder(path).map_err(fail)?;
-        let mut journal = Journal { path: path.to_owned(), file, lines, good: good as u64 };
+        let file = RealDisk.open(path, Create::IfMissing).map_err(fail)?;
+        let end = Marker::open(&RealDisk, &end_path(path)).ok().map(|(marker, _)| marker);
+        sync_directory(path).map_err(fail)?;
+        // A killed process may have left lines that are not durable yet. If the disk fails, the next append reports it.
+        let is_durable = file.sync().is_ok();
+        let mut journal =
+            Journal { path: path.to_owned(), file, end, lines, good: 0, crc: Default::default() };
+        journal.cover(&text[..good]);
+        if is_durable {
+            journal.write_end();
+        }
         journal.cut().map_err(fail)?;
         // A broker must start on a full disk too: what cannot be rewritten now is later.
         if lines > table.len()
@@ -109,27 +119,39 @@ impl Journal {
         let mut text = Vec::new();
         let mut lines = 0;
         for (k, v) in changes {
-            serde_json::to_writer(&mut text, &Line { k, v })?;
-            text.push(b'\n');
+            encode(k, v, &mut text)?;
             lines += 1;
         }
         if text.is_empty() {
             return Ok(());
         }
         self.cut()?;
-        if let Err(e) = self.file.write_all(&text).and_then(|()| self.file.sync_data()) {
+        if let Err(e) = self.file.write_at(&text, self.good).and_then(|()| self.file.sync()) {
             // If this fails too, the next append tries again before it writes.
             let _ = self.cut();
             return Err(e);
         }
-        self.good += text.len() as u64;
+        self.cover(&text);
+        self.write_end();
         self.lines += lines;
         Ok(())
     }
 
+    fn cover(&mut self, lines: &[u8]) {
+        self.good += lines.len() as u64;
+        self.crc.update(lines);
+    }
+
+    fn write_end(&self) {
+        if let Some(end) = &self.end {
+            // An earlier end is still true.
+            let _ = end.write([self.good, self.crc.clone().finalize().into()]);
+        }
+    }
+
     /// Cuts what a failed append left: behind half a line nothing could be read again.
     fn cut(&self) -> io::Result<()> {
-        if self.file.metadata()?.len() > self.good { self.file.set_len(self.good) } else { Ok(()) }
+        if self.file.len()? > self.good { self.file.set_len(self.good) } else { Ok(()) }
     }
 
     /// Says whether most lines are old, so that [`Journal::rewrite`] is due.
@@ -141,43 +163,97 @@ impl Journal {
     pub fn rewrite<V: Serialize>(&mut self, table: &BTreeMap<String, V>) -> io::Result<()> {
         let mut text = Vec::new();
         for (k, v) in table {
-            serde_json::to_writer(&mut text, &Line { k, v: Some(v) })?;
-            text.push(b'\n');
+            encode(k, Some(v), &mut text)?;
         }
-        let file = renamed(&self.path, &text)?;
+        self.end.as_ref().map_or(Ok(()), forget_end)?;
+        let file = disk::put_in_place(&RealDisk, &self.path, &text)?;
         // From here on the old file is nobody's: the new one takes all appends, whatever else fails.
-        (self.file, self.lines, self.good) = (file, table.len(), text.len() as u64);
-        sync_folder(&self.path)
+        (self.file, self.lines, self.good, self.crc) = (file, table.len(), 0, Default::default());
+        let synced = sync_directory(&self.path);
+        self.cover(&text);
+        self.write_end();
+        synced
     }
 }
 
-/// Replaces a small file as a whole. Durable on return; after an error or a crash it is the old one or the new one.
-pub(crate) fn replace(path: &Path, text: &[u8]) -> io::Result<()> {
-    renamed(path, text)?;
-    sync_folder(path)
+/// What is wrong with the file of a table.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Damage {
+    /// Lines fail their checksums.
+    Lines,
+    /// The lines are intact, but not all that were durable.
+    Incomplete,
 }
 
-/// Writes a file beside `path`, syncs it, and renames it to `path`; its name is durable once the folder is synced.
-fn renamed(path: &Path, text: &[u8]) -> io::Result<File> {
-    let temp = path.with_extension("tmp");
-    File::create(&temp)?;
-    let mut file = OpenOptions::new().append(true).open(&temp)?;
-    file.write_all(text)?;
-    file.sync_all()?;
-    fs::rename(&temp, path)?;
-    Ok(file)
+/// Checks the file of a table. Writes nothing but a missing `<table>.end`.
+pub fn check(path: &Path) -> io::Result<Option<Damage>> {
+    let text = disk::read_all(&RealDisk, path)?.unwrap_or_default();
+    let mut has_checksums = text.is_empty();
+    for line in whole_lines(&text).split_inclusive(|b| *b == b'\n') {
+        let Ok(line) = decode::<IgnoredAny, IgnoredAny>(line) else { return Ok(Some(Damage::Lines)) };
+        has_checksums |= line.c.is_some();
+    }
+    // Without any checksum, an older release has rewritten the file.
+    let is_older = !has_checksums && text.contains(&b'\n');
+    let [len, crc] =
+        Marker::open(&RealDisk, &end_path(path)).ok().and_then(|(_, end)| end).unwrap_or_default();
+    let is_whole = text.get(..len as usize).is_some_and(|durable| u64::from(crc32fast::hash(durable)) == crc);
+    Ok((!is_whole && !is_older).then_some(Damage::Incomplete))
 }
 
-/// Makes the name of a new file or folder durable.
-pub(crate) fn sync_folder(path: &Path) -> io::Result<()> {
-    let Some(folder) = path.parent() else { return Ok(()) };
-    // A relative path of one name is in the current folder.
-    let folder = if folder.as_os_str().is_empty() { Path::new(".") } else { folder };
-    File::open(folder)?.sync_all()
+/// Copies the file of a damaged table to `aside`, and keeps only its intact lines. Durable on return.
+pub fn salvage(path: &Path, aside: &Path) -> io::Result<()> {
+    let text = disk::read_all(&RealDisk, path)?.unwrap_or_default();
+    disk::replace(&RealDisk, aside, &text)?;
+    forget_end(&Marker::open(&RealDisk, &end_path(path))?.0)?;
+    let lines = whole_lines(&text).split_inclusive(|b| *b == b'\n');
+    let intact: Vec<_> = lines.filter(|line| decode::<IgnoredAny, IgnoredAny>(line).is_ok()).collect();
+    disk::replace(&RealDisk, path, &intact.concat())
+}
+
+fn encode<V: Serialize>(key: &str, value: Option<&V>, out: &mut Vec<u8>) -> io::Result<()> {
+    let begin = out.len();
+    out.extend(br#"{"k":"#);
+    serde_json::to_writer(&mut *out, key)?;
+    out.extend(br#","v":"#);
+    serde_json::to_writer(&mut *out, &value)?;
+    let crc = crc32fast::hash(&out[begin..]);
+    out.extend([CHECKSUM, format!("{crc}}}\n").as_bytes()].concat());
+    Ok(())
+}
+
+fn decode<K: DeserializeOwned, V: DeserializeOwned>(text: &[u8]) -> Result<Line<K, V>, String> {
+    let line: Line<K, V> = serde_json::from_slice(text).map_err(|e| e.to_string())?;
+    let actual = || memchr::memmem::rfind(text, CHECKSUM).map(|end| crc32fast::hash(&text[..end]));
+    if line.c.is_none() || line.c == actual() {
+        Ok(line)
+    } else {
+        Err("the checksum does not match".to_owned())
+    }
+}
+
+fn whole_lines(text: &[u8]) -> &[u8] {
+    &text[..memchr::memrchr(b'\n', text).map_or(0, |at| at + 1)]
+}
+
+/// Must precede a replacement of the table's file, which would look like damage otherwise.
+fn forget_end(end: &Marker) -> io::Result<()> {
+    end.write([0, 0]).and_then(|()| end.sync())
+}
+
+fn end_path(table: &Path) -> PathBuf {
+    table.with_extension("end")
+}
+
+fn sync_directory(table: &Path) -> io::Result<()> {
+    RealDisk.sync_dir(table.parent().unwrap_or(Path::new(".")))
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs::{self, OpenOptions};
+    use std::io::Write;
+
     use super::*;
 
     #[test]
@@ -195,7 +271,33 @@ mod tests {
         drop(journal);
         let (_, table) = Journal::open::<i32>(&path).unwrap();
         assert_eq!(table.len(), 2);
-        assert_eq!(fs::read_to_string(&path).unwrap(), "{\"k\":\"a\",\"v\":3}\n{\"k\":\"d\",\"v\":4}\n");
+        let lines = [r#"{"k":"a","v":3"#, r#"{"k":"d","v":4"#];
+        let lines = lines.map(|line| format!("{line},\"c\":{}}}\n", crc32fast::hash(line.as_bytes())));
+        assert_eq!(fs::read_to_string(&path).unwrap(), lines.concat());
+    }
+
+    #[test]
+    fn every_flipped_bit_and_every_truncation_is_noticed_and_intact_lines_are_salvaged() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("t.jsonl");
+        let (mut journal, _) = Journal::open::<i32>(&path).unwrap();
+        journal.append([("a", Some(&1)), ("b", Some(&2)), ("a", None)].into_iter()).unwrap();
+        let text = fs::read(&path).unwrap();
+        assert_eq!(check(&path).unwrap(), None);
+        for at in 0..text.len() {
+            fs::write(&path, &text[..at]).unwrap();
+            assert_eq!(check(&path).unwrap(), Some(Damage::Incomplete), "truncated to {at}");
+            for bit in 0..8 {
+                let mut flipped = text.clone();
+                flipped[at] ^= 1 << bit;
+                fs::write(&path, flipped).unwrap();
+                assert!(check(&path).unwrap().is_some(), "bit {bit} of byte {at}");
+            }
+        }
+        fs::write(&path, String::from_utf8(text).unwrap().replacen(r#""v":1"#, r#""v":7"#, 1)).unwrap();
+        salvage(&path, &dir.path().join("t.damaged")).unwrap();
+        assert_eq!(check(&path).unwrap(), None);
+        assert_eq!(Journal::open::<i32>(&path).unwrap().1, BTreeMap::from([("b".to_owned(), 2)]));
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! The topics of this broker: their configuration, how one is made by its first message, and the version that tells
 //! name servers and slaves that something changed.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -16,12 +16,37 @@ use crate::tables::persist::{Journal, LoadError};
 
 /// Queues a topic may have.
 pub const MAX_QUEUES: i32 = 65_535;
+/// Changes that are remembered for [`Topics::changes_since`].
+const MAX_RECENT: usize = 16_384;
+
+/// Topics at one moment: all of them, or those that have changed.
+pub struct Snapshot {
+    /// It has every change up to this generation, and possibly later ones.
+    pub generation: u64,
+    /// The version of that generation.
+    pub version: DataVersion,
+    /// In name order.
+    pub topics: Vec<Arc<TopicConfig>>,
+    /// The topics that were deleted; `None` in a snapshot of all topics.
+    pub deleted: Option<Vec<String>>,
+}
+
+/// The latest changes.
+#[derive(Default)]
+struct Recent {
+    /// Generation and topic, oldest first.
+    changes: VecDeque<(u64, String)>,
+    /// Changes of this generation and earlier ones may be missing.
+    forgotten: u64,
+}
 
 /// All topics.
 pub struct Topics {
     table: RwLock<HashMap<String, Arc<TopicConfig>>>,
     version: Mutex<DataVersion>,
     generation: AtomicU64,
+    /// Changes only under the lock of `version`, as does `generation`.
+    recent: Mutex<Recent>,
     journal: Mutex<Journal>,
     system: Vec<String>,
 }
@@ -79,6 +104,7 @@ impl Topics {
             table: RwLock::new(table),
             version: Mutex::new(DataVersion { counter: 0, state_version: 0, timestamp: now_ms }),
             generation: AtomicU64::new(1),
+            recent: Mutex::default(),
             journal: Mutex::new(journal),
             system: names,
         })
@@ -120,18 +146,32 @@ impl Topics {
         }
         let mut journal = self.journal.lock();
         journal.append(topics.iter().map(|topic| (topic.topic_name.as_str(), Some(topic))))?;
+        let names: Vec<String> = topics.iter().map(|topic| topic.topic_name.clone()).collect();
         let named = topics.into_iter().map(|topic| (topic.topic_name.clone(), Arc::new(topic)));
         self.table.write().extend(named);
-        self.changed(now_ms);
+        self.changed(names, now_ms);
         self.tidy(&mut journal);
         Ok(())
+    }
+
+    /// As [`Self::put_all`] for the topics that differ from the stored ones, which it returns. Of several with one name the last
+    /// counts.
+    pub fn put_changed<'a>(
+        &self,
+        topics: impl Iterator<Item = &'a TopicConfig>,
+        now_ms: i64,
+    ) -> io::Result<Vec<TopicConfig>> {
+        let last: BTreeMap<_, _> = topics.map(|topic| (&topic.topic_name, topic)).collect();
+        let differs = |topic: &&TopicConfig| self.get(&topic.topic_name).is_none_or(|old| *old != **topic);
+        let changed: Vec<_> = last.into_values().filter(differs).cloned().collect();
+        self.put_all(changed.clone(), now_ms).map(|()| changed)
     }
 
     fn insert(&self, journal: &mut Journal, topic: TopicConfig, now_ms: i64) -> io::Result<Arc<TopicConfig>> {
         journal.append([(topic.topic_name.as_str(), Some(&topic))].into_iter())?;
         let topic = Arc::new(topic);
         self.table.write().insert(topic.topic_name.clone(), topic.clone());
-        self.changed(now_ms);
+        self.changed([topic.topic_name.clone()], now_ms);
         self.tidy(journal);
         Ok(topic)
     }
@@ -155,13 +195,13 @@ impl Topics {
     ) -> io::Result<bool> {
         let mut journal = self.journal.lock();
         let Some(old) = self.table.write().remove(topic) else { return Ok(false) };
-        self.changed(now_ms);
+        self.changed([topic.to_owned()], now_ms);
         // Messages first: a crash in between leaves an empty topic, never one that shows old messages again.
         let removed =
             drop_messages().and_then(|()| journal.append::<TopicConfig>([(topic, None)].into_iter()));
         if let Err(e) = removed {
             self.table.write().insert(topic.to_owned(), old);
-            self.changed(now_ms);
+            self.changed([topic.to_owned()], now_ms);
             return Err(e);
         }
         self.tidy(&mut journal);
@@ -173,10 +213,17 @@ impl Topics {
         *self.version.lock() = version;
     }
 
-    fn changed(&self, now_ms: i64) {
+    fn changed(&self, names: impl IntoIterator<Item = String>, now_ms: i64) {
         let mut version = self.version.lock();
         *version = version.next(0, now_ms);
-        self.generation.fetch_add(1, Ordering::AcqRel);
+        let generation = self.generation.fetch_add(1, Ordering::AcqRel) + 1;
+        let mut recent = self.recent.lock();
+        for name in names {
+            if recent.changes.len() == MAX_RECENT {
+                recent.forgotten = recent.changes.pop_front().map_or(0, |(generation, _)| generation);
+            }
+            recent.changes.push_back((generation, name));
+        }
     }
 
     fn tidy(&self, journal: &mut Journal) {
@@ -191,9 +238,35 @@ impl Topics {
 
     /// Returns all topics and the version they have.
     pub fn all(&self) -> (BTreeMap<String, TopicConfig>, DataVersion) {
-        let version = *self.version.lock();
-        let table = self.table.read();
-        (table.iter().map(|(k, v)| (k.clone(), (**v).clone())).collect(), version)
+        let Snapshot { topics, version, .. } = self.snapshot();
+        (topics.iter().map(|topic| (topic.topic_name.clone(), (**topic).clone())).collect(), version)
+    }
+
+    /// Returns all topics without copying them.
+    pub fn snapshot(&self) -> Snapshot {
+        let locked = self.version.lock();
+        let (version, generation) = (*locked, self.generation());
+        drop(locked);
+        let mut topics: Vec<_> = self.table.read().values().cloned().collect();
+        topics.sort_unstable_by(|a, b| a.topic_name.cmp(&b.topic_name));
+        Snapshot { generation, version, topics, deleted: None }
+    }
+
+    /// Returns what has changed after a generation; `None` if that is too long ago.
+    pub fn changes_since(&self, since: u64) -> Option<Snapshot> {
+        let (version, recent) = (self.version.lock(), self.recent.lock());
+        if since < recent.forgotten {
+            return None;
+        }
+        let later = recent.changes.iter().rev().take_while(|(generation, _)| *generation > since);
+        let (mut topics, mut deleted) = (Vec::new(), Vec::new());
+        for name in BTreeSet::from_iter(later.map(|(_, name)| name)) {
+            match self.get(name) {
+                Some(topic) => topics.push(topic),
+                None => deleted.push(name.clone()),
+            }
+        }
+        Some(Snapshot { generation: self.generation(), version: *version, topics, deleted: Some(deleted) })
     }
 
     /// Returns how many there are.
@@ -306,6 +379,24 @@ mod tests {
         assert_eq!(topics.get("W").unwrap().read_queue_nums, 2);
         assert_eq!(topics.get("TBW102").unwrap().perm, 7);
         assert_eq!(topics.get("RMQ_SYS_TRACE_TOPIC").unwrap().read_queue_nums, 3, "it was there already");
+    }
+
+    #[test]
+    fn recent_changes_are_listed_and_older_ones_are_known_to_be_forgotten() {
+        let dir = tempfile::tempdir().unwrap();
+        let topics = Topics::load(dir.path(), Vec::new(), None, 1).unwrap();
+        topics.put_all(vec![topic("A", 1), topic("B", 1), topic("C", 1)], 2).unwrap();
+        let since = topics.generation();
+        topics.put(topic("B", 2), 3).unwrap();
+        topics.remove("C", 4, || Ok(())).unwrap();
+        let changes = topics.changes_since(since).unwrap();
+        assert_eq!(
+            (changes.topics, changes.deleted),
+            (vec![Arc::new(topic("B", 2))], Some(vec!["C".to_owned()]))
+        );
+        topics.changed(vec!["A".to_owned(); MAX_RECENT], 5);
+        assert!(topics.changes_since(since).is_none());
+        assert_eq!(topics.changes_since(changes.generation).unwrap().topics, [Arc::new(topic("A", 1))]);
     }
 
     #[test]

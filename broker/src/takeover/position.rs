@@ -6,11 +6,12 @@ use std::path::PathBuf;
 use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
+use store::disk::real::RealDisk;
+use store::disk::{self, Disk};
 
 use crate::later::levels::DelayLevels;
 use crate::settings::config::Config;
 use crate::tables::offsets::{self, Queues};
-use crate::tables::persist;
 
 /// Settings with which Java keeps outside its log what a takeover needs.
 const IN_ROCKSDB: [&str; 3] = ["popConsumerKVServiceEnable", "timerRocksDBEnable", "transRocksDBEnable"];
@@ -85,14 +86,14 @@ impl Position {
 
     /// Replaces the file durably.
     pub fn save(&self, config: &Config) -> io::Result<()> {
-        persist::replace(&path(config), &serde_json::to_vec(self)?)
+        disk::replace(&RealDisk, &path(config), &serde_json::to_vec(self)?)
     }
 
     /// Removes the file durably, if there is one.
     pub fn remove(config: &Config) -> io::Result<()> {
         match fs::remove_file(path(config)) {
             Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(()),
-            removed => removed.and_then(|()| persist::sync_folder(&path(config))),
+            removed => removed.and_then(|()| RealDisk.sync_dir(&config.store_dir)),
         }
     }
 }

@@ -22,10 +22,10 @@ pub fn adopt(broker: &Broker, position: &Position) -> io::Result<usize> {
     let store = &broker.store;
     let Some(queue) = store.queue(HALF_TOPIC, 0) else { return Ok(0) };
     let from = position.offset(HALF_READER, HALF_TOPIC, 0).unwrap_or(0).clamp(queue.bounds().0, queue.next());
-    let since_ms = with_record(store, &queue, from, |half| Ok(half.store_timestamp))?.unwrap_or(i64::MAX);
+    let first = with_record(store, &queue, from, |half| Ok(half.physical_offset as u64))?.unwrap_or(u64::MAX);
     // A listing settles only the copy that it names: ours of an interrupted takeover look like Java's. So a rollback
     // that named an older copy is asked for again.
-    let listed = listed_since(store, since_ms)?;
+    let listed = listed_since(store, first)?;
     let (mut delivered, mut newest, mut spent, mut open) =
         (Delivered::new(store), HashMap::new(), Vec::new(), HashSet::new());
     each_record(store, &queue, from..queue.next(), |half| {

@@ -17,6 +17,20 @@ pub struct Half {
     pub due: i64,
     /// The producer group.
     pub group: Arc<str>,
+    /// Rounds of this term that tried to ask about it, whether or not a producer was there.
+    pub attempts: usize,
+    /// By how much `stored_at` and `due` were moved back because the record's store time lay in the future.
+    pub corrected_ms: i64,
+}
+
+impl Half {
+    /// Counts it as stored now if its store time is later. An earlier correction is undone: that clock may have been the
+    /// wrong one.
+    pub fn correct_times(&mut self, now_ms: i64) {
+        let ahead_ms = (self.stored_at + self.corrected_ms).saturating_sub(now_ms).max(0);
+        let by_ms = std::mem::replace(&mut self.corrected_ms, ahead_ms) - ahead_ms;
+        (self.stored_at, self.due) = (self.stored_at + by_ms, self.due.saturating_add(by_ms));
+    }
 }
 
 /// When producers are asked, and for how long.
@@ -24,7 +38,7 @@ pub struct Half {
 pub struct Patience {
     /// Times a producer is asked about one message.
     pub checks: usize,
-    /// Ms after which a half is given up whatever happened.
+    /// Ms after which rounds count towards `checks` even if no producer was there.
     pub longest_ms: i64,
 }
 
@@ -63,6 +77,13 @@ impl Open {
     /// Returns the rounds of groups that have open halves.
     pub fn rounds(&self) -> BTreeMap<String, Vec<i64>> {
         self.rounds.iter().map(|(group, times)| (group.to_string(), times.clone())).collect()
+    }
+
+    /// Corrects times that lie in the future, after the clock jumped. Such rounds would count as checks of every new half.
+    pub fn correct_times(&mut self, now_ms: i64) {
+        self.rounds.values_mut().for_each(|times| times.retain(|at| *at <= now_ms));
+        let halves = self.halves.values_mut().chain(self.settling.values_mut().map(|(half, _)| half));
+        halves.for_each(|half| half.correct_times(now_ms));
     }
 
     /// Adds a half.
@@ -107,14 +128,13 @@ impl Open {
 
     /// Returns how often producers were asked about a half.
     pub fn asked(&self, half: &Half) -> usize {
-        let times = self.rounds.get(&half.group);
-        times.map_or(0, |times| times.iter().filter(|at| **at >= half.due).count())
+        count_checks(&self.rounds, half)
     }
 
     /// Has producers asked about a half as if it had just become due. Says whether it is open.
     pub fn begin_anew(&mut self, physical: u64, now_ms: i64) -> bool {
         // A round of this very moment was before.
-        self.halves.get_mut(&physical).map(|half| half.due = now_ms + 1).is_some()
+        self.halves.get_mut(&physical).map(|half| (half.due, half.attempts) = (now_ms + 1, 0)).is_some()
     }
 
     /// Takes a half whose verdict is about to be written at `end` of the log or behind it: no second one finds it. Then
@@ -148,11 +168,14 @@ impl Open {
     }
 
     /// Decides whom to ask now.
-    pub fn plan_round(&self, now_ms: i64, patience: Patience) -> Round {
+    pub fn plan_round(&mut self, now_ms: i64, patience: Patience) -> Round {
         let mut round = Round::default();
-        for (physical, half) in self.halves.iter().filter(|(_, half)| half.due <= now_ms) {
-            let is_over =
-                self.asked(half) >= patience.checks || now_ms - half.stored_at > patience.longest_ms;
+        for (physical, half) in self.halves.iter_mut().filter(|(_, half)| half.due <= now_ms) {
+            // Age alone is no reason: the clock may be wrong.
+            let is_abandoned =
+                now_ms - half.stored_at > patience.longest_ms && half.attempts >= patience.checks;
+            let is_over = is_abandoned || count_checks(&self.rounds, half) >= patience.checks;
+            half.attempts += 1;
             if is_over { round.give_up.push(*physical) } else { round.ask.push(*physical) }
         }
         round
@@ -172,6 +195,10 @@ impl Open {
     }
 }
 
+fn count_checks(rounds: &HashMap<Arc<str>, Vec<i64>>, half: &Half) -> usize {
+    rounds.get(&half.group).map_or(0, |times| times.iter().filter(|at| **at >= half.due).count())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -179,7 +206,7 @@ mod tests {
     const PATIENCE: Patience = Patience { checks: 2, longest_ms: 1000 };
 
     fn half(offset: u64, due: i64, group: &str) -> Half {
-        Half { offset, stored_at: 0, due, group: group.into() }
+        Half { offset, stored_at: 0, due, group: group.into(), attempts: 0, corrected_ms: 0 }
     }
 
     fn ask(physical: &[u64]) -> Round {
@@ -201,6 +228,7 @@ mod tests {
         assert_eq!(open.plan_round(61, PATIENCE), Round { ask: vec![20], give_up: vec![10] });
         let again = Open::with_rounds(&open.rounds());
         assert_eq!(again.rounds(), open.rounds());
+        assert_eq!(open.plan_round(62, PATIENCE).ask, [20]);
         assert_eq!(open.plan_round(1001, PATIENCE).give_up, [10, 20], "nothing stays for ever");
     }
 
@@ -237,5 +265,21 @@ mod tests {
         assert!(open.take(10, 90).is_some());
         open.settled(10);
         assert_eq!((open.oldest(), open.len(), open.settling_from()), (None, 0, None));
+    }
+
+    #[test]
+    fn a_clock_that_jumps_ahead_gives_up_nothing_before_the_usual_number_of_rounds() {
+        let mut open = Open::default();
+        open.insert(10, half(0, 6, "P"));
+        let rounds = [0, 1, 2].map(|round| open.plan_round(1_000_000 + round, PATIENCE));
+        assert_eq!(rounds, [ask(&[10]), ask(&[10]), Round { ask: vec![], give_up: vec![10] }]);
+    }
+
+    #[test]
+    fn a_clock_that_was_behind_for_a_while_makes_no_half_older() {
+        let mut open = Open::default();
+        open.insert(10, half(0, 6, "P"));
+        [-1_000_000, 3].into_iter().for_each(|now_ms| open.correct_times(now_ms));
+        assert_eq!(open.get(10), Some(&half(0, 6, "P")));
     }
 }

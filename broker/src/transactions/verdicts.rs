@@ -20,7 +20,7 @@ use store::{Batch, Store, Term};
 use super::half;
 use super::open::{Half, Open, Patience, Round};
 use crate::broker::Broker;
-use crate::clock::now_ms;
+use crate::clock::{has_jumped, now_ms};
 use crate::later::made;
 use crate::later::progress::{self, Progress};
 use crate::reads::cursor::{Cursor, each_record};
@@ -89,6 +89,8 @@ struct Halves {
     /// When that was written, ms since 1970.
     noted_at: i64,
     noted_end: u64,
+    /// What the clock said when new halves were last looked for.
+    clock_ms: i64,
 }
 
 impl Transactions {
@@ -208,7 +210,7 @@ impl Transactions {
 
     /// Decides whom to ask now.
     pub(super) fn plan_round(&self, now_ms: i64, patience: Patience) -> Round {
-        self.halves.lock().as_ref().map(|halves| halves.open.plan_round(now_ms, patience)).unwrap_or_default()
+        self.halves.lock().as_mut().map(|halves| halves.open.plan_round(now_ms, patience)).unwrap_or_default()
     }
 
     /// Notes which groups were asked.
@@ -266,10 +268,12 @@ impl Halves {
             noted: noted.progress,
             noted_at: 0,
             noted_end: noted.end,
+            // The clock of the last master may have been anywhere.
+            clock_ms: i64::MAX,
         };
         halves.catch_up(broker)?;
-        let Some((first, half)) = halves.open.first() else { return Ok(halves) };
-        let listed = listed_since(store, half.stored_at)?;
+        let Some((first, _)) = halves.open.first() else { return Ok(halves) };
+        let listed = listed_since(store, first)?;
         halves.open.retain(|half| !listed.contains(&half.offset));
         // Committed, and whoever did it could not list it any more.
         let unlisted = halves.noted.settling_from.unwrap_or(noted.at);
@@ -282,16 +286,22 @@ impl Halves {
     /// Takes in the halves that have come since.
     fn catch_up(&mut self, broker: &Broker) -> io::Result<()> {
         let Some(queue) = broker.store.queue(HALF_TOPIC, 0) else { return Ok(()) };
+        let (end, now_ms) = (queue.next(), broker.store.now_ms());
+        if has_jumped(std::mem::replace(&mut self.clock_ms, now_ms), now_ms) {
+            self.open.correct_times(now_ms);
+        }
         let usual = broker.config.transactions.timeout.as_millis() as i64;
         let mut last: Option<Arc<str>> = None;
-        each_record(&broker.store, &queue, self.next..queue.next(), |record| {
+        each_record(&broker.store, &queue, self.next..end, |record| {
             let name = properties::get(record.properties, names::PRODUCER_GROUP).unwrap_or("");
             // Mostly the same one as before.
             let group = last.take().filter(|group| **group == *name).unwrap_or_else(|| name.into());
             last = Some(group.clone());
             let (offset, stored_at) = (record.queue_offset as u64, record.store_timestamp);
             let due = stored_at.saturating_add(half::patience_ms(record.properties, usual));
-            self.open.insert(record.physical_offset as u64, Half { offset, stored_at, due, group });
+            let mut half = Half { offset, stored_at, due, group, attempts: 0, corrected_ms: 0 };
+            half.correct_times(now_ms);
+            self.open.insert(record.physical_offset as u64, half);
             self.next = offset + 1;
             Ok(())
         })
@@ -336,11 +346,11 @@ impl Halves {
     }
 }
 
-/// Returns the queue offsets of halves that have been listed as settled since a time.
-pub(super) fn listed_since(store: &Store, ms: i64) -> io::Result<HashSet<u64>> {
+/// Returns the queue offsets of halves that have been listed as settled since a physical offset.
+pub(super) fn listed_since(store: &Store, physical: u64) -> io::Result<HashSet<u64>> {
     let mut listed = HashSet::new();
     if let Some(queue) = store.queue(OP_HALF_TOPIC, 0) {
-        let from = store.offset_at_or_after(&queue, ms).map_err(io::Error::other)?;
+        let from = progress::partition_point(&queue, |entry| entry.physical < physical)?;
         each_record(store, &queue, from..queue.next(), |record| {
             listed.extend(half::read_settled(record.body));
             Ok(())
@@ -600,5 +610,41 @@ pub(super) mod tests {
         assert_eq!(end("P", 1, physical), Err("The transaction state table offset wrong".to_owned()));
         assert!(end("P", 0, -1).is_err());
         assert_eq!((end("P", 0, physical), bodies(&broker, "T").len()), (Ok(()), 1));
+    }
+
+    thread_local!(static CLOCK_MS: std::cell::Cell<i64> = const { std::cell::Cell::new(0) });
+
+    #[test]
+    fn halves_and_rounds_from_a_clock_that_was_ahead_neither_delay_checks_nor_replace_them() {
+        const NOW: i64 = 1_800_000_000_000;
+        const AHEAD: i64 = NOW + 31_536_000_000;
+        let patience = Patience { checks: 1, longest_ms: i64::MAX };
+        for is_restarted in [false, true] {
+            let dir = tempfile::tempdir().unwrap();
+            let broker = test_broker::open_with_clock(dir.path(), || CLOCK_MS.get());
+            broker
+                .topics
+                .put(TopicConfig { topic_name: "T".to_owned(), ..TopicConfig::default() }, 1)
+                .unwrap();
+            let (transactions, term) = (&broker.transactions, broker.store.term());
+            CLOCK_MS.set(AHEAD);
+            transactions.begin_term(&broker, term).unwrap();
+            ["open", "rolled back"].iter().for_each(|body| put_half(&broker, body));
+            transactions.look(&broker, AHEAD).unwrap().unwrap();
+            transactions.on_asked(["P".into()].into(), AHEAD, patience);
+            transactions.look(&broker, AHEAD + 1_000).unwrap().unwrap();
+            CLOCK_MS.set(NOW);
+            transactions
+                .settle(&broker, records(&broker, HALF_TOPIC)[1].0.physical, Verdict::RollBack)
+                .unwrap();
+            put_half(&broker, "new");
+            if is_restarted {
+                transactions.begin_term(&broker, term).unwrap();
+            }
+            transactions.look(&broker, NOW).unwrap().unwrap();
+            let plan = |after| transactions.plan_round(NOW + after, patience);
+            let counts = [5_999, 6_000].map(plan).map(|round| (round.ask.len(), round.give_up.len()));
+            assert_eq!(counts, [(0, 0), (2, 0)], "restarted: {is_restarted}");
+        }
     }
 }

@@ -12,7 +12,6 @@ use store::index::keys;
 use store::{AppendError, Batch, Queue, Term};
 
 use crate::broker::Broker;
-use crate::clock::now_ms;
 use crate::writes::acks::Promise;
 use crate::writes::progress;
 
@@ -53,7 +52,7 @@ pub fn append_own(
 /// Appends a batch whose first record came at `begun`. Costs one write. Whoever prepares one notes the term before it
 /// looks whether the broker leads; see [`Batch::prepare_in`].
 pub fn append(broker: &Broker, batch: &mut Batch, begun: Instant) -> Appended {
-    let appended = broker.store.append(batch, now_ms());
+    let appended = broker.store.append(batch, broker.store.now_ms());
     let confirmer = broker.terms.leader().confirmer();
     let numbers = (0..batch.len()).filter(|number| batch.stored(*number).is_some());
     let stored = match confirmer {

@@ -13,7 +13,8 @@ use protocol::bodies::topic_config::TopicConfig;
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{self, CommandHead, Decoded};
 use protocol::json::JsonBody;
-use protocol::requests::NoFields;
+use protocol::requests::{NoFields, RegisterBrokerReply};
+use remoting::handler::{Handler, HandlerService, Reply, Request};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, watch};
@@ -335,5 +336,81 @@ async fn an_external_name_server_gets_one_listeners_address_and_a_permission_of_
     assert_eq!(external.registered().await.0, "mq:2", "RocketMQ 4 has dropped both");
     member.set("externalNamesrvAddr", "");
     assert_eq!(external.left().await, "mq:2");
+    member.stop().await;
+}
+
+/// Remembers the topics and the deletions of each registration.
+struct Recorder {
+    heard: mpsc::UnboundedSender<(Vec<String>, Vec<String>)>,
+    understands_parts: bool,
+    knows: AtomicBool,
+}
+
+impl Handler for Recorder {
+    fn handle(&self, _: &remoting::Peer, request: &Request<'_>, reply: &mut Reply) {
+        let Ok(body) = RegisterBrokerBody::decode(request.body) else { return };
+        let was_registered = self.understands_parts.then(|| self.knows.swap(true, Relaxed));
+        reply.set_ext(RegisterBrokerReply { ha_server_addr: None, master_addr: None, was_registered });
+        let topics = body.topic_config_serialize_wrapper.topic_config_table.into_keys().collect();
+        let _ = self.heard.send((topics, body.gantry_part.unwrap_or_default().deleted));
+    }
+}
+
+type Registrations = mpsc::UnboundedReceiver<(Vec<String>, Vec<String>)>;
+
+/// Starts a member that has no name server yet, and a name server for it.
+async fn recorded(understands_parts: bool) -> (Member, String, Arc<Recorder>, Registrations) {
+    let member = Member::start(&[("registerNameServerPeriod", "60000")]).await;
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let addr = listener.local_addr().unwrap().to_string();
+    let (heard, registrations) = mpsc::unbounded_channel();
+    let recorder = Arc::new(Recorder { heard, understands_parts, knows: AtomicBool::new(false) });
+    let (service, stop) = (Arc::new(HandlerService(recorder.clone())), member.rest.stop.subscribe());
+    tokio::spawn(remoting::serve(listener, service, remoting::Limits::default(), Arc::default(), stop));
+    (member, addr, recorder, registrations)
+}
+
+fn topic(name: &str) -> TopicConfig {
+    TopicConfig { topic_name: name.to_owned(), ..TopicConfig::default() }
+}
+
+/// Returns the next registration that names a topic.
+async fn next(registrations: &mut Registrations) -> (Vec<String>, Vec<String>) {
+    loop {
+        let (topics, deleted) = soon("a registration", registrations.recv()).await.unwrap();
+        if topics.len() + deleted.len() > 0 {
+            return (topics, deleted);
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_changes_are_registered_until_the_name_server_forgets_or_every_topic_is_concerned() {
+    let (member, addr, recorder, mut heard) = recorded(true).await;
+    member.set("namesrvAddr", &addr);
+    let all = next(&mut heard).await.0.len();
+    member.broker.put_topic(topic("A")).unwrap();
+    assert_eq!(next(&mut heard).await, (vec!["A".to_owned()], vec![]));
+    member.broker.delete_topic("A").unwrap();
+    assert_eq!(next(&mut heard).await, (vec![], vec!["A".to_owned()]));
+    member.set("brokerPermission", "4");
+    assert_eq!(next(&mut heard).await.0.len(), all);
+    recorder.knows.store(false, Relaxed);
+    member.broker.put_topic(topic("B")).unwrap();
+    while next(&mut heard).await.0.len() != all + 1 {}
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn topics_that_exceed_a_frame_reach_any_name_server_and_are_not_sent_again_with_each_change() {
+    let (member, addr, _, mut heard) = recorded(false).await;
+    let attributes = BTreeMap::from([("padding".to_owned(), "x".repeat(30_000))]);
+    let large = |n| TopicConfig { attributes: attributes.clone(), ..topic(&format!("T{n}")) };
+    member.broker.topics.put_all((0..570).map(large).collect(), 1).unwrap();
+    member.set("namesrvAddr", &addr);
+    let registered = [next(&mut heard).await.0, next(&mut heard).await.0].concat();
+    assert_eq!(registered, Vec::from_iter(member.broker.topics.all().0.into_keys()));
+    member.broker.put_topic(topic("A")).unwrap();
+    assert_eq!(next(&mut heard).await.0, ["A"]);
     member.stop().await;
 }

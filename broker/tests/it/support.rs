@@ -48,7 +48,7 @@ pub struct Running {
     task: JoinHandle<Result<(), broker::RunError>>,
 }
 
-fn config(dir: &Path, settings: &[(&str, &str)]) -> Config {
+pub fn config(dir: &Path, settings: &[(&str, &str)]) -> Config {
     Config::from_properties(&pairs(dir, settings)).unwrap()
 }
 

@@ -64,7 +64,7 @@ impl Handler for NameServer {
         group.insert(told.broker_id, (told.broker_addr.into_owned(), told.ha_server_addr.into_owned()));
         if let Some((master, ha)) = group.get(&0).filter(|_| told.broker_id != 0) {
             let (master_addr, ha_server_addr) = (Some(master.clone().into()), Some(ha.clone().into()));
-            reply.set_ext(RegisterBrokerReply { ha_server_addr, master_addr });
+            reply.set_ext(RegisterBrokerReply { ha_server_addr, master_addr, was_registered: None });
         }
     }
 }

@@ -13,6 +13,27 @@ fn offset_fields<'a>(topic: &'a str, queue: &'a str) -> Vec<(&'a str, &'a str)> 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_list_of_topics_or_groups_is_one_write_on_master_and_slave() {
+    use protocol::bodies::topic_config::TopicConfig;
+    let dirs = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
+    let master = Unflushed::start(dirs[0].path(), &[]).await;
+    let broker = &master.broker;
+    broker.metadata.switch_on(&broker.offsets);
+    let names = || (0..20).map(|n| format!("N{n}"));
+    broker
+        .put_topics(names().map(|topic_name| TopicConfig { topic_name, ..TopicConfig::default() }).collect())
+        .unwrap();
+    broker.put_groups(names().map(|name| broker::tables::groups::new_group(&name)).collect()).unwrap();
+    let writes = |broker: &broker::Broker| (broker.topics.all().1.counter, broker.groups.all().1.counter);
+    assert_eq!(writes(broker), (1, 1));
+    let config = config(dirs[1].path(), &[]);
+    let other =
+        broker::Broker::new(config, master.store.clone(), master.addr, broker::metrics::requests()).unwrap();
+    broker::metadata::apply::take_over_rest(&other, other.terms.link()).unwrap();
+    assert_eq!((writes(&other), other.groups.all().0), ((1, 1), broker.groups.all().0));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_group_without_an_offset_begins_at_the_front_or_is_told_to_decide() {
     use ResponseCode as R;
     let dir = tempfile::tempdir().unwrap();
@@ -75,7 +96,7 @@ async fn a_restart_keeps_messages_topics_groups_and_offsets() {
     let mut wire = broker.connect().await;
     assert_eq!(wire.pull("T", "0", "*", "0").await.messages(), [(0, "before".to_owned())]);
     let offset = wire.call(RequestCode::QUERY_CONSUMER_OFFSET, &offset_fields("T", "0"), b"").await;
-    assert_eq!(offset.field("offset"), "7");
+    assert_eq!(offset.field("offset"), "1", "kept, and moved back from 7 to the end of the queue");
     let made = wire.call(RequestCode::GET_TOPIC_CONFIG, &[("topic", "Made")], b"").await;
     assert!(String::from_utf8(made.body).unwrap().contains("\"readQueueNums\":3"));
     let kept = wire.call(RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, &[("group", "Kept")], b"").await;

@@ -7,22 +7,29 @@ use protocol::bodies::subscription_group::{
 };
 use protocol::codes::ResponseCode;
 use protocol::json::JsonBody;
-use protocol::requests::{DeleteSubscriptionGroup, GroupName, UpdateGroupForbidden};
+use protocol::requests::{DeleteSubscriptionGroup, GetPage, GetPageReply, GroupName, UpdateGroupForbidden};
 
-use super::attributes;
+use super::{attributes, pages};
 use crate::broker::{Broker, OffsetsToo};
 use crate::metadata::MAX_CONFIG;
+use crate::owed::Answer;
 use crate::refusal::Refusal;
 use crate::tables::groups::check_name;
 use crate::tables::topics::MAX_QUEUES;
 
-/// Makes or changes several groups.
+/// Makes or changes several groups; all are checked before any is made.
 pub fn put_list(broker: &Broker, list: SubscriptionGroupList) -> Result<(), Refusal> {
-    list.group_config_list.into_iter().try_for_each(|group| put(broker, group))
+    let groups = list.group_config_list.into_iter().map(|group| checked(broker, group));
+    broker.put_groups(groups.collect::<Result<_, _>>()?)
 }
 
 /// Makes or changes a group.
-pub fn put(broker: &Broker, mut group: SubscriptionGroupConfig) -> Result<(), Refusal> {
+pub fn put(broker: &Broker, group: SubscriptionGroupConfig) -> Result<(), Refusal> {
+    broker.put_group(checked(broker, group)?)
+}
+
+/// Returns a group as it is to be stored.
+fn checked(broker: &Broker, mut group: SubscriptionGroupConfig) -> Result<SubscriptionGroupConfig, Refusal> {
     check_name(&group.group_name).map_err(|e| Refusal::new(ResponseCode::INVALID_PARAMETER, e))?;
     if !(0..=MAX_QUEUES).contains(&group.retry_queue_nums) {
         let remark = format!("retryQueueNums {} is not between 0 and {MAX_QUEUES}", group.retry_queue_nums);
@@ -38,13 +45,17 @@ pub fn put(broker: &Broker, mut group: SubscriptionGroupConfig) -> Result<(), Re
             format!("group[{}]: {bytes} bytes of settings are more than {MAX_CONFIG}", group.group_name);
         return Err(Refusal::new(ResponseCode::INVALID_PARAMETER, remark));
     }
-    broker.put_group(group)
+    Ok(group)
 }
 
-/// Returns all groups.
-pub fn all(broker: &Broker) -> SubscriptionGroupWrapper {
-    let (groups, data_version) = broker.groups.all();
-    SubscriptionGroupWrapper::new(groups, data_version)
+/// Returns all groups, or a page of them.
+pub fn all(broker: &Broker, r: &GetPage) -> Answer {
+    let (all, data_version) = broker.groups.snapshot();
+    let page = pages::page(&all, r.group_seq).iter();
+    let groups = page.map(|group| (group.group_name.clone(), (**group).clone())).collect();
+    let reply =
+        GetPageReply { total_topic_num: None, total_group_num: r.group_seq.map(|_| all.len() as i32) };
+    Answer::fields_and_bytes(reply, SubscriptionGroupWrapper::new(groups, data_version).encode())
 }
 
 /// Returns one group.

@@ -9,6 +9,7 @@ pub mod ha;
 pub mod lacking;
 pub mod messages;
 pub mod offsets;
+mod pages;
 pub mod queues;
 pub mod replication;
 pub mod runtime;

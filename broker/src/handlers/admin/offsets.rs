@@ -75,7 +75,8 @@ fn queue_stats(
             let mut one = Vec::with_capacity(1);
             let read = blocking(|| queue.entries(offset.consumer_offset as u64 - 1, 1, true, &mut one));
             read.map_err(Refusal::failed)?;
-            offset.last_timestamp = one.first().map_or(Ok(0), |e| blocking(|| broker.store.store_time(e)))?;
+            let time = one.first().map_or(Ok(None), |e| blocking(|| broker.store.intact_store_time(e)))?;
+            offset.last_timestamp = time.unwrap_or(0);
         }
     }
     Ok(offset)

@@ -65,7 +65,7 @@ fn time_span(broker: &Broker, r: &GroupOnTopic<'_>, queue_id: i32) -> Result<Que
         queue.as_ref().map(|queue| queue.bounds()).map_or((0, 0), |(min, max)| (min as i64, max as i64));
     let stored = |offset: i64| -> Result<Option<i64>, Refusal> {
         let Some(queue) = &queue else { return Ok(None) };
-        Ok(read(queue, offset, 1)?.first().map(|entry| broker.store.store_time(entry)).transpose()?)
+        Ok(read(queue, offset, 1)?.first().map_or(Ok(None), |entry| broker.store.intact_store_time(entry))?)
     };
     let next = broker.offsets.get(&r.group, &r.topic, queue_id).unwrap_or(min).max(min);
     Ok(QueueTimeSpan {

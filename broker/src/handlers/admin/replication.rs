@@ -1,25 +1,30 @@
-//! Between the brokers of a group: EXCHANGE_BROKER_HA_INFO (906), RESET_MASTER_FLUSH_OFFSET (908), and what Java's slaves
-//! ask of every master besides topics, groups and offsets: 45, 60, 61, 402.
+//! Between the brokers of a group: EXCHANGE_BROKER_HA_INFO (906), RESET_MASTER_FLUSH_OFFSET (908), GET_LOG_RANGE (19020), and
+//! what Java's slaves ask of every master besides topics, groups and offsets: 45, 60, 61, 402.
 
 use protocol::bodies::data_version::DataVersion;
-use protocol::bodies::join::{ElectedLog, JoinReply};
+use protocol::bodies::join::{ElectedLog, JoinReply, LogRange};
 use protocol::bodies::offsets::DelayOffsetSerializeWrapper;
 use protocol::bodies::timer::{TimerCheckpoint, TimerMetrics};
 use protocol::codes::ResponseCode;
+use protocol::json::JsonBody;
 use protocol::names::TIMER_TOPIC;
 use protocol::requests::{ExchangeHaInfo, ExchangeHaInfoReply};
 use remoting::Peer;
+use replication::epochs::History;
+use store::Epoch;
 use tracing::info;
 
 use crate::broker::Broker;
 use crate::clock::{blocking, now_ms};
 use crate::refusal::Refusal;
+use crate::repair;
 use crate::role::Role;
+use crate::role::elected::history;
 use crate::role::slave::Addresses;
 
 /// Tells a slave of the master, or hears from a master where it is. A Gantry slave has to belong to the group; from its
 /// first coming on changes of the tables go into the log. Only a master says anything, and only to a Gantry slave what
-/// it has to know to join.
+/// it has to know to join. May wait for the disk.
 pub fn exchange_ha_info(
     broker: &Broker,
     peer: &Peer,
@@ -47,17 +52,36 @@ pub fn exchange_ha_info(
     if r.broker_name.is_some() {
         let refuse = |why| Refusal::new(ResponseCode::NO_PERMISSION, why);
         broker.joins.check(&broker.identity, r, peer.addr).map_err(refuse)?;
-        // A change may be under way, and waits for the disk.
-        if blocking(|| broker.metadata.switch_on(&broker.offsets)) {
+        if broker.metadata.switch_on(&broker.offsets) {
             info!("a slave has come: changes of topics, groups and offsets go into the log from now on");
         }
         answer.cluster_name = Some(broker.config.cluster.clone().into());
         answer.broker_name = Some(broker.config.name.clone().into());
         // The log's end first: the slave passes over the changes before it, so their deletions must be in the list.
         let elected = elected_log(broker);
-        return Ok(Some((answer, Some(JoinReply { dropped: broker.store.dropped(), elected }))));
+        let (dropped, tables_damaged) = (broker.store.dropped(), !broker.repairs.damaged_tables().is_empty());
+        return Ok(Some((answer, Some(JoinReply { dropped, elected, tables_damaged }))));
     }
     Ok(Some((answer, None)))
+}
+
+/// Returns the front of a range of the log to another replica, as far as it is verified and both logs are the same.
+pub fn log_range(broker: &Broker, body: &[u8]) -> Result<Vec<u8>, Refusal> {
+    let LogRange { cluster, broker_name, begin, end, epochs } =
+        LogRange::decode(body).map_err(Refusal::failed)?;
+    let own = (&broker.config.cluster, &broker.config.name);
+    if (&cluster, &broker_name) != own {
+        let remark =
+            format!("this broker belongs to group {} of cluster {}, the requester to another", own.1, own.0);
+        return Err(Refusal::new(ResponseCode::NO_PERMISSION, remark));
+    }
+    let epochs = epochs.into_iter().map(|(epoch, begin)| Epoch { epoch, begin }).collect();
+    let theirs = History { begin, end: end.min(begin.saturating_add(repair::MAX_RANGE)), epochs };
+    let common_end = || history(&broker.store).common_end(&theirs).clamp(begin, theirs.end.max(begin));
+    let mut bytes = blocking(|| broker.store.read_verified(begin..common_end())).map_err(Refusal::failed)?;
+    // The log may have been truncated and written again meanwhile.
+    bytes.truncate((common_end() - begin) as usize);
+    Ok(bytes)
 }
 
 /// Describes the log of an elected master; `None` unless it has led all the while.

@@ -133,7 +133,7 @@ pub fn info(broker: &Broker) -> KvTable {
     // What Java has no words for: why sends are refused, if they are, and what needs a person.
     put("diskFull", store.is_full().to_string());
     put("brokerPermission", broker.permission().to_string());
-    put("attention", broker.attention.found().join("; "));
+    put("attention", crate::attention::all(broker).join("; "));
     table
 }
 

@@ -12,10 +12,10 @@ use protocol::bodies::topic_config::{
 use protocol::bodies::topic_list::TopicList;
 use protocol::codes::ResponseCode;
 use protocol::json::JsonBody;
-use protocol::requests::{CreateTopic, TopicName};
+use protocol::requests::{CreateTopic, GetPage, GetPageReply, TopicName};
 use remoting::Reply;
 
-use super::attributes;
+use super::{attributes, pages};
 use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::metadata::MAX_CONFIG;
@@ -112,10 +112,15 @@ pub fn delete_on_slave() -> Answer {
     Answer::Now(reply)
 }
 
-/// Returns all topics.
-pub fn all(broker: &Broker) -> TopicConfigAndMappingSerializeWrapper {
-    let (topic_config_table, data_version) = broker.topics.all();
-    TopicConfigSerializeWrapper { data_version, topic_config_table }.into()
+/// Returns all topics, or a page of them.
+pub fn all(broker: &Broker, r: &GetPage) -> Answer {
+    let all = broker.topics.snapshot();
+    let page = pages::page(&all.topics, r.topic_seq).iter();
+    let topic_config_table = page.map(|topic| (topic.topic_name.clone(), (**topic).clone())).collect();
+    let body: TopicConfigAndMappingSerializeWrapper =
+        TopicConfigSerializeWrapper { data_version: all.version, topic_config_table }.into();
+    let total_topic_num = r.topic_seq.map(|_| all.topics.len() as i32);
+    Answer::fields_and_bytes(GetPageReply { total_topic_num, total_group_num: None }, body.encode())
 }
 
 /// Returns one topic.
@@ -141,7 +146,7 @@ pub fn stats(broker: &Broker, r: &TopicName<'_>) -> Result<TopicStatsTable, Refu
             (offset.min_offset, offset.max_offset) = (min as i64, max as i64);
             let last = blocking(|| queue.last_entry(true)).map_err(Refusal::failed)?;
             offset.last_update_timestamp =
-                last.map_or(Ok(0), |e| blocking(|| broker.store.store_time(&e)))?;
+                last.map_or(Ok(None), |e| blocking(|| broker.store.intact_store_time(&e)))?.unwrap_or(0);
         }
         let queue = MessageQueue {
             broker_name: broker.config.name.clone(),

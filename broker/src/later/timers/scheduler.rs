@@ -123,7 +123,10 @@ impl Scheduler {
                 format!("recall failed, timestamp invalid: {why}"),
             ))
         };
-        if handle.due_ms <= now_ms || self.frontier.has_reached(handle.due_ms) {
+        if handle.due_ms <= now_ms
+            || self.frontier.has_reached(handle.due_ms)
+                && !self.is_pending(handle).map_err(Refusal::failed)?
+        {
             return invalid("the message's time has come");
         }
         // The setting may have been higher when the message was sent.
@@ -151,6 +154,21 @@ impl Scheduler {
     /// Writes down how far it came, so that the next one reads nothing but that.
     pub fn end(mut self, broker: &Broker) -> io::Result<()> {
         if self.frontier != self.noted || self.to_replay() > 0 { self.note(broker) } else { Ok(()) }
+    }
+
+    /// Says whether a message still waits although the frontier has passed its time: it was sent after the clock went back.
+    fn is_pending(&mut self, handle: &RecallHandle) -> io::Result<bool> {
+        while !self.index.catch_up(&self.queue, &self.frontier)? {}
+        // The clock may have gone back between two batches of this millisecond.
+        self.recalls = None;
+        let first = |code| Timer { code, ..Timer::default() };
+        let (code, wanted) = (handle.due_ms * 2, format!("{}+{}", handle.topic, handle.id));
+        for timer in self.index.range(&self.queue.store, &self.frontier, first(code)..first(code + 1))? {
+            if self.queue.with_record(timer, record::identity)? == wanted {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     fn deliver(&mut self, broker: &Broker, now_ms: i64) -> io::Result<()> {

@@ -21,6 +21,7 @@ use std::time::Instant;
 use protocol::bodies::failover::{Assignment, MemberId, Policy};
 use replication::epochs::History;
 use store::Store;
+use store::retention::Keep;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 
@@ -51,6 +52,10 @@ pub struct Failover {
     retirement: watch::Sender<Retirement>,
     /// Notified when controllers are to hear from it before the next heartbeat is due.
     news: Arc<Notify>,
+    /// This process has led, or has caught up with a master,
+    caught_up: AtomicBool,
+    /// and the controllers know it.
+    is_proven: AtomicBool,
 }
 
 /// How a member stands in its group.
@@ -116,6 +121,8 @@ impl Failover {
             paused: watch::Sender::new(false),
             retirement: watch::Sender::new(Retirement::No),
             news: Arc::default(),
+            caught_up: AtomicBool::new(false),
+            is_proven: AtomicBool::new(false),
         }
     }
 
@@ -132,6 +139,28 @@ impl Failover {
     /// Says whether controllers have answered its last request.
     pub fn reaches_controllers(&self) -> bool {
         self.assignment().is_some() && self.trouble.borrow().is_none()
+    }
+
+    /// Says whether a request to the controllers has been answered, or has failed.
+    pub(super) fn has_asked(&self) -> bool {
+        self.assignment().is_some() || self.trouble.borrow().is_some()
+    }
+
+    /// Notes whether this process is known to have every message that it was counted on for.
+    pub(super) fn set_caught_up(&self, caught_up: bool) {
+        if self.caught_up.swap(caught_up, Ordering::SeqCst) != caught_up {
+            self.send_heartbeat();
+        }
+    }
+
+    /// Says whether the controllers would elect this member without comparing its log.
+    pub(super) fn is_proven(&self) -> bool {
+        self.is_proven.load(Ordering::SeqCst)
+    }
+
+    /// Has a heartbeat sent before it is due.
+    pub fn send_heartbeat(&self) {
+        self.news.notify_one();
     }
 
     /// Returns how it stands, to be watched.
@@ -169,6 +198,7 @@ pub fn prepare(broker: &Broker) -> io::Result<()> {
     if broker.failover.is_some() {
         // The end of this log may be cut again; a master tells what stays.
         confirm(broker, 0);
+        broker.store.set_keep(Keep::From(0));
         return note_flush_mode(broker, broker.live.load().flush);
     }
     match broker.store.epochs().promised {

@@ -132,8 +132,7 @@ fn of_slave(broker: &Broker, failover: &Failover, word: &Assignment) -> Standing
     };
     let is_in_set = group.set.contains(&failover.member) && !group.doubtful.contains(&failover.member);
     // The floor keeps dead members in the set, so that alone says nothing of a new process.
-    let has_served = link.joins() > 0 || failover.standing.borrow().ready.is_ok();
-    let ready = match is_in_set && has_served {
+    let ready = match is_in_set && failover.is_proven() {
         true => Ok(()),
         false => link.readiness().and(Err("not in the sync state set".to_owned())),
     };

@@ -27,6 +27,9 @@ pub fn begin_epoch(broker: &Arc<Broker>, epoch: u64) -> io::Result<()> {
     store.end_deletions()?;
     let epoch = Epoch { epoch, begin: store.written() };
     store.note_epoch(epoch).map_err(io::Error::other)?;
+    // From here on this log and these tables are the group's.
+    failover.set_caught_up(true);
+    broker.terms.link().applied.set_current(true);
     let readers = Arc::downgrade(broker);
     confirmer.begin(SyncSet::new(failover.member, epoch, Instant::now()), move |confirmed| {
         if let Some(broker) = readers.upgrade() {

@@ -2,12 +2,14 @@
 //! ordered and not waited for: heartbeats go on while a slow disk holds up a change of role.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use protocol::bodies::failover::{AlterSet, Assignment, HandOver, Heartbeat, MemberId, Register, Sender};
 use protocol::codes::RequestCode;
 use protocol::json::JsonBody;
 use replication::sync_set::{SetChange, SyncSet};
+use store::retention::Keep;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
@@ -16,7 +18,8 @@ use super::decide::{decide_duty, is_stale, slave_id};
 use super::handover::Pause;
 use super::{Failover, Retirement, history};
 use crate::broker::Broker;
-use crate::clock::blocking;
+use crate::clock::{self, blocking};
+use crate::disk_health;
 use crate::role::Duty;
 
 /// Between a request that found no leader and the next.
@@ -95,15 +98,33 @@ impl Reporter {
 
     async fn heartbeat(&mut self, from: Sender) -> Result<Arc<Assignment>, AskError> {
         let (store, standing) = (&self.broker.store, self.failover.standing.borrow().clone());
+        let (history, failing) = (history(store), disk_health::fault(&self.broker).is_some());
+        let is_stopping = *self.failover.retirement.borrow() == Retirement::Done;
+        let last_contact = self.broker.terms.link().following().state(Instant::now()).last_contact;
+        let caught_up = self.failover.caught_up.load(Ordering::SeqCst);
         let heartbeat = Heartbeat {
             from,
-            log: history(store).log_end(),
+            log: history.log_end(),
             confirmed: store.confirmed(),
             master_lost: standing.master_lost,
+            master_silent_ms: last_contact.map_or(0, |at| at.elapsed().as_millis() as u64),
             writable: standing.writable,
-            unfit: store.is_full() || *self.failover.retirement.borrow() == Retirement::Done,
+            unfit: store.is_full() || is_stopping || failing,
+            full: store.is_full() && !is_stopping && !failing,
+            failing,
+            restarted: !caught_up,
+            ever_confirmed: history.position(store.ever_confirmed().min(history.end)),
+            begin: Some(history.begin),
+            damaged: store.is_damaged(),
+            has_gaps: store.first_hole().is_some() || !self.broker.repairs.damaged_tables().is_empty(),
+            has_room: store.has_room(0),
+            wall_ms: clock::wall_ms().max(0) as u64,
         };
-        self.ask(RequestCode::BROKER_HEARTBEAT, heartbeat.encode()).await
+        let assignment = self.ask(RequestCode::BROKER_HEARTBEAT, heartbeat.encode()).await?;
+        if self.failover.is_proven.swap(caught_up, Ordering::SeqCst) != caught_up {
+            self.failover.assignment.send_modify(|_| ());
+        }
+        Ok(assignment)
     }
 
     /// Has another member elected, the one that is wished for or any. Does nothing unless this one leads.
@@ -111,9 +132,13 @@ impl Reporter {
         let (epoch, mut successors) =
             self.with_set(|set, now| (set.epoch(), set.successors(now))).unwrap_or_default();
         successors.retain(|member| wish.is_none_or(|wish| wish == *member));
-        if successors.is_empty() {
+        // A handover waits for the disk. Without it the controllers elect another member all the same.
+        if successors.is_empty() || disk_health::fault(&self.broker).is_some() {
             return Ok(());
         }
+        let ranking = self.failover.assignment().map(|known| known.successors.clone()).unwrap_or_default();
+        successors
+            .sort_by_key(|member| ranking.iter().position(|ranked| ranked == member).unwrap_or(usize::MAX));
         let pause = Pause::begin(self.broker.clone(), self.failover.clone());
         if pause.drained().await {
             for to in successors {
@@ -157,11 +182,23 @@ impl Reporter {
         self.with_set(|set, _| set.on_assignment(assignment, sent));
         let (duty, mandate) = decide_duty(member, assignment);
         self.broker.terms.assign(duty, mandate);
-        if store.is_doubtful()
-            && !assignment.group.doubtful.contains(&member)
-            && let Err(e) = blocking(|| store.clear_doubt())
-        {
-            warn!("this log is whole again, but a restart will doubt it: {e}");
+        if duty == Duty::Lead {
+            store.set_keep(if assignment.successor_has_room { Keep::Unexpired } else { Keep::Nothing });
+        }
+        if let Some(time_ms) = assignment.group_time_ms {
+            clock::on_group_time((time_ms + sent.elapsed().as_millis() as u64) as i64);
+        }
+        // After a restart the longest log wins, wherever it begins, so one that lacks old segments must not take part.
+        let lacks_segments = duty != Duty::Lead && self.broker.terms.link().master_begin() < store.begin();
+        let noted = match store.is_doubtful() {
+            false if lacks_segments => blocking(|| store.raise_doubt()),
+            true if !lacks_segments && !assignment.group.doubtful.contains(&member) => {
+                blocking(|| store.clear_doubt())
+            }
+            _ => Ok(()),
+        };
+        if let Err(e) = noted {
+            warn!("write doubt.json: {e}");
         }
     }
 
@@ -183,6 +220,7 @@ impl Reporter {
             None => info!("the controllers answer"),
         }
         self.failover.trouble.send_replace(trouble);
+        self.broker.terms.link().wake();
     }
 
     fn is_elected(&self) -> bool {

@@ -15,6 +15,7 @@ pub struct Applied {
     offsets: AtomicU64,
     users: AtomicU64,
     unknown_told: AtomicBool,
+    is_current: AtomicBool,
 }
 
 /// One of the tables.
@@ -34,6 +35,17 @@ impl Applied {
     /// The tables have been taken over as they were when the master's log ended at `end`, or later.
     pub fn tables_reach(&self, end: u64) {
         self.in_tables_to.store(end, Ordering::SeqCst);
+    }
+
+    /// Notes whether the tables hold exactly what the own log says.
+    pub fn set_current(&self, is_current: bool) {
+        self.is_current.store(is_current, Ordering::SeqCst);
+    }
+
+    /// Says whether they do. Then the log of the next elected master is enough to keep them up to date, and a failover does
+    /// not wait for tables of any size.
+    pub fn is_current(&self) -> bool {
+        self.is_current.load(Ordering::SeqCst)
     }
 
     /// Says whether the record at an offset tells nothing that is not in the tables. It is passed over then: an old log

@@ -120,6 +120,7 @@ impl SlaveLog<'_> {
 pub(super) fn give_up_log(broker: &Broker, link: &SlaveLink, begin: u64) -> io::Result<()> {
     let topics = broker.store.topics();
     let queues: Vec<_> = topics.iter().flat_map(|(topic, _)| broker.queues_of(topic)).collect();
+    link.applied.set_current(false);
     blocking(|| broker.store.start_over(begin))?;
     queues.iter().for_each(|queue| broker.waiting.wake_all(queue));
     blocking(|| apply::take_over_rest(broker, link))

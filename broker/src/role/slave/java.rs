@@ -5,7 +5,7 @@ use client::{Client, replica};
 use tracing::warn;
 
 use super::SlaveLink;
-use super::sync_tables::{SyncError, sync_offsets};
+use super::sync_tables::{Absent, SyncError, sync_offsets};
 use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::takeover::position::Position;
@@ -29,7 +29,7 @@ impl JavaMaster {
         if is_on("popConsumerKVServiceInit") && !is_on("popConsumerKVServiceEnable") {
             replica::pops_to_log(client).await?;
         }
-        sync_offsets(broker, link, client).await?;
+        sync_offsets(broker, link, client, Absent::Removed).await?;
         let timers =
             if is_on("timerWheelEnable") { replica::timers(client).await? } else { Default::default() };
         settings.retain(|key, _| Position::needs_setting(key));

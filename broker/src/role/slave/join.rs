@@ -9,14 +9,15 @@ use client::{CallError, Client, Connections, RequestError};
 use protocol::codes::ResponseCode;
 use replication::epochs::History;
 use replication::{Join, LeaderLog, OwnLog, decide_join};
+use store::set_aside::Kind as Kept;
 use store::{AppendLogError, Starts};
 use tracing::warn;
 
 use super::SlaveLink;
 use super::address::Target;
 use super::followed_log::{Kind, give_up_log};
-use super::rejoin::rejoin;
-use super::sync_tables::{SyncError, sync_all};
+use super::rejoin::{cut_back, rejoin};
+use super::sync_tables::{Absent, SyncError, drop_deleted, sync_all};
 use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::member::identity::member;
@@ -35,6 +36,8 @@ pub(super) struct Joined {
     pub end: u64,
     /// Who wrote its log, if it was elected; its own epoch is the last.
     pub history: Option<History>,
+    /// What becomes of table entries that it does not have.
+    pub absent: Absent,
 }
 
 /// Why a slave did not join.
@@ -104,13 +107,14 @@ pub(super) async fn join(
     let kind = if master.gantry.is_some() { Kind::Gantry } else { Kind::Java };
     let disk = |doing| move |source| JoinError::Disk { doing, source };
     blocking(|| apply::take_over_rest(broker, link)).map_err(disk("take over the log's changes"))?;
-    let (dropped, elected) = master.gantry.map(|gantry| (gantry.dropped, gantry.elected)).unwrap_or_default();
-    let history = match (&broker.failover, &elected) {
+    let (dropped, elected) =
+        master.gantry.as_ref().map(|it| (it.dropped.clone(), it.elected.as_ref())).unwrap_or_default();
+    let history = match (&broker.failover, elected) {
         (None, None) => None,
         (Some(failover), Some(log)) => {
             // Those above may be of the time before it was elected.
             bounds = LogBounds { begin: log.begin, end: log.end };
-            Some(blocking(|| rejoin(broker, failover, link, log, &dropped))?)
+            Some(rejoin(broker, failover, link, &client, log, &dropped).await?)
         }
         (Some(_), None) => return Err(JoinError::NotLeading),
         (None, Some(_)) => {
@@ -122,7 +126,13 @@ pub(super) async fn join(
         }
     };
     match decide_join(own_log(broker, &client, bounds).await?, leader_log(bounds)) {
-        Join::Continue => {}
+        Join::Continue => {
+            // What follows a hole is copied again, now that the master is known to have it.
+            while let Some(hole) = broker.store.first_hole().filter(|hole| *hole >= bounds.begin) {
+                blocking(|| cut_back(broker, link, hole, None, Kept::Tail))
+                    .map_err(disk("truncate the log at its damage"))?;
+            }
+        }
         Join::StartOver { why } => {
             warn!(master = target.address, "this slave starts over with its master's log: {why}");
             link.counts().start_overs.fetch_add(1, Relaxed);
@@ -139,13 +149,19 @@ pub(super) async fn join(
     if kind == Kind::Java && broker.store.is_empty_log() {
         begin_like_java(broker, link, &client, bounds).await?;
     }
-    sync_all(broker, link, &client, &dropped, bounds.end).await?;
+    if elected.is_some() && link.applied.is_current() && link.taken.is_empty() {
+        blocking(|| drop_deleted(broker, &dropped)).map_err(disk("drop the messages of deleted topics"))?;
+    } else {
+        sync_all(broker, link, &client, master.gantry.as_ref(), bounds.end).await?;
+    }
     if let Some(log) = elected {
-        let starts = Starts { physical: log.begin, queues: log.starts };
+        link.on_master_begin(&broker.store, log.begin);
+        let starts = Starts { physical: log.begin, queues: log.starts.clone() };
         blocking(|| broker.store.note_starts(starts)).map_err(disk("note where queues begin"))?;
     }
     let ha_address = target.ha_address.clone().or(master.ha_address).ok_or_else(no_master(&client))?;
-    Ok(Joined { kind, tls: client.kind(), ha_address, end: bounds.end, history })
+    let absent = Absent::under(master.gantry.as_ref());
+    Ok(Joined { kind, tls: client.kind(), ha_address, end: bounds.end, history, absent })
 }
 
 fn leader_log(bounds: LogBounds) -> LeaderLog {
@@ -214,6 +230,10 @@ async fn own_log(broker: &Broker, client: &Client, master: LogBounds) -> Result<
         empty: store.is_empty_log(),
         tail_matches: None,
     };
+    // Epochs have shown that the logs are the same, and the last record may be damaged on either side.
+    if broker.failover.is_some() {
+        return Ok(own);
+    }
     let disk = |e| JoinError::Disk { doing: "read the last record", source: io::Error::other(e) };
     let Some((at, record)) = blocking(|| store.last_record()).map_err(disk)? else { return Ok(own) };
     if at < master.begin || own.end > master.end {

@@ -1,7 +1,6 @@
 //! What a slave asks of its master while it follows: where its log ends, so that the slave knows how far it is behind;
 //! its tables; and whether it takes offsets that clients committed here.
 
-use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use client::replica::{self, LogBounds};
@@ -15,7 +14,7 @@ use super::address::Target;
 use super::followed_log::Kind;
 use super::java::JavaMaster;
 use super::join::{JoinError, Joined, introduce};
-use super::sync_tables::{SyncError, sync_all, sync_offsets};
+use super::sync_tables::{Absent, SyncError, sync_all, sync_offsets};
 use super::voice::Voice;
 use crate::broker::Broker;
 
@@ -23,6 +22,8 @@ use crate::broker::Broker;
 const PROBE: Duration = Duration::from_secs(2);
 /// How often a master is asked for its tables.
 const TABLES: Duration = Duration::from_secs(60);
+/// Topics and groups up to which that is done although the log keeps the tables current.
+const MAX_COMPARED: usize = 20_000;
 /// A Java master's log does not tell of changes.
 const JAVA_TABLES: Duration = Duration::from_secs(10);
 /// How often offsets that clients committed here are handed to the master, if there are any.
@@ -63,12 +64,12 @@ pub(super) async fn keep_up(
                 }
             }
             _ = probes.tick() => lag.probe(connections, target).await.map(|now| level = now),
-            _ = tables.tick() => ask_tables(broker, link, connections, target).await,
+            _ = tables.tick(), if needs_tables(broker, link) => ask_tables(broker, link, connections, target).await,
             _ = positions.tick(), if joined.kind == Kind::Java => {
                 ask_position(broker, link, connections, target, &mut java).await
             }
             _ = pushes.tick(), if !link.taken.is_empty() => {
-                ask_offsets(broker, link, connections, target).await
+                ask_offsets(broker, link, connections, target, joined.absent).await
             }
         };
         match asked {
@@ -83,6 +84,13 @@ pub(super) async fn keep_up(
             Err(Asking::Another(e)) => return e,
         }
     }
+}
+
+/// An elected master's log carries every change, so the periodic copy only undoes changes that were never acknowledged. With
+/// large tables it is not worth that: the stream waits while they are compared.
+fn needs_tables(broker: &Broker, link: &SlaveLink) -> bool {
+    let is_current = broker.failover.is_some() && link.applied.is_current();
+    !is_current || broker.topics.len() + broker.groups.len() <= MAX_COMPARED
 }
 
 /// Why asking did not help.
@@ -125,8 +133,7 @@ async fn ask_tables(
         JoinError::Away(e) => Asking::Away(e),
         e => Asking::Another(e),
     })?;
-    let dropped = master.gantry.map_or_else(BTreeMap::new, |gantry| gantry.dropped);
-    Ok(sync_all(broker, link, &client, &dropped, bounds.end).await?)
+    Ok(sync_all(broker, link, &client, master.gantry.as_ref(), bounds.end).await?)
 }
 
 async fn ask_position(
@@ -146,10 +153,11 @@ async fn ask_offsets(
     link: &SlaveLink,
     connections: &Connections,
     target: &Target,
+    absent: Absent,
 ) -> Result<(), Asking> {
     let client = connections.to(&target.address).await.map_err(RequestError::from)?;
     followed_log(broker, &client).await?;
-    sync_offsets(broker, link, &client).await?;
+    sync_offsets(broker, link, &client, absent).await?;
     Ok(())
 }
 
@@ -197,13 +205,7 @@ impl<'a> Lag<'a> {
     /// Resolves when the own log reaches the mark; never without one.
     async fn level(&self) {
         let Some(mark) = self.mark else { return std::future::pending().await };
-        loop {
-            let appended = self.broker.store.appended().notified();
-            if self.broker.store.written() >= mark {
-                return;
-            }
-            appended.await;
-        }
+        self.broker.store.reaches(mark).await;
     }
 
     fn on_level(&mut self) -> InSync {
@@ -220,6 +222,9 @@ impl<'a> Lag<'a> {
         self.sync.on_report(self.broker.store.written());
         self.sync.on_written(master.end, now);
         self.link.following().on_master_end(master.end);
+        if self.broker.failover.is_some() {
+            self.link.on_master_begin(&self.broker.store, master.begin);
+        }
         if self.broker.store.written() < master.end {
             self.mark.get_or_insert(master.end);
         }

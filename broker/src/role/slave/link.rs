@@ -6,6 +6,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use replication::{Following, FollowingState};
+use store::Store;
+use store::retention::Keep;
 use tokio::sync::watch;
 
 use super::applied::Applied;
@@ -21,6 +23,7 @@ pub struct SlaveLink {
     /// What was taken over of the master's tables.
     pub applied: Applied,
     counts: Counts,
+    master_begin: AtomicU64,
 }
 
 /// How the link stands.
@@ -70,12 +73,14 @@ impl SlaveLink {
             taken,
             applied: Applied::default(),
             counts: Counts::default(),
+            master_begin: AtomicU64::new(u64::MAX),
         })
     }
 
     /// Forgets whom it followed, and what it took over of its tables: the next master is another one.
     pub(in crate::role) fn begin_anew(&self) {
         self.applied.tables_reach(0);
+        self.master_begin.store(u64::MAX, Ordering::Relaxed);
         self.change(|state| *state = LinkState::unknown());
     }
 
@@ -106,6 +111,22 @@ impl SlaveLink {
     /// Returns how following goes: offsets, bytes, times.
     pub fn following(&self) -> &Arc<Following> {
         &self.following
+    }
+
+    /// Returns where the log of its elected master began at their last contact; `u64::MAX` without one.
+    pub fn master_begin(&self) -> u64 {
+        self.master_begin.load(Ordering::Relaxed)
+    }
+
+    /// An elected master has told where its log begins. This replica keeps as much, whatever its own clock says.
+    pub(super) fn on_master_begin(&self, store: &Store, begin: u64) {
+        self.master_begin.store(begin, Ordering::Relaxed);
+        store.set_keep(Keep::From(begin));
+    }
+
+    /// Has the slave look again where its master is.
+    pub(in crate::role) fn wake(&self) {
+        self.state.send_modify(|_| ());
     }
 
     /// Returns how often the slave has joined its master.

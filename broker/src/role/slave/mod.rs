@@ -2,13 +2,14 @@
 //!
 //! - [`link`]: what the rest of the broker knows of it
 //! - `address`: where the master is; `join`: whether it may be followed; `rejoin`: cutting back to an elected one;
-//!   `followed_log`: the log as the stream fills it
+//!   `followed_log`: the log as the stream fills it; `backfill`: older segments that only the master has
 //! - `keep_up`: what is asked of a master while it is followed; `sync_tables`, `push_offsets`, [`taken`], [`applied`]:
 //!   its tables; `java`: what only a Java master is asked
 //! - `voice`: what people are told of all that
 
 mod address;
 pub mod applied;
+mod backfill;
 mod followed_log;
 mod java;
 mod join;
@@ -16,10 +17,11 @@ mod keep_up;
 pub mod link;
 mod push_offsets;
 mod rejoin;
-mod sync_tables;
+pub(crate) mod sync_tables;
 pub mod taken;
 mod voice;
 
+use std::convert::Infallible;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
@@ -34,6 +36,7 @@ pub use link::{Addresses, LinkState, SlaveLink, lag_time};
 
 use crate::broker::Broker;
 use crate::settings::config::ELECTED_HEARTBEAT;
+use crate::settings::live::FlushMode;
 use address::{Target, decide_target};
 use followed_log::SlaveLog;
 use join::{JoinError, Joined, join};
@@ -101,6 +104,11 @@ fn target_of(broker: &Broker, link: &SlaveLink) -> Option<Target> {
     {
         return Some(Target { address: master.address, ha_address: None, known_from: "the controllers" });
     }
+    // A disk that went back in time has forgotten its promises, and could serve a master that was replaced. So the name
+    // servers' word counts only when controllers do not answer.
+    if broker.failover.as_ref().is_some_and(|failover| !failover.has_asked()) {
+        return None;
+    }
     let configured = broker.config.ha.master_address.as_deref().filter(|_| broker.failover.is_none());
     decide_target(configured, &link.state(), &broker.address().to_string())
 }
@@ -117,6 +125,23 @@ fn follower_config(broker: &Broker, joined: &Joined) -> FollowerConfig {
         hello: Some(Hello { member: failover.member, life: broker.terms.mandate().life, epoch: epoch.epoch }),
         ..usual
     }
+}
+
+/// Notes when this process has everything that the master had at the join, and so all that its earlier processes reported.
+async fn note_caught_up(broker: &Broker, joined: &Joined) -> Infallible {
+    // Only the controllers' word excludes a master that was replaced.
+    if let Some(failover) = broker.failover.as_ref().filter(|_| broker.terms.mandate().life > 0) {
+        broker.store.reaches(joined.end).await;
+        // Under synchronous flush a power loss raises no doubt, so it must not take any of that away.
+        if broker.live.load().flush == FlushMode::Sync {
+            broker.store.request_flush(joined.end);
+            if broker.store.flushed().wait_for(|flushed| *flushed >= joined.end).await.is_err() {
+                return std::future::pending().await;
+            }
+        }
+        failover.set_caught_up(true);
+    }
+    std::future::pending().await
 }
 
 /// Resolves when the master is elsewhere.
@@ -205,6 +230,8 @@ impl Life<'_> {
             ended = keep_up(self.broker, self.link, &self.connections, target, &joined, &mut self.voice) => {
                 ended.into()
             }
+            never = note_caught_up(self.broker, &joined) => match never {},
+            never = backfill::run(self.broker, self.link, &self.connections, target) => match never {},
             () = moved(self.broker, self.link, &mut changes, Some(target)) => Ended::Moved,
             () = tls.outdates(&target.address, kind) => Ended::Moved,
         }

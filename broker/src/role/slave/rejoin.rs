@@ -1,11 +1,14 @@
-//! What a slave does before it follows an elected master: it promises the epoch, and cuts off what the master does not have.
+//! What a slave does before it follows an elected master: it promises the epoch, and truncates what the master does not have
+//! or what is damaged here. Whatever is truncated is set aside first.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::atomic::Ordering::Relaxed;
 
+use client::Client;
 use protocol::bodies::join::ElectedLog;
 use replication::epochs::{History, Rejoin, decide_rejoin};
+use store::set_aside::Kind;
 use store::{Epoch, EpochError};
 use tracing::{error, warn};
 
@@ -13,15 +16,18 @@ use super::SlaveLink;
 use super::followed_log::give_up_log;
 use super::join::JoinError;
 use crate::broker::Broker;
+use crate::clock::blocking;
 use crate::metadata::apply;
+use crate::repair;
 use crate::role::elected::{Failover, history};
 
 /// Makes the own log a prefix of the master's, and returns the master's history. `dropped` are the topics that the master
-/// has deleted. Waits for the disk.
-pub(super) fn rejoin(
+/// has deleted.
+pub(super) async fn rejoin(
     broker: &Broker,
     failover: &Failover,
     link: &SlaveLink,
+    client: &Client,
     log: &ElectedLog,
     dropped: &BTreeMap<String, u64>,
 ) -> Result<History, JoinError> {
@@ -30,57 +36,103 @@ pub(super) fn rejoin(
     if log.epoch < broker.terms.mandate().epoch {
         return Err(JoinError::NotLeading);
     }
-    store.promise_epoch(log.epoch).map_err(|e| match e {
+    blocking(|| store.promise_epoch(log.epoch)).map_err(|e| match e {
         EpochError::Io(e) => disk("promise the epoch")(e),
         _ => JoinError::NotLeading,
     })?;
     let epochs = log.epochs.iter().map(|&(epoch, begin)| Epoch { epoch, begin }).collect();
-    let master = History { begin: log.begin, end: log.end, epochs };
-    match decide_rejoin(&history(store), &master) {
-        Rejoin::CutBack(to) => {
-            // An old master may have deleted a topic without anybody else hearing of it.
-            let unknown = store.dropped().into_iter().filter(|(topic, end)| {
-                *end > master.begin && dropped.get(topic).is_none_or(|theirs| theirs < end)
-            });
-            let undone_from = unknown.map(|(_, end)| end).min();
-            cut_back(broker, failover, link, to, undone_from).map_err(disk("cut the log back"))?;
+    let (own, master) = (history(store), History { begin: log.begin, end: log.end, epochs });
+    let common = own.common_end(&master);
+    // What the master has deleted by retention is not lost.
+    let kind = if common.max(master.begin) < store.ever_confirmed() { Kind::Lost } else { Kind::Tail };
+    if kind == Kind::Lost {
+        let bytes = store.ever_confirmed() - common;
+        error!(
+            bytes,
+            "acknowledged messages are lost: the new master lacks them; they are kept in the directory set-aside"
+        );
+    }
+    let Rejoin::CutBack(common) = decide_rejoin(&own, &master) else {
+        if !store.is_empty_log() {
+            warn!(from = master.begin, "this slave starts over with its master's log: they do not overlap");
+            link.counts().start_overs.fetch_add(1, Relaxed);
         }
-        Rejoin::StartOver => {
-            if !store.is_empty_log() {
-                warn!(
-                    from = master.begin,
-                    "this slave starts over with its master's log: they do not overlap"
-                );
-                link.counts().start_overs.fetch_add(1, Relaxed);
-            }
-            give_up_log(broker, link, master.begin).map_err(disk("start over"))?;
+        blocking(|| store.set_aside(common, kind)).map_err(disk("start over"))?;
+        give_up_log(broker, link, master.begin).map_err(disk("start over"))?;
+        return Ok(master);
+    };
+    let differs = unverified_difference(broker, link, client, &own, common).await?;
+    let suspect = store.first_hole().into_iter().chain(differs).filter(|at| *at >= master.begin);
+    let to = blocking(|| store.intact_end(suspect.fold(common, u64::min))).map_err(disk("read the log"))?;
+    if to < common {
+        // It may have reported what it gives up now, so it must not be elected before it has that again.
+        failover.set_caught_up(false);
+        if failover.is_proven() {
+            return Err(JoinError::NotLeading);
         }
     }
+    // An old master may have deleted a topic without anybody else hearing of it.
+    let unknown = store
+        .dropped()
+        .into_iter()
+        .filter(|(topic, end)| *end > master.begin && dropped.get(topic).is_none_or(|theirs| theirs < end));
+    let undone_from = unknown.map(|(_, end)| end).min();
+    blocking(|| cut_back(broker, link, to, undone_from, kind)).map_err(disk("cut the log back"))?;
+    failover.cut_bytes.fetch_add(own.end - to, Relaxed);
     Ok(master)
 }
 
-fn cut_back(
+/// Compares the records that had no checksums yet when the last process ended with the master's, once. Returns where they
+/// begin if they differ.
+async fn unverified_difference(
     broker: &Broker,
-    failover: &Failover,
+    link: &SlaveLink,
+    client: &Client,
+    own: &History,
+    end: u64,
+) -> Result<Option<u64>, JoinError> {
+    let Some(from) = broker.store.opened().unverified.filter(|_| link.joins() == 0) else { return Ok(None) };
+    let (mut at, end) = (from, end.min(broker.store.opened().end));
+    while at < end {
+        let theirs = match repair::fetch(broker, client, at..end, &own.epochs).await {
+            // A master of an older release.
+            Err(e) if e.refusal().is_some() => break,
+            fetched => fetched?,
+        };
+        let ours = blocking(|| broker.store.read_verified(at..at + theirs.len() as u64));
+        let ours = ours.map_err(|source| JoinError::Disk { doing: "read the log", source })?;
+        if !theirs.starts_with(&ours) {
+            warn!(from, "the end of the log differs from the master's, and is copied again");
+            return Ok(Some(from));
+        }
+        if ours.is_empty() {
+            break;
+        }
+        at += ours.len() as u64;
+    }
+    Ok(None)
+}
+
+/// Sets the log aside from `to` on, or from the last intact place before it, and truncates it. Waits for the disk.
+pub(super) fn cut_back(
+    broker: &Broker,
     link: &SlaveLink,
     to: u64,
     undone_from: Option<u64>,
+    kind: Kind,
 ) -> io::Result<()> {
     let store = &broker.store;
-    let (written, confirmed) = (store.written(), store.confirmed());
-    if to < confirmed {
-        let bytes = confirmed - to;
-        error!(
-            bytes,
-            "acknowledged messages are lost: the new master lacks them, after an unclean election say"
-        );
+    let (to, written) = (store.intact_end(to)?, store.written());
+    let loses_more = undone_from.is_some() || store.first_hole().is_some() || kind == Kind::Lost;
+    if loses_more || link.applied.is_in_tables(to) || apply::changes_tables_from(broker, to) {
+        link.applied.set_current(false);
     }
+    store.set_aside(to, kind)?;
     let moved = store.cut_undoing(to, undone_from.unwrap_or(u64::MAX)).map_err(io::Error::other)?;
     moved.iter().for_each(|queue| broker.waiting.wake_all(queue));
     if to == written {
         return Ok(());
     }
-    failover.cut_bytes.fetch_add(written - to, Relaxed);
     // Sets the mark of changes back, or those that the new master has in their place would be passed over.
     apply::take_over_rest(broker, link)?;
     broker.persist_offsets()

@@ -1,10 +1,12 @@
 //! A master's tables, asked for as a whole by the requests that Java's masters answer too (P§6.4): at every join, and
-//! now and then. What differs is taken over, what the master does not have goes.
+//! now and then. What differs is taken over, and what the master does not have goes, unless its tables are damaged. Under a Gantry
+//! master, messages go only for a deletion that it names.
 
 use std::collections::BTreeMap;
 use std::io;
 
 use access::{StoredUser, StoredUsers};
+use client::replica::GantryMaster;
 use client::{Client, RequestError, replica, users};
 use protocol::bodies::acl;
 use protocol::codes::ResponseCode;
@@ -22,7 +24,7 @@ const MAX_ATTEMPTS: usize = 3;
 
 /// Why the tables were not taken over.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum SyncError {
+pub(crate) enum SyncError {
     /// The master does not answer, or not as it should.
     #[error(transparent)]
     Request(#[from] RequestError),
@@ -40,32 +42,72 @@ pub(super) enum Synced {
     Overtaken,
 }
 
-/// Takes over all tables as they are when the master's log ends at `end` or later. `dropped` are the topics that the
-/// master has deleted by then, and where their messages end.
+/// What becomes of an entry that the other replica does not have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Absent {
+    /// It was deleted there, and goes.
+    Removed,
+    /// The other replica may have lost it, or not got it yet; it stays.
+    Kept,
+}
+
+impl Absent {
+    pub(super) fn under(master: Option<&GantryMaster>) -> Absent {
+        if master.is_some_and(|master| master.tables_damaged) { Absent::Kept } else { Absent::Removed }
+    }
+}
+
+/// Takes over all tables as they are when the master's log ends at `end` or later. `gantry` is what a Gantry master said
+/// of itself by then.
 pub(super) async fn sync_all(
     broker: &Broker,
     link: &SlaveLink,
     client: &Client,
-    dropped: &BTreeMap<String, u64>,
+    gantry: Option<&GantryMaster>,
     end: u64,
 ) -> Result<(), SyncError> {
+    let absent = Absent::under(gantry);
     let synced = [
-        sync_topics(broker, link, client, dropped).await?,
-        sync_groups(broker, link, client).await?,
-        sync_offsets(broker, link, client).await?,
-        sync_users(broker, link, client).await?,
+        sync_topics(broker, link, client, gantry.map(|master| &master.dropped), absent).await?,
+        sync_groups(broker, link, client, absent).await?,
+        sync_offsets(broker, link, client, absent).await?,
+        sync_users(broker, link, client, absent).await?,
     ];
     if synced == [Synced::TakenOver; 4] {
         link.applied.tables_reach(end);
+        link.applied.set_current(true);
+        blocking(|| broker.repairs.on_tables_copied(broker))?;
     }
     Ok(())
 }
 
+/// Copies the tables whose files are damaged here from another replica.
+pub(crate) async fn sync_damaged(broker: &Broker, client: &Client, absent: Absent) -> Result<(), SyncError> {
+    let link = broker.terms.link();
+    for table in broker.repairs.damaged_tables() {
+        match table.as_str() {
+            "topics" => sync_topics(broker, link, client, Some(&BTreeMap::new()), absent).await?,
+            "groups" | "request-modes" => sync_groups(broker, link, client, absent).await?,
+            "offsets" => sync_offsets(broker, link, client, absent).await?,
+            "users" => sync_users(broker, link, client, absent).await?,
+            _ => continue,
+        };
+    }
+    Ok(blocking(|| broker.repairs.on_tables_copied(broker))?)
+}
+
+/// Gives up the messages of the topics that a Gantry master has deleted.
+pub(super) fn drop_deleted(broker: &Broker, dropped: &BTreeMap<String, u64>) -> io::Result<()> {
+    dropped.iter().try_for_each(|(topic, end)| apply::drop_messages(broker, topic, *end))
+}
+
+/// `dropped` are the deletions that the master names; a Java master names none.
 async fn sync_topics(
     broker: &Broker,
     link: &SlaveLink,
     client: &Client,
-    dropped: &BTreeMap<String, u64>,
+    dropped: Option<&BTreeMap<String, u64>>,
+    absent: Absent,
 ) -> Result<Synced, SyncError> {
     for _ in 0..MAX_ATTEMPTS {
         let before = link.applied.changes(Table::Topics);
@@ -80,13 +122,16 @@ async fn sync_topics(
             .into_iter()
             .filter(|(name, _)| !of_every_broker.contains(name))
             .collect();
-        let difference = decide_difference(&ours, theirs, |name| broker.topics.is_system(name));
+        let difference =
+            decide_difference(&ours, theirs, |name| absent == Absent::Kept || broker.topics.is_system(name));
         return Ok(blocking(|| {
-            for (topic, end) in dropped {
-                apply::drop_messages(broker, topic, *end)?;
-            }
+            dropped.map_or(Ok(()), |dropped| drop_deleted(broker, dropped))?;
             for topic in &difference.remove {
-                apply::drop_topic(broker, topic, dropped.get(topic).copied())?;
+                match dropped {
+                    Some(_) => _ = broker.topics.remove(topic, now_ms(), || Ok(()))?,
+                    None => apply::drop_topic(broker, topic, None)?,
+                }
+                broker.changed.notify_one();
             }
             broker.topics.put_all(difference.put, now_ms())?;
             if broker.topics.all().1 != masters.data_version {
@@ -99,7 +144,12 @@ async fn sync_topics(
     Ok(Synced::Overtaken)
 }
 
-async fn sync_groups(broker: &Broker, link: &SlaveLink, client: &Client) -> Result<Synced, SyncError> {
+async fn sync_groups(
+    broker: &Broker,
+    link: &SlaveLink,
+    client: &Client,
+    absent: Absent,
+) -> Result<Synced, SyncError> {
     for _ in 0..MAX_ATTEMPTS {
         let before = link.applied.changes(Table::Groups);
         let masters = replica::groups(client).await?;
@@ -109,14 +159,22 @@ async fn sync_groups(broker: &Broker, link: &SlaveLink, client: &Client) -> Resu
         }
         let (ours, _) = broker.groups.all();
         let version = masters.data_version;
-        let difference =
-            decide_difference(&ours, masters.into_groups(), |name| SYSTEM_GROUPS.contains(&name));
+        let difference = decide_difference(&ours, masters.into_groups(), |name| {
+            absent == Absent::Kept || SYSTEM_GROUPS.contains(&name)
+        });
         return Ok(blocking(|| {
             for group in &difference.remove {
                 broker.groups.remove(group, now_ms())?;
             }
             broker.groups.put_all(difference.put, now_ms())?;
-            broker.request_modes.replace(modes)?;
+            match absent {
+                Absent::Removed => broker.request_modes.replace(modes)?,
+                Absent::Kept => {
+                    let mut modes =
+                        modes.message_request_mode_map.into_values().flat_map(BTreeMap::into_values);
+                    modes.try_for_each(|mode| broker.request_modes.put(mode))?;
+                }
+            }
             broker.groups.set_version(version);
             io::Result::Ok(Synced::TakenOver)
         })?);
@@ -124,7 +182,12 @@ async fn sync_groups(broker: &Broker, link: &SlaveLink, client: &Client) -> Resu
     Ok(Synced::Overtaken)
 }
 
-async fn sync_users(broker: &Broker, link: &SlaveLink, client: &Client) -> Result<Synced, SyncError> {
+async fn sync_users(
+    broker: &Broker,
+    link: &SlaveLink,
+    client: &Client,
+    absent: Absent,
+) -> Result<Synced, SyncError> {
     for _ in 0..MAX_ATTEMPTS {
         let before = link.applied.changes(Table::Users);
         let masters = match users::sealed_users::<StoredUsers>(client, replica::TIMEOUT).await {
@@ -134,7 +197,9 @@ async fn sync_users(broker: &Broker, link: &SlaveLink, client: &Client) -> Resul
             answer => answer?.map(|all| all.users),
         };
         if link.applied.changes(Table::Users) == before {
-            masters.map_or(Ok(()), |all| blocking(|| broker.users.replace(all)))?;
+            // Of two users with one name the later counts.
+            let kept = if absent == Absent::Kept { broker.users.all() } else { Vec::new() };
+            masters.map_or(Ok(()), |all| blocking(|| broker.users.replace([kept, all].concat())))?;
             return Ok(Synced::TakenOver);
         }
     }
@@ -171,6 +236,7 @@ pub(super) async fn sync_offsets(
     broker: &Broker,
     link: &SlaveLink,
     client: &Client,
+    absent: Absent,
 ) -> Result<Synced, SyncError> {
     let ours_alone = offsets::key(METADATA_TOPIC, METADATA_GROUP);
     for _ in 0..MAX_ATTEMPTS {
@@ -184,7 +250,7 @@ pub(super) async fn sync_offsets(
         }
         let gone =
             broker.offsets.all().0.into_keys().filter(|k| *k != ours_alone && !masters.contains_key(k));
-        gone.for_each(|key| apply::remove_offsets(broker, &key));
+        gone.filter(|_| absent == Absent::Removed).for_each(|key| apply::remove_offsets(broker, &key));
         masters.iter().for_each(|(key, queues)| apply::put_offsets(broker, key, queues));
         link.taken.forget(&taken);
         return Ok(Synced::TakenOver);
@@ -258,7 +324,8 @@ mod tests {
         let (client, _stop) =
             test_slave::connect_to(Slow { slave: slave.clone(), asked: asked.clone() }).await;
         let link = slave.terms.link();
-        let synced = sync_topics(&slave, link, &client, &BTreeMap::new()).await.unwrap();
+        let synced =
+            sync_topics(&slave, link, &client, Some(&BTreeMap::new()), Absent::Removed).await.unwrap();
         assert_eq!(synced, Synced::TakenOver);
         assert!(slave.topics.get("Old").is_some());
         assert!(slave.topics.get("New").is_some(), "the log had brought it, the first answer had not");

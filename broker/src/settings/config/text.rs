@@ -35,10 +35,15 @@ impl Config {
             ("adminTokenFile", path(self.admin_token_file.as_deref())),
             ("storePathRootDir", self.store_dir.display().to_string()),
             ("maxUnflushedBytes", self.max_unflushed_bytes.to_string()),
+            ("maxTopics", self.max_topics.to_string()),
+            ("maxConsumerGroups", self.max_groups.to_string()),
+            ("maxConsumerOffsets", self.max_offsets.to_string()),
             ("maxRelayed", self.max_relayed.to_string()),
             ("maxUnansweredSends", self.max_unanswered_sends.to_string()),
             ("mappedFileSizeCommitLog", self.segment_bytes.to_string()),
             ("flushPrewriteBytes", self.prewrite_bytes.to_string()),
+            ("scrubBytesPerSecond", self.scrub_bytes_per_second.to_string()),
+            ("startWithoutRepair", self.start_without_repair.to_string()),
             ("pageCacheKeepBytes", self.page_cache_keep_bytes.to_string()),
             ("tailCacheBytes", self.cache_bytes.to_string()),
             ("storeSpaceBytes", self.space_bytes.to_string()),
@@ -163,16 +168,17 @@ mod tests {
             channelExpiredTimeout=1001 defaultTopicQueueNums=9 deleteWhen=05 diskMaxUsedSpaceRatio=76 \
             diskSpaceCleanForciblyRatio=86 diskSpaceWarningLevelRatio=91 drainTimeoutMillis=1 enablePropertyFilter=false fileReservedTime=73 \
             externalListener=out externalNamesrvAddr=e:1;f:2 externalPermission=6 \
-            flushConsumerOffsetInterval=101 flushDiskType=SYNC_FLUSH flushIntervalCommitLog=501 flushPrewriteBytes=0 \
+            flushConsumerOffsetInterval=101 flushDiskType=SYNC_FLUSH flushIntervalCommitLog=501 flushPrewriteBytes=0 scrubBytesPerSecond=0 \
             frameTimeoutMillis=101 haCatchUpBytesPerSecond=65536 haHousekeepingInterval=20001 haListenPort=77 \
             haMasterAddress=m:1 haMaxTimeSlaveNotCatchup=101 haSendHeartbeatInterval=5001 haTransferBatchSize=4096 \
             liteSubscriptionCheckTimeoutMills=1001 maxLiteSubscriptionCount=9 maxLmqConsumeQueueNum=9 \
             healthPort=8 inSyncReplicas=2 listenPort=1026 logFormat=json logLevel=debug longPollingEnable=false \
             mappedFileSizeCommitLog=10000000 maxBufferedBytes=20000000 maxConnections=9 maxHaConnections=9 \
+            maxConsumerGroups=101 maxConsumerOffsets=102 maxTopics=103 \
             maxMessageSize=1025 maxParkedPulls=9 maxRelayed=9 maxTransferBytesOnMessageInMemory=4097 \
             maxTransferCountOnMessageInMemory=9 maxUnansweredBytes=1025 maxUnansweredSends=9 \
             maxUnflushedBytes=2000000 messageDelayLevel=90s namesrvAddr=a:1;b:2 offsetReplicationInterval=10 openFilesReserve=17 proxyProtocolFrom=fd00::/8 regionId=r \
-            pageCacheKeepBytes=0 secureListenPort=6 tls.config.file=/tls \
+            pageCacheKeepBytes=0 startWithoutRepair=true secureListenPort=6 tls.config.file=/tls \
             registerNameServerPeriod=10001 serverChannelMaxIdleTimeSeconds=9 slaveReadEnable=true slaveTimeout=9 \
             recallMessageEnable=false timerEntriesInMemory=300 timerMaxDelaySec=9 timerMaxPendingRatio=9 timerWheelEnable=false \
             storePathRootDir=/x storeSpaceBytes=7 syncFlushTimeout=9 tailCacheBytes=2000000 traceTopicEnable=false transactionCheckInterval=11 transactionCheckMax=2 transactionCheckRate=3 transactionTimeOut=7 writeGraceMillis=9 writeTimeoutMillis=101";

@@ -82,6 +82,7 @@ pub struct Life {
 
 impl Life {
     pub fn begin(seed: u64) -> Life {
+        member::set_clock(BEGIN);
         let (dir, nowhere, spare) = (folder(), folder(), disk());
         let disk = disk();
         let broker = member::open(dir.path(), Arc::new(disk.clone()));
@@ -278,8 +279,9 @@ impl Life {
         self.clients += 2;
         std::thread::scope(|scope| {
             for number in [self.clients - 1, self.clients] {
-                let (broker, both) = (&self.broker, &both);
+                let (broker, both, now) = (&self.broker, &both, self.now);
                 scope.spawn(move || {
+                    member::set_clock(now);
                     let mut client = Client::connect(broker, number);
                     both.wait();
                     end(&mut client, half, verdict);
@@ -376,6 +378,7 @@ impl Life {
 
     /// Has a message tell the log what time it is, unless the disk is full.
     fn tell_time(&mut self) {
+        member::set_clock(self.now);
         let mut batch = Batch::default();
         batch.prepare_in(self.broker.store.term());
         let queue = self.broker.store.queue_or_create(CLOCK, 0).unwrap();

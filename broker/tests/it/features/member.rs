@@ -28,6 +28,13 @@ const SETTINGS: &[(&str, &str)] = &[
     ("fileReservedTime", "720"),
 ];
 
+thread_local!(static CLOCK_MS: std::cell::Cell<i64> = const { std::cell::Cell::new(0) });
+
+/// Sets the clock that the store times of this thread's brokers come from.
+pub fn set_clock(now_ms: i64) {
+    CLOCK_MS.set(now_ms);
+}
+
 /// Opens a broker on what is there.
 pub fn open(dir: &Path, disk: Arc<dyn Disk>) -> Arc<Broker> {
     open_with(dir, disk, |_| ())
@@ -48,8 +55,13 @@ pub fn open_with(dir: &Path, disk: Arc<dyn Disk>, tune: fn(&mut Config)) -> Arc<
         delete_hours: (0..24).collect(),
         ..RetentionPolicy::default()
     };
-    let store =
-        StoreConfig { segment_bytes: SEGMENT, max_record_bytes: 4 << 10, retention, ..config.store() };
+    let store = StoreConfig {
+        segment_bytes: SEGMENT,
+        max_record_bytes: 4 << 10,
+        retention,
+        clock: || CLOCK_MS.get(),
+        ..config.store()
+    };
     let store = Store::open(store, disk).unwrap();
     let address = "127.0.0.1:10911".parse().unwrap();
     let broker = Arc::new(Broker::new(config, store, address, broker::metrics::requests()).unwrap());

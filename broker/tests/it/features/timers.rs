@@ -34,6 +34,7 @@ struct Story {
 
 impl Story {
     fn begin(tune: fn(&mut Config)) -> Story {
+        member::set_clock(BEGIN);
         let story = Story::open(MemoryDisk::new(1 << 30), tempfile::tempdir().unwrap(), tune);
         story.broker.put_topic(member::topic("A")).unwrap();
         story.fill(0, BEGIN);
@@ -83,6 +84,7 @@ impl Story {
     fn append(&self, record: &NewRecord<'_>, now: i64) {
         let (store, mut batch) = (&self.broker.store, Batch::default());
         batch.push(store.queue_or_create(record.topic, 0).unwrap(), record, 0, std::iter::empty());
+        member::set_clock(now);
         store.append(&mut batch, now).unwrap();
     }
 
@@ -246,6 +248,7 @@ fn after_the_clock_went_back_new_timers_come_on_time_and_old_ones_not_again() {
     let handle = story.timer(1, BEGIN + DAY);
     assert_eq!(story.deliver(BEGIN + DAY), [1]);
     story.timer(2, BEGIN + HOUR);
+    assert_eq!(story.recall(&story.timer(3, BEGIN + HOUR)), ResponseCode::SUCCESS);
     assert_eq!([story.deliver(BEGIN + HOUR - 1), story.deliver(BEGIN + HOUR)], [vec![], vec![2]]);
     let story = story.kill();
     assert_eq!(story.recall(&handle), ResponseCode::ILLEGAL_OPERATION);

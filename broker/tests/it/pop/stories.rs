@@ -228,3 +228,25 @@ fn a_request_mode_needs_no_topic_here_and_survives_a_restart_and_a_failover() {
         assert_eq!(next.broker.request_modes.get("Elsewhere", "G").as_ref(), Some(&mode));
     }
 }
+
+#[test]
+fn a_message_popped_under_a_clock_that_was_ahead_returns_after_its_invisible_time() {
+    const YEAR_MS: i64 = 31_536_000_000;
+    for (order, is_restarted) in [(false, false), (false, true), (true, false), (true, true)] {
+        let (mut rig, pop) = (Rig::new(&[]), PopMessage { order, ..request("G") });
+        rig.fill(0..2);
+        rig.now += YEAR_MS;
+        let got = rig.pop(&pop);
+        rig.advance(0);
+        if is_restarted {
+            rig.save();
+            rig = rig.restart(None);
+        }
+        rig.advance(-YEAR_MS);
+        assert_eq!(rig.ack(&got[0]), Ok(()), "handles stay valid");
+        rig.advance(INVISIBLE_MS - 1);
+        assert_eq!(rig.seen(&pop), []);
+        rig.advance(1);
+        assert_eq!(rig.seen(&pop), [(1, 1)], "orderly: {order}, restarted: {is_restarted}");
+    }
+}

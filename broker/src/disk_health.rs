@@ -1,0 +1,62 @@
+//! Whether the broker's disk makes progress. Nothing here takes a lock of the store, so it answers while the disk hangs.
+
+use std::sync::{Arc, LazyLock};
+use std::time::{Duration, Instant};
+
+use daemon::health::Health;
+use parking_lot::Mutex;
+use protocol::bodies::failover::Policy;
+use store::disk::real::ACTIVITY;
+use store::disk::watch::{Condition, Observer};
+use tracing::{error, info};
+
+use crate::broker::Broker;
+
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// After a stall of this length the liveness probe fails, so that the process is restarted.
+const LONGEST_STALL: Duration = Duration::from_secs(60);
+
+/// What is wrong with the disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum Fault {
+    /// An operation has lasted longer than the election timeout.
+    #[error("a read, write or sync has not returned for more than {0:?}; check the volume and its node")]
+    Stalled(Duration),
+    /// A write has failed lately.
+    #[error("writes fail with an I/O error; check the volume and its node")]
+    Failing,
+}
+
+/// Returns what is wrong with the disk now.
+pub fn fault(broker: &Broker) -> Option<Fault> {
+    let policy = broker.failover.as_ref().map_or_else(Policy::default, |failover| failover.policy());
+    let limit = Duration::from_millis(policy.election_timeout_ms);
+    match condition() {
+        Condition { stalled, .. } if stalled >= limit => Some(Fault::Stalled(limit)),
+        Condition { failing, .. } => failing.then_some(Fault::Failing),
+    }
+}
+
+/// Tells the controllers and the liveness probe of a fault, until it is dropped.
+pub async fn watch(broker: Arc<Broker>, health: Health) {
+    let mut last = None;
+    loop {
+        tokio::time::sleep(LOOK_EVERY).await;
+        let is_dead = condition().stalled >= LONGEST_STALL;
+        health.set_failure(is_dead.then(|| Fault::Stalled(LONGEST_STALL).to_string()));
+        let now = fault(&broker);
+        if std::mem::replace(&mut last, now) == now {
+            continue;
+        }
+        match now {
+            Some(fault) => error!("the disk fails: {fault}"),
+            None => info!("the disk works again"),
+        }
+        broker.failover.iter().for_each(|failover| failover.send_heartbeat());
+    }
+}
+
+fn condition() -> Condition {
+    static OBSERVER: LazyLock<Mutex<Observer>> = LazyLock::new(|| Mutex::new(Observer::new(Instant::now())));
+    OBSERVER.lock().look(&ACTIVITY, Instant::now())
+}

@@ -1,0 +1,40 @@
+//! Topics (21) and groups (201) in pages, for Apache's clients and tools from 5.3.4 on.
+//!
+//! A client asks for the entries from an index on, and starts over whenever the data version changes between two pages. So
+//! pages are large, whatever size it suggests: most tables fit one, and cannot change while they are read.
+
+use std::sync::Arc;
+
+use protocol::json::JsonBody;
+
+/// Bytes of entries on one page. Names, and a group's forbidden topics, are written a second time outside the entry.
+const PAGE_BYTES: usize = 6 << 20;
+
+/// Returns the page that begins at an index; everything for a client that names none.
+pub fn page<T: JsonBody>(entries: &[Arc<T>], from: Option<i32>) -> &[Arc<T>] {
+    let Some(from) = from else { return entries };
+    let rest = entries.get(from.max(0) as usize..).unwrap_or_default();
+    &rest[..decide_length(rest.iter().map(|entry| entry.encode().len()))]
+}
+
+fn decide_length(sizes: impl ExactSizeIterator<Item = usize>) -> usize {
+    let (left, mut bytes) = (sizes.len(), 0);
+    let fitting = sizes.take_while(|size| {
+        bytes += size;
+        bytes <= PAGE_BYTES
+    });
+    let fitting = fitting.count().max(1);
+    // Java's client stops when it has all entries but one.
+    if fitting + 1 >= left { left } else { fitting }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_page_never_leaves_a_single_entry_for_the_next() {
+        let length = |entries| decide_length(std::iter::repeat_n(PAGE_BYTES / 3, entries));
+        assert_eq!([0, 1, 3, 4, 5].map(length), [0, 1, 3, 4, 3]);
+    }
+}

@@ -1,0 +1,39 @@
+//! Finds the other replicas of this broker's group.
+
+use client::{Client, Connections, namesrv};
+
+use crate::broker::Broker;
+
+/// Returns connections to those that are known and accept one.
+pub(super) async fn connect(broker: &Broker, connections: &Connections) -> Vec<Client> {
+    let mut clients = Vec::new();
+    for address in addresses(broker, connections).await {
+        clients.extend(connections.to(&address).await.ok());
+    }
+    clients
+}
+
+async fn addresses(broker: &Broker, connections: &Connections) -> Vec<String> {
+    let assignment = broker.failover.as_ref().and_then(|failover| failover.assignment());
+    let mut addresses: Vec<_> = assignment.iter().flat_map(|known| known.peers.values().cloned()).collect();
+    if addresses.is_empty() {
+        addresses.extend(broker.terms.link().state().master_address.filter(|_| !broker.terms.leads()));
+        addresses.extend(registered(broker, connections).await);
+    }
+    addresses.sort_unstable();
+    addresses.dedup();
+    addresses.retain(|address| *address != broker.address().to_string());
+    addresses
+}
+
+/// Returns the members that the first name server knows which knows any.
+async fn registered(broker: &Broker, connections: &Connections) -> Vec<String> {
+    for name_server in broker.live.load().name_servers.clone() {
+        let Ok(client) = connections.to(&name_server).await else { continue };
+        let groups = namesrv::cluster_info(&client).await.map(|info| info.broker_addr_table);
+        if let Some(group) = groups.unwrap_or_default().remove(&broker.config.name) {
+            return group.broker_addrs.into_values().collect();
+        }
+    }
+    Vec::new()
+}

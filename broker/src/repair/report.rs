@@ -1,0 +1,191 @@
+//! What is damaged on this broker's disk, or was lately, in the words of [`crate::attention`].
+
+use std::io;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use protocol::names::METADATA_TOPIC;
+use store::disk::Disk;
+use store::disk::real::RealDisk;
+use store::{Store, Unreadable};
+use tracing::{error, info};
+
+use crate::broker::Broker;
+use crate::role::Role;
+use crate::settings::config::Config;
+use crate::tables::persist::{self, Damage};
+
+const TABLES: [&str; 6] = ["topics", "groups", "offsets", "offsets-taken", "request-modes", "users"];
+/// How long a repair is reported.
+const REPAIR_SHOWN: Duration = Duration::from_secs(3600);
+/// Replicas delete an expired segment up to one look of retention apart, which is no fault.
+const INCOMPLETE_AFTER: Duration = Duration::from_secs(15);
+/// Runs of unreadable messages that are named.
+const MOST_NAMED: usize = 8;
+/// Runs of unreadable messages that are named in the log.
+const MAX_LOGGED: usize = 1000;
+
+/// The state of damage and repair.
+pub struct Repairs {
+    /// Whether other replicas may have a copy.
+    pub(super) has_replicas: bool,
+    directory: PathBuf,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    /// Each has a file `<table>.damaged`, until it is copied from another replica or a person removes that file.
+    tables: Vec<String>,
+    /// The damaged ranges and the first hole that `log_damaged` describes.
+    described: (Vec<Range<u64>>, Option<u64>),
+    log_damaged: Option<String>,
+    repaired: Option<Instant>,
+    incomplete_since: Option<Instant>,
+}
+
+impl Repairs {
+    /// Checks the files of the tables in a directory, before they are loaded. Of a damaged one the intact lines are kept,
+    /// unless this is the only replica and a line is damaged: then loading fails, and a person decides.
+    ///
+    /// # Errors
+    /// The disk failed.
+    pub fn open(config: &Config, store: &Store, directory: &Path) -> io::Result<Repairs> {
+        RealDisk.create_dir_all(directory)?;
+        let has_replicas = config.live.elected
+            || config.live.is_slave()
+            || config.live.required_acks() > 1
+            || store.queue(METADATA_TOPIC, 0).is_some();
+        let repairs = Repairs { has_replicas, directory: directory.to_owned(), state: Mutex::default() };
+        // Every release has created this file before its first message. The others may have gone with it, and their ends too.
+        let lacks_topics = !directory.join("topics.jsonl").exists() && !store.is_empty_log();
+        for table in TABLES {
+            let path = directory.join(table).with_extension("jsonl");
+            let is_lost = lacks_topics && !path.exists() && (has_replicas || table == "topics");
+            match persist::check(&path)? {
+                None if !is_lost => continue,
+                Some(Damage::Lines) if !has_replicas => continue,
+                _ => error!(path = %path.display(), "the file of a table is damaged, incomplete or missing"),
+            }
+            store.raise_doubt()?;
+            persist::salvage(&path, &repairs.aside(table))?;
+        }
+        repairs.look_at_tables();
+        Ok(repairs)
+    }
+
+    /// Returns the tables that may lack entries.
+    pub fn damaged_tables(&self) -> Vec<String> {
+        self.state.lock().tables.clone()
+    }
+
+    /// Says whether a table may lack entries that another replica has.
+    pub fn awaits_copy_of(&self, table: &str) -> bool {
+        self.has_replicas && self.state.lock().tables.iter().any(|damaged| damaged == table)
+    }
+
+    /// The damaged tables hold what another replica has. Durable on return.
+    ///
+    /// # Errors
+    /// The disk failed.
+    pub fn on_tables_copied(&self, broker: &Broker) -> io::Result<()> {
+        let tables = self.damaged_tables();
+        if !tables.is_empty() {
+            broker.persist_offsets()?;
+            tables
+                .iter()
+                .filter(|table| self.aside(table).exists())
+                .try_for_each(|table| RealDisk.remove(&self.aside(table)))?;
+            info!(?tables, "damaged tables were copied from another replica");
+            self.look_at_tables();
+            self.on_repaired(Instant::now());
+        }
+        Ok(())
+    }
+
+    /// Returns what is known without looking at the disk.
+    pub fn current(&self) -> Vec<String> {
+        let state = self.state.lock();
+        let tables = state.tables.iter().map(|table| {
+            format!(
+                "TableDamaged: {table} may lack entries, and no other replica has supplied them; compare with {}, then remove that file",
+                self.aside(table).display()
+            )
+        });
+        let repaired = state.repaired.filter(|at| at.elapsed() < REPAIR_SHOWN).map(|_| {
+            "LogRepaired: damaged data was restored from another replica within the last hour; check the volume".to_owned()
+        });
+        state.log_damaged.clone().into_iter().chain(tables).chain(repaired).collect()
+    }
+
+    /// Returns what changes slowly. Waits for the disk.
+    pub fn lasting(&self, broker: &Broker) -> Vec<String> {
+        self.look_at_tables();
+        let lost = broker.store.lost_copies().last().map(|path| {
+            format!(
+                "PossibleLoss: messages that may have been acknowledged were truncated from the log and are kept in {}; remove that file when they are dealt with",
+                path.display()
+            )
+        });
+        let lacks = matches!(broker.terms.role(), Role::Following(link) if link.master_begin() < broker.store.begin());
+        let since = &mut self.state.lock().incomplete_since;
+        *since = lacks.then(|| since.unwrap_or_else(Instant::now));
+        let incomplete = since.filter(|since| since.elapsed() >= INCOMPLETE_AFTER).map(|_| {
+            "LogIncomplete: this replica lacks old segments that its master has; it copies them when its disk has room".to_owned()
+        });
+        lost.into_iter().chain(incomplete).collect()
+    }
+
+    pub(super) fn on_repaired(&self, now: Instant) {
+        self.state.lock().repaired = Some(now);
+    }
+
+    /// Describes what an attempt to repair has left. Waits for the disk.
+    pub(super) fn look_at_log(&self, store: &Store) {
+        let found = (store.damaged_without_copy(), store.first_hole());
+        if self.state.lock().described == found {
+            return;
+        }
+        let words = (!found.0.is_empty() || found.1.is_some()).then(|| {
+            let unreadable = store.unreadable(MAX_LOGGED);
+            let words = in_words(&unreadable, found.0.is_empty(), found.1.is_some());
+            error!("{words}");
+            unreadable
+                .iter()
+                .skip(MOST_NAMED)
+                .for_each(|run| error!("LogDamaged: also unreadable: {}", describe(run)));
+            words
+        });
+        let mut state = self.state.lock();
+        (state.described, state.log_damaged) = (found, words);
+    }
+
+    fn look_at_tables(&self) {
+        let tables =
+            TABLES.into_iter().filter(|table| self.aside(table).exists()).map(str::to_owned).collect();
+        self.state.lock().tables = tables;
+    }
+
+    fn aside(&self, table: &str) -> PathBuf {
+        self.directory.join(table).with_extension("damaged")
+    }
+}
+
+fn describe(run: &Unreadable) -> String {
+    format!("{} queue {} offsets {} to {}", run.topic, run.queue, run.offsets.start, run.offsets.end - 1)
+}
+
+fn in_words(unreadable: &[Unreadable], is_repaired: bool, has_hole: bool) -> String {
+    let mut named: Vec<_> = unreadable.iter().take(MOST_NAMED).map(describe).collect();
+    named
+        .extend((unreadable.len() > MOST_NAMED).then(|| "and others that the broker's log names".to_owned()));
+    named.extend(has_hole.then(|| "possibly the first or last ones of any queue".to_owned()));
+    let affected = if named.is_empty() { "none that is in a queue".to_owned() } else { named.join(", ") };
+    let what = match is_repaired {
+        true => "a range of the log was repaired after this broker's start, restart the broker to index it",
+        false => "no other replica has supplied a damaged range of the log",
+    };
+    format!("LogDamaged: {what}; messages that cannot be read: {affected}")
+}

@@ -1,0 +1,71 @@
+//! Copies back the old segments that an elected master has and this replica had to delete, newest first, when its disk has
+//! room again.
+
+use std::convert::Infallible;
+use std::io;
+use std::time::Duration;
+
+use client::Connections;
+use store::Epoch;
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+use tracing::warn;
+
+use super::SlaveLink;
+use super::address::Target;
+use super::join::introduce;
+use crate::broker::Broker;
+use crate::clock::blocking;
+use crate::repair;
+
+const LOOK_EVERY: Duration = Duration::from_secs(2);
+/// After a failure.
+const RETRY: Duration = Duration::from_secs(30);
+
+/// Runs beside the stream, until it is dropped.
+pub(super) async fn run(
+    broker: &Broker,
+    link: &SlaveLink,
+    connections: &Connections,
+    target: &Target,
+) -> Infallible {
+    let (store, size) = (&broker.store, broker.config.segment_bytes);
+    loop {
+        sleep(LOOK_EVERY).await;
+        // With a segment to spare, or retention would delete it again when the next one is created.
+        while let Some(base) = store.begin().checked_sub(size).filter(|base| *base >= link.master_begin())
+            && blocking(|| store.has_room(2 * size))
+        {
+            if let Err(e) = copy(broker, link, connections, target, base).await {
+                warn!(base, "copy an older segment from the master: {e}");
+                sleep(RETRY).await;
+            }
+        }
+    }
+}
+
+async fn copy(
+    broker: &Broker,
+    link: &SlaveLink,
+    connections: &Connections,
+    target: &Target,
+    base: u64,
+) -> io::Result<()> {
+    let client = connections.to(&target.address).await.map_err(io::Error::other)?;
+    let master = introduce(broker, link, &client).await.map_err(io::Error::other)?.gantry.unwrap_or_default();
+    let log = master.elected.ok_or_else(|| io::Error::other("it is not the elected master"))?;
+    let epochs: Vec<_> = log.epochs.into_iter().map(|(epoch, begin)| Epoch { epoch, begin }).collect();
+    let (mut at, end) = (base, base + broker.config.segment_bytes);
+    while at < end {
+        let bytes = repair::fetch(broker, &client, at..end, &epochs).await.map_err(io::Error::other)?;
+        if bytes.is_empty() {
+            return Err(io::Error::other(format!("it has no verified bytes at {at}")));
+        }
+        let (store, from) = (broker.store.clone(), at);
+        at += bytes.len() as u64;
+        // Not on this task, which also carries the replication stream.
+        spawn_blocking(move || store.write_older(base, from, &bytes)).await??;
+    }
+    let store = broker.store.clone();
+    spawn_blocking(move || store.prepend(base, &master.dropped, &epochs)).await?
+}

@@ -1,0 +1,71 @@
+//! Makes the tables fit the log before a master's first append. The log may have lost its end, with the power or with a
+//! master, and a table may have lost entries.
+
+use std::io;
+
+use protocol::bodies::topic_config::TopicConfig;
+use protocol::names::{HIDDEN_TOPICS, LITE_TOPIC};
+use tracing::warn;
+
+use crate::broker::Broker;
+
+/// Waits for the disk.
+///
+/// # Errors
+/// Offsets were moved back and could not be written.
+pub fn fit_to_log(broker: &Broker) -> io::Result<()> {
+    // Slaves would replace their intact entries by the guessed ones.
+    if !broker.repairs.awaits_copy_of("topics") {
+        restore_topics(broker);
+    }
+    if move_offsets_back(broker) == 0 {
+        return Ok(());
+    }
+    // Before the first message, or a slave could have that and still the offset that skips it.
+    broker.tell_offsets();
+    broker.persist_offsets()
+}
+
+/// An offset behind the end of its queue would skip the next messages. Returns how many were.
+fn move_offsets_back(broker: &Broker) -> usize {
+    let mut ahead = Vec::new();
+    broker.offsets.visit(|key, queues| {
+        let Some((topic, _)) = key.rsplit_once('@') else { return };
+        // The slots of lite topics are spread over several keys.
+        let topic = if topic.starts_with(LITE_TOPIC) { LITE_TOPIC } else { topic };
+        for (id, offset) in queues.iter().filter(|(_, offset)| **offset > 0) {
+            let end = broker.store.queue(topic, *id as u32).map_or(0, |queue| queue.next() as i64);
+            ahead.extend((*offset > end).then(|| (key.to_owned(), *id, end)));
+        }
+    });
+    if let Some((key, queue, end)) = ahead.first() {
+        let offsets = ahead.len();
+        warn!(
+            offsets,
+            "consumer offsets behind the end of their queues are moved back; the first is {key}, queue {queue}, to {end}"
+        );
+    }
+    ahead.iter().for_each(|(key, id, end)| broker.offsets.put(key, [(*id, *end)].into()));
+    ahead.len()
+}
+
+/// Creates the topics whose messages are in the log and whose configuration is not.
+fn restore_topics(broker: &Broker) {
+    for (topic, last_queue) in broker.store.topics() {
+        let has_messages = || broker.queues_of(&topic).iter().any(|queue| queue.bounds().0 < queue.next());
+        if broker.topics.get(&topic).is_some() || HIDDEN_TOPICS.contains(&&*topic) || !has_messages() {
+            continue;
+        }
+        let queues = (last_queue as i32 + 1).max(broker.config.default_queues.min(4));
+        warn!(topic = &*topic, queues, "topic has messages but no configuration; made anew");
+        let config = TopicConfig {
+            topic_name: topic.to_string(),
+            read_queue_nums: queues,
+            write_queue_nums: queues,
+            ..Default::default()
+        };
+        if let Err(refusal) = broker.put_topic(config) {
+            warn!(topic = &*topic, "{}", refusal.remark);
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! How many topics, consumer groups and consumer offsets a broker takes. Only a request for a new entry is refused: what is
+//! stored opens, and a slave copies what its master has, whatever the limits are.
+
+use crate::broker::Broker;
+use crate::refusal::Refusal;
+
+/// From this share of a limit on, a table needs attention.
+const NEAR_PERCENT: usize = 80;
+
+/// A table with a limit.
+#[derive(Debug, Clone, Copy)]
+pub enum Table {
+    /// Topics.
+    Topics,
+    /// Consumer groups.
+    Groups,
+    /// Consumer offsets, one per group and queue.
+    Offsets,
+}
+
+struct Usage {
+    entries: &'static str,
+    setting: &'static str,
+    used: usize,
+    limit: usize,
+}
+
+impl Table {
+    /// Checks that there is room for `more` entries, which are to be created for `name`.
+    ///
+    /// # Errors
+    /// There is not; the remark names the setting.
+    pub fn check_room(self, broker: &Broker, name: &str, more: usize) -> Result<(), Refusal> {
+        let Usage { entries, setting, used, limit } = self.usage(broker);
+        if more == 0 || used + more <= limit {
+            return Ok(());
+        }
+        Err(Refusal::failed(format!(
+            "no room for {name}: this broker has {used} {entries} and {setting}={limit}; delete unused ones or raise {setting}"
+        )))
+    }
+
+    fn usage(self, broker: &Broker) -> Usage {
+        let config = &broker.config;
+        let (entries, setting, used, limit) = match self {
+            Table::Topics => ("topics", "maxTopics", broker.topics.len(), config.max_topics),
+            Table::Groups => ("consumer groups", "maxConsumerGroups", broker.groups.len(), config.max_groups),
+            Table::Offsets => {
+                ("consumer offsets", "maxConsumerOffsets", broker.offsets.count(), config.max_offsets)
+            }
+        };
+        Usage { entries, setting, used, limit }
+    }
+}
+
+/// Checks that a group has an offset for each of these queues, or that there is room for those it lacks.
+///
+/// # Errors
+/// As [`Table::check_room`].
+pub fn check_offsets(
+    broker: &Broker,
+    group: &str,
+    topic: &str,
+    queues: impl ExactSizeIterator<Item = i32>,
+) -> Result<(), Refusal> {
+    if broker.offsets.count() + queues.len() <= broker.config.max_offsets {
+        return Ok(());
+    }
+    let missing = queues.filter(|queue| broker.offsets.get(group, topic, *queue).is_none()).count();
+    Table::Offsets.check_room(broker, &format!("offsets of group[{group}] on topic[{topic}]"), missing)
+}
+
+/// Returns the attention reason if any table is near its limit. It has no counts: each change is a write of the operator's.
+pub fn attention(broker: &Broker) -> Option<String> {
+    let usage = [Table::Topics, Table::Groups, Table::Offsets].map(|table| table.usage(broker));
+    let near = usage.iter().filter(|usage| usage.used * 100 >= usage.limit * NEAR_PERCENT);
+    let near: Vec<_> = near.map(|Usage { setting, limit, .. }| format!("{setting}={limit}")).collect();
+    (!near.is_empty()).then(|| {
+        format!(
+            "TableNearLimit: at least {NEAR_PERCENT} % of {} is used, delete unused topics and groups or raise the limit",
+            near.join(" and ")
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use protocol::bodies::topic_config::TopicConfig;
+    use store::disk::memory::MemoryDisk;
+
+    use super::*;
+    use crate::tables::groups::new_group;
+    use crate::test_broker;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn a_full_table_refuses_new_entries_and_still_changes_old_ones() {
+        let dir = tempfile::tempdir().unwrap();
+        let limits = ["maxTopics", "maxConsumerGroups", "maxConsumerOffsets"].map(|key| (key, "100"));
+        let broker = test_broker::open(dir.path(), Arc::new(MemoryDisk::new(1 << 30)), &limits);
+        let reasons = || {
+            broker.attention.look(&broker, 0);
+            broker.attention.found().join("; ")
+        };
+        let refused = |result: Result<(), Refusal>, setting: &str| {
+            assert!(result.unwrap_err().remark.contains(&format!("{setting}=100")), "{setting}");
+        };
+
+        (0..79).for_each(|queue| broker.commit_offset("G", "T", queue, 1).unwrap());
+        assert_eq!(reasons(), "");
+        broker.commit_offset("G", "T", 79, 1).unwrap();
+        assert!(reasons().starts_with("TableNearLimit: at least 80 % of maxConsumerOffsets=100 is"));
+        let queues = |count| (0..count).map(|queue| (queue, 2)).collect();
+        refused(broker.reset_offsets("G", "T", &queues(101)), "maxConsumerOffsets");
+        broker.reset_offsets("G", "T", &queues(100)).unwrap();
+        refused(broker.commit_offset("H", "T", 0, 1), "maxConsumerOffsets");
+        broker.commit_offset("G", "T", 0, 2).unwrap();
+        broker.offsets.remove_topic("T");
+        broker.commit_offset("H", "T", 0, 1).unwrap();
+
+        let topic = |n: usize| TopicConfig { topic_name: format!("T{n}"), ..TopicConfig::default() };
+        broker.topics.put_all((broker.topics.len()..99).map(topic).collect(), 1).unwrap();
+        refused(broker.put_topics(vec![topic(99), topic(100)]), "maxTopics");
+        refused(broker.put_topic_if_absent(topic(100)).map(drop), "maxTopics");
+        broker.put_topic(TopicConfig { perm: 4, ..topic(99) }).unwrap();
+        assert_eq!(broker.put_topic_if_absent(topic(99)).unwrap().perm, 4);
+
+        let group = |n: usize| new_group(&format!("G{n}"));
+        broker.groups.put_all((broker.groups.len()..100).map(group).collect(), 1).unwrap();
+        refused(broker.put_group(group(100)), "maxConsumerGroups");
+        broker.change_settings(&[("autoCreateSubscriptionGroup".into(), "true".into())]).unwrap();
+        refused(broker.group_or_create("G100").map(drop), "maxConsumerGroups");
+        broker.edit_group("G99", |group| group.retry_max_times = 1).unwrap();
+        assert!(reasons().contains("maxTopics=100 and maxConsumerGroups=100 is"));
+    }
+}
