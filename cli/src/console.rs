@@ -12,7 +12,7 @@ use tokio::net::TcpListener;
 #[cfg(not(feature = "kubernetes"))]
 use crate::kubernetes::forward as forwarded;
 use crate::name_server::runtime;
-use crate::{output, whom};
+use crate::{expected, output, whom};
 
 #[cfg(feature = "kubernetes")]
 mod forwarded;
@@ -82,11 +82,13 @@ async fn serve(arguments: &Arguments) -> anyhow::Result<()> {
     }
     let (login, address) = (login(arguments)?, arguments.listen);
     login.check(address.ip())?;
+    let routes = match &arguments.member_tls {
+        Some(file) => member::routes(&arguments.whom, file)?,
+        None => arguments.whom.routes().await?,
+    };
     let options = Options {
-        routes: match &arguments.member_tls {
-            Some(file) => member::routes(&arguments.whom, file)?,
-            None => arguments.whom.routes().await?,
-        },
+        routes,
+        expected: |routes| Box::pin(async { expected::of_runner(routes).await.as_ref().map(expected::by) }),
         login,
         hosts: arguments.host.clone(),
         read_only: arguments.read_only,

@@ -8,6 +8,7 @@ use client::routes::Routes;
 use protocol::properties::names;
 use serde_json::{Map, Value, json};
 
+use crate::expected::warn_if_partial;
 use crate::name_server::{find_topic, masters_away, runtime};
 use crate::output::{self, Format};
 use crate::scan::Scan;
@@ -54,6 +55,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     }
     runtime()?.block_on(async {
         let routes = arguments.whom.routes().await?;
+        warn_if_partial(&arguments.whom, &routes).await;
         find_topic(&routes, &arguments.topic).await?;
         masters_away(routes.get(&arguments.topic).await?.without_master());
         if arguments.follow || arguments.from == From::Latest {

@@ -12,6 +12,7 @@ use protocol::properties::names;
 use serde_json::json;
 
 use crate::exit::in_words;
+use crate::expected::warn_if_partial;
 use crate::message::one_line;
 use crate::name_server::{masters_away, runtime};
 use crate::output::{self, Format};
@@ -73,6 +74,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let format = arguments.output;
     runtime()?.block_on(async {
         let routes = arguments.whom.routes().await?;
+        warn_if_partial(&arguments.whom, &routes).await;
         match &arguments.command {
             Command::List => list(&routes, format).await,
             Command::Show { group, max } => show(&routes, group, *max, format).await,

@@ -16,6 +16,7 @@ use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::names::RETRY_PREFIX;
 use serde_json::{Value, json};
 
+use crate::expected::warn_if_partial;
 use crate::name_server::{masters_away, runtime};
 use crate::output::{self, Format};
 use crate::table::table;
@@ -108,6 +109,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let format = arguments.output;
     runtime()?.block_on(async {
         let routes = arguments.whom.routes().await?;
+        warn_if_partial(&arguments.whom, &routes).await;
         let groups = Groups::new(routes.clone());
         match &arguments.command {
             Command::List { all } => list(&groups, *all, format).await,

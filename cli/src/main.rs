@@ -27,6 +27,7 @@
 //! | `whom.rs` | whom a command asks: a name server, or a cluster in Kubernetes |
 //! | `login.rs` | as whom it asks, and whom it trusts |
 //! | `operated.rs` | status and annotations of a cluster, in Kubernetes or at `gantry up` |
+//! | `expected.rs` | which brokers should exist, by the same |
 //! | `name_server.rs` | what a command waits for at name servers |
 //! | `kubernetes.rs`, `kubernetes/` | how a command reaches Kubernetes, what it reads there, and members from outside |
 //! | `exit.rs` | what the exit status means; errors with their remedies |
@@ -48,6 +49,7 @@ mod consume;
 mod controllers;
 mod dead_letters;
 mod exit;
+mod expected;
 mod explain;
 mod group;
 mod kubernetes;

@@ -9,6 +9,7 @@ use client::search::Search;
 use client::tracks::{self, State, Track};
 use serde_json::json;
 
+use crate::expected::warn_if_partial;
 use crate::name_server::{masters_away, runtime};
 use crate::output::{self, Format};
 use crate::table::table;
@@ -65,6 +66,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let format = arguments.output;
     runtime()?.block_on(async {
         let routes = arguments.whom.routes().await?;
+        warn_if_partial(&arguments.whom, &routes).await;
         let search = Search::start(&routes).await?;
         masters_away(search.without_master());
         match &arguments.command {

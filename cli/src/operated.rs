@@ -55,7 +55,8 @@ impl Operated {
         local_port(addresses).map(Operated::Here)
     }
 
-    async fn reach(whom: Whom) -> anyhow::Result<(Operated, ClusterFacts)> {
+    /// Finds and reads a cluster.
+    pub async fn reach(whom: Whom) -> anyhow::Result<(Operated, ClusterFacts)> {
         let (operated, named) = match whom {
             Whom::NameServer { address, cluster } => (Operated::here(&address)?, cluster),
             Whom::Kubernetes { name, place } => {
@@ -85,6 +86,12 @@ impl Operated {
         };
         ClusterFacts::read(&json)
             .context("read the cluster's status: another version wrote it, or somebody by hand")
+    }
+
+    /// Returns the cluster as it was last observed, without waiting for its members.
+    pub async fn latest(&self) -> anyhow::Result<ClusterFacts> {
+        let Operated::Here(port) = self else { return self.read().await };
+        ClusterFacts::read(&control::latest(*port).await?).context("read the status of gantry up")
     }
 
     /// Sets an annotation; `None` removes it.

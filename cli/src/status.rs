@@ -1,29 +1,24 @@
 //! `gantry status`: how a cluster is, and whether that is as it should be. By a name server here: every broker, how far
 //! its slaves are; in Kubernetes in `status/cluster.rs`.
 
-use std::time::Duration;
-
 use clap::Args;
-use client::health::{Row, Status, judge, observe};
+use client::health::{Expected, Row, Status, assess, observe};
 use client::routes::Routes;
 use client::{Connections, words};
 use comfy_table::CellAlignment;
 
 use crate::exit::{DEGRADED, Failure};
+use crate::expected;
 use crate::name_server::runtime;
-use crate::operated::Operated;
 use crate::output::{self, Format};
 use crate::table::table;
 use crate::whom::{self, Whom};
 
 mod cluster;
 
-/// How long `gantry up` may take to tell of proxies and gateways; it asks its members first, and one may hang.
-const RUNNER_ANSWERS_WITHIN: Duration = Duration::from_secs(10);
-
 /// Shows how a cluster is; ends with status 6 when not all is as it should be.
 ///
-/// By a name server: every broker, and how far its slaves are. In Kubernetes: conditions, groups and members of the
+/// By a name server: every broker, how far its slaves are, and what is missing. In Kubernetes: conditions, groups and members of the
 /// cluster of that NAME, or all clusters of the namespace. It is Kubernetes where a NAME, a namespace or a context is
 /// given, and as `kubectl gantry`; otherwise a name server.
 #[derive(Args)]
@@ -44,7 +39,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     match whom::whom(&arguments.whom, arguments.name.as_ref())? {
         Whom::NameServer { address, cluster } => {
             let routes = Routes::new(Connections::new(arguments.whom.login.options()?), &address);
-            by_name_server(&routes, &address, cluster.as_deref(), arguments.output)
+            runtime()?.block_on(by_name_server(&routes, cluster.as_deref(), arguments.output))
         }
         Whom::Kubernetes { name, place } => {
             runtime()?.block_on(cluster::show(&place, name.as_deref(), arguments.watch, arguments.output))
@@ -52,41 +47,33 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     }
 }
 
-fn by_name_server(
-    routes: &Routes,
-    address: &str,
-    cluster: Option<&str>,
-    format: Format,
-) -> anyhow::Result<()> {
-    let (observed, frontends) =
-        runtime()?.block_on(async { tokio::join!(observe(routes, cluster), frontends(address, format)) });
+async fn by_name_server(routes: &Routes, cluster: Option<&str>, format: Format) -> anyhow::Result<()> {
+    let (observed, runner) = tokio::join!(observe(routes, cluster), expected::of_runner(routes));
     let observed = observed?;
     if observed.iter().all(|broker| broker.denied)
         && let Some(why) = observed.iter().find_map(|broker| broker.answer.as_ref().err())
     {
         anyhow::bail!("the brokers answer, but their status needs the right Get on the cluster: {why}");
     }
-    let status = judge(observed);
+    // The name servers of `gantry up` may know other clusters too, as in a migration.
+    let is_meant = |expected: &Expected| {
+        cluster.is_none() || observed.iter().any(|broker| expected.groups.contains_key(&broker.group))
+    };
+    let expected = runner.as_ref().map(expected::by).filter(is_meant);
+    let status = assess(routes, observed, expected).await;
     match format {
         Format::Json => status.rows.iter().try_for_each(output::json)?,
         Format::Text => write_table(&status)?,
     }
-    frontends.iter().for_each(|line| output::note(line));
+    // Name servers do not know proxies and gateways.
+    let frontends = runner.iter().filter(|_| format == Format::Text).flat_map(cluster::frontends);
+    frontends.for_each(|line| output::note(&line));
     status.attention.iter().for_each(|found| output::note(&format!("gantry: {found}")));
     if status.problems.is_empty() {
         return Ok(());
     }
     let lines = status.problems.iter().map(|problem| format!("\n  {problem}")).collect::<String>();
     Err(Failure::because(DEGRADED, format!("not all is as it should be:{lines}")))
-}
-
-/// Name servers do not know proxies and gateways; `gantry up` does, if it runs this cluster.
-async fn frontends(address: &str, format: Format) -> Vec<String> {
-    let (Ok(runner), Format::Text) = (Operated::here(address), format) else { return Vec::new() };
-    match tokio::time::timeout(RUNNER_ANSWERS_WITHIN, runner.read()).await {
-        Ok(Ok(found)) => cluster::frontends(&found.status).collect(),
-        _ => Vec::new(),
-    }
 }
 
 fn write_table(status: &Status) -> std::io::Result<()> {

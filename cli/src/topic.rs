@@ -11,6 +11,7 @@ use protocol::bodies::topic_config::{TopicConfig, perm};
 use protocol::names::{MAX_TOPIC, illegal_character};
 use serde_json::json;
 
+use crate::expected::warn_if_partial;
 use crate::name_server::{find_topic, masters_away, runtime, wait_until_known, wait_until_shown};
 use crate::output::{self, Format};
 use crate::table::table;
@@ -54,6 +55,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let format = arguments.output;
     runtime()?.block_on(async {
         let routes = arguments.whom.routes().await?;
+        warn_if_partial(&arguments.whom, &routes).await;
         match &arguments.command {
             Command::List { all } => list(&routes, *all, format).await,
             Command::Create { topic, queues } => {

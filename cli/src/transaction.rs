@@ -11,6 +11,7 @@ use protocol::bodies::open_transactions::{OpenTransaction, OpenTransactionsOfGro
 use protocol::properties::names;
 use serde_json::{Value, json};
 
+use crate::expected::warn_if_partial;
 use crate::name_server::runtime;
 use crate::output::{self, Format};
 use crate::table::table;
@@ -56,7 +57,9 @@ enum Command {
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let format = arguments.output;
     runtime()?.block_on(async {
-        let transactions = Transactions::new(arguments.whom.routes().await?);
+        let routes = arguments.whom.routes().await?;
+        warn_if_partial(&arguments.whom, &routes).await;
+        let transactions = Transactions::new(routes);
         match &arguments.command {
             Command::List { group: None, .. } => count_all(&transactions, format).await,
             Command::List { group: Some(group), count } => list(&transactions, group, *count, format).await,

@@ -108,7 +108,12 @@ impl Arguments {
         self.routes_for(About::Topics).await
     }
 
-    /// The same for a command about the cluster as a whole; see [`whom`].
+    /// Returns whom [`Arguments::routes`] asks.
+    pub fn of_topics(&self) -> anyhow::Result<Whom> {
+        decide(self, None, About::Topics, Surroundings::look())
+    }
+
+    /// Returns the routes for a command about the cluster as a whole; see [`whom`].
     pub async fn routes_of_cluster(&self) -> anyhow::Result<Routes> {
         self.routes_for(About::Cluster).await
     }

@@ -1,4 +1,4 @@
-//! Whether a cluster is as it should be, by what its brokers say: one row per broker, and every problem in words. All but `observe` is pure.
+//! Whether a cluster is as it should be, by what its brokers say: one row per broker, and every problem in words. This file is pure.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,9 +10,14 @@ use serde::Serialize;
 
 use crate::words;
 
+mod expected;
 mod observe;
 
+pub use expected::{Expected, assess, missing_groups};
 pub use observe::observe;
+
+/// Reasons in a broker's `attention` that are shown but do not make a cluster unhealthy. Every other reason does.
+pub const ADVISORY: [&str; 4] = ["DeadLetters", "LogRepaired", "StoragePressure", "TransactionsUndecided"];
 
 /// Java's rule where a master says nothing better: a slave with a smaller gap is in sync.
 const IN_SYNC_BELOW: i64 = 256 << 20;
@@ -99,9 +104,7 @@ impl Answer {
                 Some(full) => full == "true",
                 None => used.is_some_and(|ratio| ratio >= REFUSED_FROM),
             },
-            attention: fact("attention")
-                .filter(|found| !found.is_empty())
-                .map_or_else(Vec::new, |found| found.split("; ").map(str::to_owned).collect()),
+            attention: entries(fact("attention").unwrap_or_default()),
             read_only: permission.is_some_and(|permission| !perm::is_writeable(permission)),
             replication,
             election: Election::read(facts),
@@ -111,6 +114,24 @@ impl Answer {
     fn takes_messages(&self) -> bool {
         !self.disk_full && !self.read_only
     }
+}
+
+/// Splits the fact `attention` into its entries, `Reason: words`. The words may contain the separator.
+fn entries(attention: &str) -> Vec<String> {
+    let mut entries: Vec<String> = Vec::new();
+    for part in attention.split("; ").filter(|part| !part.is_empty()) {
+        match entries.last_mut().filter(|_| reason(part).is_none()) {
+            Some(last) => *last = format!("{last}; {part}"),
+            None => entries.push(part.to_owned()),
+        }
+    }
+    entries
+}
+
+fn reason(entry: &str) -> Option<(&str, &str)> {
+    entry.split_once(": ").filter(|(reason, _)| {
+        reason.starts_with(char::is_uppercase) && reason.chars().all(char::is_alphanumeric)
+    })
 }
 
 /// What is shown of a broker; `None` is not known.
@@ -239,11 +260,20 @@ fn judge_group(name: &str, mut members: Vec<Observed>, expected: usize, status: 
             row.problem.as_ref().map(|problem| format!("{} {} of {name} {problem}", row.role, row.id));
         status.problems.extend(problem);
     }
-    let answers = members.iter().filter_map(|member| member.answer.as_ref().ok());
-    // The reason before the colon is for the manual.
-    let words =
-        |found: &String| format!("{name}: {}", found.split_once(": ").map_or(&**found, |(_, words)| words));
-    status.attention.extend(answers.flat_map(|answer| &answer.attention).map(words));
+    for (member, row) in members.iter().zip(&mut rows) {
+        for entry in member.answer.iter().flat_map(|answer| &answer.attention) {
+            match reason(entry) {
+                Some((reason, words)) if ADVISORY.contains(&reason) => {
+                    status.attention.push(format!("{name}: {words}"))
+                }
+                Some(_) => {
+                    status.problems.push(format!("{} {} of {name} reports {entry}", row.role, row.id));
+                    row.problem.get_or_insert_with(|| format!("reports {entry}"));
+                }
+                None => status.attention.push(format!("{name}: {entry}")),
+            }
+        }
+    }
     // The disks of a group fill together, and each member says so.
     status.attention.dedup();
     status.rows.append(&mut rows);
@@ -642,6 +672,23 @@ mod tests {
         let both = status("DeadLetters: consumers of G gave up; TransactionsUndecided: no verdict");
         assert_eq!(both.attention, ["a: consumers of G gave up", "a: no verdict"]);
         assert_eq!((both.problems, status("").attention), (Vec::new(), Vec::new()));
+    }
+
+    #[test]
+    fn a_fault_that_any_broker_reports_is_a_problem_and_a_repair_is_not() {
+        let status = |attention: &str| {
+            let slave =
+                slave(0, Some("h:5")).map(|answer| Answer { attention: entries(attention), ..answer });
+            judge(vec![
+                broker("a", 0, "h:1", master(0, vec![follower("h:5", 0, 0)])),
+                broker("a", 1, "h:2", slave),
+            ])
+        };
+        for reason in ["LogDamaged", "PossibleLoss", "TableNearLimit", "OfANewerBroker"] {
+            let status = status(&format!("LogRepaired: 4 KiB; from h:1; {reason}: this; do that"));
+            assert_eq!(status.problems, [format!("slave 1 of a reports {reason}: this; do that")]);
+            assert_eq!(status.attention, ["a: 4 KiB; from h:1"]);
+        }
     }
 
     #[test]

@@ -34,6 +34,8 @@ pub struct Registered {
     pub master_addr: Option<String>,
     /// Topics whose queues have a fixed order.
     pub order_topics: KvTable,
+    /// Whether the broker was registered already; `None` of a name server that does not understand partial registrations.
+    pub was_registered: Option<bool>,
 }
 
 /// How long a name server that has just started is asked again for a topic that it does not know, and how often.
@@ -74,9 +76,18 @@ pub async fn register_broker(
     body: &RegisterBrokerBody,
 ) -> Result<Registered, RequestError> {
     let body = if header.compressed { body.deflate() } else { body.encode() };
-    let header = RegisterBroker { body_crc32: body_crc32(&body), ..header.clone() };
+    register_encoded(client, header, &body).await
+}
+
+/// As [`register_broker`], with a body that is encoded already.
+pub async fn register_encoded(
+    client: &Client,
+    header: &RegisterBroker<'_>,
+    body: &[u8],
+) -> Result<Registered, RequestError> {
+    let header = RegisterBroker { body_crc32: body_crc32(body), ..header.clone() };
     let asked = Asked { client, code: RequestCode::REGISTER_BROKER, timeout: REGISTER_TIMEOUT };
-    let response = asked.success(&header, &body).await?;
+    let response = asked.success(&header, body).await?;
     let reply: RegisterBrokerReply<'_> = asked.reply(&response)?;
     let order_topics = match response.body.is_empty() {
         true => KvTable::default(),
@@ -86,6 +97,7 @@ pub async fn register_broker(
         ha_server_addr: reply.ha_server_addr.map(Cow::into_owned),
         master_addr: reply.master_addr.map(Cow::into_owned),
         order_topics,
+        was_registered: reply.was_registered,
     })
 }
 

@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use protocol::bodies::assignment::MessageRequestModes;
-use protocol::bodies::join::{ElectedLog, JoinReply};
+use protocol::bodies::join::{ElectedLog, JoinReply, LogRange};
 use protocol::bodies::kv_table::KvTable;
 use protocol::bodies::offsets::{ConsumerOffsetSerializeWrapper, DelayOffsetSerializeWrapper};
 use protocol::bodies::subscription_group::SubscriptionGroupWrapper;
 use protocol::bodies::timer::TimerCheckpoint;
 use protocol::bodies::topic_config::TopicConfigAndMappingSerializeWrapper;
 use protocol::codes::{RequestCode, ResponseCode};
-use protocol::json::JsonBody;
+use protocol::json::{self, JsonBody};
 use protocol::requests::{ExchangeHaInfo, ExchangeHaInfoReply, NoFields, ViewMessage};
 use remoting::Client;
 
@@ -22,6 +22,10 @@ use crate::error::{Asked, RequestError};
 
 /// How long a master may take for each; Java's slaves wait as long.
 pub const TIMEOUT: Duration = Duration::from_secs(3);
+/// How long it may take for a response that grows with its tables: the largest has hundreds of megabytes.
+pub const TABLE_TIMEOUT: Duration = Duration::from_secs(30);
+/// A larger body is decoded on a blocking thread, so that heartbeats and sends do not wait for it.
+const MAX_DECODED_INLINE: usize = 256 << 10;
 
 /// A slave, as it introduces itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,6 +62,8 @@ pub struct GantryMaster {
     pub dropped: BTreeMap<String, u64>,
     /// Its log, if it was elected.
     pub elected: Option<ElectedLog>,
+    /// Its tables have lost entries.
+    pub tables_damaged: bool,
 }
 
 /// What a master's log holds.
@@ -83,7 +89,7 @@ pub async fn introduce(client: &Client, member: Member<'_>) -> Result<Master, Re
         broker_id: Some(member.broker_id),
         store_id: Some(Cow::Borrowed(member.store_id)),
     };
-    let asked = asked(client, RequestCode::EXCHANGE_BROKER_HA_INFO);
+    let asked = for_table(client, RequestCode::EXCHANGE_BROKER_HA_INFO);
     let response = asked.success(&header, &[]).await?;
     let reply: ExchangeHaInfoReply<'_> = asked.reply(&response)?;
     let own = reply.cluster_name.map(Cow::into_owned).zip(reply.broker_name.map(Cow::into_owned));
@@ -92,8 +98,8 @@ pub async fn introduce(client: &Client, member: Member<'_>) -> Result<Master, Re
     let gantry = match own {
         None => None,
         Some((cluster, broker_name)) => {
-            let reply = JoinReply::decode(&response.body).map_err(|error| asked.unreadable(error))?;
-            Some(GantryMaster { cluster, broker_name, dropped: reply.dropped, elected: reply.elected })
+            let JoinReply { dropped, elected, tables_damaged } = decode(&asked, response.body).await?;
+            Some(GantryMaster { cluster, broker_name, dropped, elected, tables_damaged })
         }
     };
     Ok(Master { ha_address, address, gantry })
@@ -125,19 +131,24 @@ pub async fn record_at(client: &Client, offset: u64) -> Result<Option<Bytes>, Re
     }
 }
 
+/// Returns the front of a range of the log, as far as another replica has it intact (19020).
+pub async fn log_range(client: &Client, range: &LogRange) -> Result<Bytes, RequestError> {
+    Ok(asked(client, RequestCode::GET_LOG_RANGE).success(&NoFields, &range.encode()).await?.body)
+}
+
 /// Returns all topics (21).
 pub async fn topics(client: &Client) -> Result<TopicConfigAndMappingSerializeWrapper, RequestError> {
-    body(&asked(client, RequestCode::GET_ALL_TOPIC_CONFIG)).await
+    body(&for_table(client, RequestCode::GET_ALL_TOPIC_CONFIG)).await
 }
 
 /// Returns all subscription groups (201).
 pub async fn groups(client: &Client) -> Result<SubscriptionGroupWrapper, RequestError> {
-    body(&asked(client, RequestCode::GET_ALL_SUBSCRIPTIONGROUP_CONFIG)).await
+    body(&for_table(client, RequestCode::GET_ALL_SUBSCRIPTIONGROUP_CONFIG)).await
 }
 
 /// Returns which groups pop (402); none with a master of RocketMQ 4.
 pub async fn request_modes(client: &Client) -> Result<MessageRequestModes, RequestError> {
-    match body(&asked(client, RequestCode::GET_ALL_MESSAGE_REQUEST_MODE)).await {
+    match body(&for_table(client, RequestCode::GET_ALL_MESSAGE_REQUEST_MODE)).await {
         Err(e) if e.refusal() == Some(ResponseCode::REQUEST_CODE_NOT_SUPPORTED) => {
             Ok(MessageRequestModes::default())
         }
@@ -148,7 +159,7 @@ pub async fn request_modes(client: &Client) -> Result<MessageRequestModes, Reque
 /// Returns all consumer offsets (43), by `topic@group`.
 pub async fn offsets(client: &Client) -> Result<BTreeMap<String, BTreeMap<i32, i64>>, RequestError> {
     let all: ConsumerOffsetSerializeWrapper =
-        body(&asked(client, RequestCode::GET_ALL_CONSUMER_OFFSET)).await?;
+        body(&for_table(client, RequestCode::GET_ALL_CONSUMER_OFFSET)).await?;
     Ok(all.offset_table)
 }
 
@@ -198,9 +209,22 @@ fn asked(client: &Client, code: RequestCode) -> Asked<'_> {
     Asked { client, code, timeout: TIMEOUT }
 }
 
-async fn body<T: JsonBody>(asked: &Asked<'_>) -> Result<T, RequestError> {
-    let response = asked.success(&NoFields, &[]).await?;
-    T::decode(&response.body).map_err(|error| asked.unreadable(error))
+fn for_table(client: &Client, code: RequestCode) -> Asked<'_> {
+    Asked { client, code, timeout: TABLE_TIMEOUT }
+}
+
+async fn body<T: JsonBody + Send + 'static>(asked: &Asked<'_>) -> Result<T, RequestError> {
+    decode(asked, asked.success(&NoFields, &[]).await?.body).await
+}
+
+async fn decode<T: JsonBody + Send + 'static>(asked: &Asked<'_>, body: Bytes) -> Result<T, RequestError> {
+    let decoded = if body.len() <= MAX_DECODED_INLINE {
+        T::decode(&body)
+    } else {
+        let task = tokio::task::spawn_blocking(move || json::from_table(&body));
+        task.await.map_err(|error| asked.unreadable(error))?
+    };
+    decoded.map_err(|error| asked.unreadable(error))
 }
 
 #[cfg(test)]
@@ -244,7 +268,8 @@ mod tests {
         let connections = Connections::default();
         let ask = async |addr: &str| introduce(&connections.to(addr).await.unwrap(), SLAVE).await.unwrap();
         let dropped = BTreeMap::from([("T".to_owned(), 9)]);
-        let own = GantryMaster { cluster: "C".into(), broker_name: "G".into(), dropped, elected: None };
+        let own =
+            GantryMaster { cluster: "C".into(), broker_name: "G".into(), dropped, ..Default::default() };
         let of = |name: &str| (Some(format!("{name}:2")), Some(format!("{name}:1")));
         let (ha_address, address) = of("m");
         assert_eq!(ask(&gantry).await, Master { ha_address, address, gantry: Some(own) });

@@ -51,15 +51,19 @@ impl History {
 /// When each broker group last had so many members. Name servers forget a broker that dies, and a cluster
 /// that has lost a whole group would look complete.
 #[derive(Default)]
-pub struct Roll(BTreeMap<(String, usize), i64>);
+pub struct Roll {
+    members: BTreeMap<(String, usize), i64>,
+    /// When each group was last seen to take messages. One that is removed on purpose is made read-only first.
+    writable: BTreeMap<String, i64>,
+}
 
 impl Roll {
     /// Takes the number of members by group, and says which groups had more within the last hour.
     pub fn missing(&mut self, members: &BTreeMap<&str, usize>, now_ms: i64) -> Vec<String> {
-        self.0.retain(|_, seen_ms| now_ms - *seen_ms < KEPT_MS);
-        self.0.extend(members.iter().map(|(group, count)| (((*group).to_owned(), *count), now_ms)));
+        self.members.retain(|_, seen_ms| now_ms - *seen_ms < KEPT_MS);
+        self.members.extend(members.iter().map(|(group, count)| (((*group).to_owned(), *count), now_ms)));
         let most: BTreeMap<&str, usize> =
-            self.0.keys().map(|(group, count)| (group.as_str(), *count)).collect();
+            self.members.keys().map(|(group, count)| (group.as_str(), *count)).collect();
         let fewer = |(group, most)| {
             let now = members.get(group).copied().unwrap_or(0);
             (now < most).then(|| {
@@ -67,6 +71,22 @@ impl Roll {
             })
         };
         most.into_iter().filter_map(fewer).collect()
+    }
+
+    /// Takes the group of each broker and whether the broker takes messages, and reports the groups that took messages
+    /// within the last hour and are gone.
+    pub fn vanished(&mut self, brokers: &[(&str, Option<bool>)], now_ms: i64) -> Vec<String> {
+        self.writable.retain(|_, seen_ms| now_ms - *seen_ms < KEPT_MS);
+        for (group, takes_messages) in brokers {
+            match takes_messages {
+                Some(true) => _ = self.writable.insert((*group).to_owned(), now_ms),
+                Some(false) => _ = self.writable.remove(*group),
+                None => {}
+            }
+        }
+        let gone = self.writable.keys().filter(|group| brokers.iter().all(|(present, _)| present != group));
+        gone.map(|group| format!("{group} took messages within the last hour and is no longer registered"))
+            .collect()
     }
 }
 
@@ -93,6 +113,18 @@ mod tests {
         assert!(roll.missing(&[("a", 1), ("b", 2)].into(), 0).is_empty());
         assert_eq!(roll.missing(&rest, 1), ["b: registered brokers fell from 2 to 0 within the last hour"]);
         assert!(roll.missing(&rest, KEPT_MS).is_empty());
+    }
+
+    #[test]
+    fn a_group_that_vanishes_is_a_problem_unless_it_was_drained() {
+        let mut roll = Roll::default();
+        roll.vanished(&[("a", Some(true)), ("b", Some(true))], 0);
+        assert!(roll.vanished(&[("a", Some(false)), ("b", None)], 1).is_empty());
+        assert_eq!(
+            roll.vanished(&[], 2),
+            ["b took messages within the last hour and is no longer registered"]
+        );
+        assert!(roll.vanished(&[], KEPT_MS).is_empty());
     }
 
     #[test]

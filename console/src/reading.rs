@@ -13,6 +13,7 @@ use protocol::bodies::cluster_info::ClusterInfo;
 use tokio::sync::{Mutex, Semaphore};
 
 use crate::history::{History, Point, Roll, Series, now_ms};
+use crate::options::FindExpected;
 use crate::problem::{Problem, Result};
 
 pub mod brokers;
@@ -33,6 +34,9 @@ const MAX_QUESTIONS: usize = 4;
 /// Asks under one identity. Answers are never shared between identities: brokers may refuse the other.
 pub struct Reader {
     pub routes: Routes,
+    expected: FindExpected,
+    /// Whether pages also show the verdict of the operator.
+    has_operator: bool,
     cache: cache::Cache,
     turns: Rc<Semaphore>,
     /// Held while consumers are asked. A Java client that is asked about several groups at once can stall.
@@ -50,9 +54,11 @@ pub struct Cluster {
 }
 
 impl Reader {
-    pub fn new(routes: Routes) -> Reader {
+    pub fn new(routes: Routes, expected: FindExpected, has_operator: bool) -> Reader {
         Reader {
             routes,
+            expected,
+            has_operator,
             cache: Default::default(),
             turns: Rc::new(Semaphore::new(MAX_QUESTIONS)),
             roll: Rc::default(),
@@ -67,7 +73,7 @@ impl Reader {
             history: self.history.clone(),
             roll: self.roll.clone(),
             relaying: self.relaying.clone(),
-            ..Reader::new(self.routes.signed_by(user))
+            ..Reader::new(self.routes.signed_by(user), self.expected, self.has_operator)
         }
     }
 

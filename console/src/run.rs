@@ -52,7 +52,7 @@ pub async fn run(options: Options, listener: TcpListener, shutdown: Shutdown) ->
         listener.local_addr().map_err(|error| StartError(format!("read the listener's address: {error}")))?;
     options.login.check(address.ip())?;
     let console = Rc::new(Console {
-        reader: Rc::new(Reader::new(options.routes.clone())),
+        reader: Rc::new(Reader::new(options.routes.clone(), options.expected, options.kubernetes.is_some())),
         options,
         sessions: RefCell::new(Sessions::new()),
         attempts: RefCell::default(),

@@ -2,8 +2,8 @@
 //! status there and annotate it, as they do on Kubernetes.
 //!
 //! It is a Unix socket in the temporary folder, named after the user and the first name server's port. Each end checks that
-//! the other belongs to the same user. A connection carries one JSON text each way: an optional [`Annotation`], and the
-//! cluster.
+//! the other belongs to the same user. A connection carries one JSON text each way: an optional [`Annotation`] or the text
+//! `"latest"`, and the cluster.
 
 use std::io;
 use std::path::PathBuf;
@@ -14,8 +14,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{UnixListener, UnixStream};
-use tokio::sync::{mpsc, oneshot};
-use tokio::task::JoinHandle;
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 
 /// How long one exchange may take; members are asked in between, and some may not answer.
@@ -24,6 +24,10 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(30);
 const LONGEST_TEXT: u64 = 4 << 20;
 /// The pause after a connection could not be accepted, as when no file can be opened.
 const ACCEPT_AGAIN: Duration = Duration::from_millis(100);
+/// Commands that are served at a time; more wait in the backlog.
+const MAX_CONNECTIONS: usize = 16;
+/// The request for the result of the last pass.
+const LATEST: &str = "latest";
 
 /// A change of one annotation; without a value it is removed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,10 +41,22 @@ pub struct Annotation {
 /// # Errors
 /// `NotFound` or `ConnectionRefused`: this user runs no such cluster. Others: it did not answer.
 pub async fn ask(name_server_port: u16, change: Option<Annotation>) -> io::Result<Value> {
+    call(name_server_port, &change).await
+}
+
+/// Returns the cluster as of the runner's last pass, without waiting for its members.
+///
+/// # Errors
+/// As [`ask`].
+pub async fn latest(name_server_port: u16) -> io::Result<Value> {
+    call(name_server_port, &LATEST).await
+}
+
+async fn call(name_server_port: u16, request: &impl Serialize) -> io::Result<Value> {
     let exchange = async {
         let mut stream = UnixStream::connect(path(name_server_port)).await?;
         check_peer(&stream)?;
-        write(&mut stream, &change).await?;
+        write(&mut stream, request).await?;
         read(&mut stream).await
     };
     timeout(ANSWER_WITHIN, exchange).await?
@@ -56,6 +72,7 @@ pub(crate) struct Call {
 pub(crate) struct Socket {
     path: PathBuf,
     server: JoinHandle<()>,
+    latest: watch::Sender<Value>,
 }
 
 impl Socket {
@@ -71,16 +88,30 @@ impl Socket {
                 path.display()
             )
         })?;
+        let (latest, published) = watch::channel(Value::Null);
         let server = tokio::spawn(async move {
+            let mut connections = JoinSet::new();
             loop {
+                while connections.try_join_next().is_some() {}
+                if connections.len() >= MAX_CONNECTIONS {
+                    connections.join_next().await;
+                }
                 match listener.accept().await {
                     // The command hears of a failure by its closed connection.
-                    Ok((stream, _)) => drop(timeout(ANSWER_WITHIN, serve(stream, &calls)).await),
+                    Ok((stream, _)) => {
+                        connections
+                            .spawn(timeout(ANSWER_WITHIN, serve(stream, calls.clone(), published.clone())));
+                    }
                     Err(_) => sleep(ACCEPT_AGAIN).await,
                 }
             }
         });
-        Ok(Socket { path, server })
+        Ok(Socket { path, server, latest })
+    }
+
+    /// Sets what [`latest`] returns.
+    pub(crate) fn publish(&self, cluster: Value) {
+        self.latest.send_replace(cluster);
     }
 }
 
@@ -92,10 +123,19 @@ impl Drop for Socket {
     }
 }
 
-async fn serve(mut stream: UnixStream, calls: &mpsc::Sender<Call>) -> io::Result<()> {
+async fn serve(
+    mut stream: UnixStream,
+    calls: mpsc::Sender<Call>,
+    latest: watch::Receiver<Value>,
+) -> io::Result<()> {
     check_peer(&stream)?;
+    let request: Value = read(&mut stream).await?;
+    if request == LATEST {
+        let cluster = latest.borrow().clone();
+        return write(&mut stream, &cluster).await;
+    }
     let (answer, cluster) = oneshot::channel();
-    let call = Call { change: read(&mut stream).await?, answer };
+    let call = Call { change: serde_json::from_value(request)?, answer };
     calls.send(call).await.map_err(io::Error::other)?;
     write(&mut stream, &cluster.await.map_err(io::Error::other)?).await
 }

@@ -2,9 +2,9 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{ErrorKind, Read, Seek, Write};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
+use daemon::files::{Mode, replace};
 use rustix::fs::{FlockOperation, flock, statvfs};
 
 use crate::placement::Placement;
@@ -75,9 +75,7 @@ fn write_settings(path: &Path, member: &str, settings: &Settings) -> Result<(), 
         "# {member}: written by gantry up; edit the manifest instead.\n{}",
         daemon::config::write(&pairs)
     );
-    let new = path.with_extension("new");
-    fs::write(&new, text).map_err(|source| failed("write", &new, source))?;
-    fs::rename(&new, path).map_err(|source| failed("rename", &new, source))
+    replace(path, text.as_bytes(), Mode::Public).map_err(|source| failed("write", path, source))
 }
 
 /// Removes the storage that goes with the member.
@@ -98,11 +96,7 @@ pub(crate) fn remove_folder(path: &Path) -> Result<(), StartError> {
 
 /// Writes a secret, for nobody else to read.
 pub(crate) fn write_token(path: &Path, token: &str) -> Result<(), StartError> {
-    let written = || {
-        let mut file = OpenOptions::new().create(true).truncate(true).write(true).mode(0o600).open(path)?;
-        file.write_all(token.as_bytes())
-    };
-    written().map_err(|source| failed("write", path, source))
+    replace(path, token.as_bytes(), Mode::Private).map_err(|source| failed("write", path, source))
 }
 
 fn create_temporary(cluster: &str) -> Result<PathBuf, StartError> {

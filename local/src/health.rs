@@ -12,6 +12,8 @@ const FIRST_PAUSE: Duration = Duration::from_millis(5);
 const LONGEST_PAUSE: Duration = Duration::from_millis(100);
 /// How long one question may take.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
+/// The same as brokers get for their status.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 /// An answer is a word or a line; more is not read.
 const LONGEST_ANSWER: u64 = 4_096;
 
@@ -41,6 +43,11 @@ pub(crate) async fn wait_until_ready(health: SocketAddr, last: &mut NotReady) {
         sleep(pause).await;
         pause = (pause * 2).min(LONGEST_PAUSE);
     }
+}
+
+/// Asks once. A process that is stopped or hangs still exists, so its supervisor does not notice.
+pub(crate) async fn is_ready(health: SocketAddr) -> bool {
+    matches!(timeout(PROBE_TIMEOUT, ask(health)).await, Ok(Ok(None)))
 }
 
 /// Returns nothing when it is ready, or the reason why not.

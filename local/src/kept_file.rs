@@ -1,11 +1,11 @@
 //! The file in the data folder that what is kept of a cluster stands in; what is found without one.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File, OpenOptions};
-use std::io::{ErrorKind, Read, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::fs::{self, File};
+use std::io::{ErrorKind, Read};
 use std::path::{Path, PathBuf};
 
+use daemon::files::{Mode, replace};
 use manifest::Validated;
 
 use crate::files::{DataFolder, failed};
@@ -35,16 +35,8 @@ pub(crate) fn save(data: &DataFolder, cluster: &str, kept: &Kept) -> Result<(), 
         return Ok(());
     }
     let path = path(data, cluster);
-    let new = path.with_extension("new");
-    let replaced = || {
-        // It holds the word that opens the admin ports.
-        let mut file = OpenOptions::new().create(true).truncate(true).write(true).mode(0o600).open(&new)?;
-        file.write_all(kept.encode().as_bytes())?;
-        file.sync_all()?;
-        fs::rename(&new, &path)?;
-        File::open(&data.path)?.sync_all()
-    };
-    replaced().map_err(|source| failed("write", &path, source))
+    // It holds the token of the admin ports.
+    replace(&path, kept.encode().as_bytes(), Mode::Private).map_err(|source| failed("write", &path, source))
 }
 
 fn path(data: &DataFolder, cluster: &str) -> PathBuf {

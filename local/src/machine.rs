@@ -25,6 +25,7 @@ use crate::event::Event;
 use crate::files::{self, DataFolder};
 use crate::free_ports::ports_in_use;
 use crate::frontends;
+use crate::health;
 use crate::kept_file;
 use crate::options::LocalOptions;
 use crate::placement::{Placement, Site, store};
@@ -171,10 +172,12 @@ impl Machine {
     /// Looks at everything and does what can be done now. Returns whether anything came of it. Safe to cancel: what was
     /// not done is done by the next pass.
     pub(crate) async fn pass(&mut self) -> bool {
+        let probes = self.probe_name_servers();
         self.answers = questions(&self.world, &self.site).ask(&*self.members).await;
-        self.observe();
+        self.observe(&probes.join_all().await.into_iter().flatten().collect());
         self.world.secrets = self.given_secrets();
         let settled = self.world.settle(&self.answers, now());
+        self.socket.iter().for_each(|socket| socket.publish(self.cluster()));
         for event in self.told.of(&settled) {
             (self.listener)(event);
         }
@@ -338,10 +341,24 @@ impl Machine {
         Ok(())
     }
 
-    fn observe(&mut self) {
+    /// Each probe returns the name of its name server if that is not ready. Name servers have no admin port to ask.
+    fn probe_name_servers(&self) -> JoinSet<Option<String>> {
+        let name_servers = self.running.iter().filter(|(name, running)| {
+            running.placement.role == manifest::Role::NameServer && self.board.is_ready(name)
+        });
+        let probes = name_servers.map(|(name, running)| {
+            let (name, port) = (name.clone(), loopback(running.placement.ports.health));
+            async move { (!health::is_ready(port).await).then_some(name) }
+        });
+        probes.collect()
+    }
+
+    fn observe(&mut self, silent: &BTreeSet<String>) {
         for pod in self.world.pods_mut().values_mut() {
             let answer = self.answers.members.get(&pod.name).and_then(Answer::known);
-            let ready = self.board.is_ready(&pod.name) && answer.is_none_or(|answer| answer.ready);
+            let ready = self.board.is_ready(&pod.name)
+                && !silent.contains(&pod.name)
+                && answer.is_none_or(|answer| answer.ready);
             if pod.ready != ready {
                 pod.ready = ready;
                 pod.ready_since = Some(now());

@@ -28,9 +28,7 @@ pub(crate) fn mount(folder: &Path, before: &Secret, secret: &Secret) -> Result<(
         secret.data.iter().filter(|(key, text)| before.data.get(*key) != Some(text)).collect();
     changed.sort_by_key(|(key, _)| key.ends_with(".properties"));
     for (key, text) in changed {
-        let new = folder.join(format!("{key}.new"));
-        write_token(&new, text)?;
-        fs::rename(&new, folder.join(key)).map_err(|source| failed("rename", &new, source))?;
+        write_token(&folder.join(key), text)?;
     }
     for key in before.data.keys().filter(|key| !secret.data.contains_key(*key)) {
         let path = folder.join(key);

@@ -55,7 +55,7 @@ impl Told {
         }
         let waiting = &[settled.plan.waiting.as_slice(), full_disk(&settled.plan).as_slice()].concat();
         // While the cluster starts, that it starts is no news.
-        let news = |waiting: &&Waiting| self.edited || waiting.blocked;
+        let news = |waiting: &&Waiting| self.edited || waiting.is_news();
         for waiting in waiting.iter().filter(news).filter(|waiting| !self.waiting.contains(&key(waiting))) {
             let Waiting { reason, message, blocked } = waiting.clone();
             events.push(Event::Waiting { reason, text: message, blocked });

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use k8s_openapi::api::core::v1::{Node, PersistentVolumeClaim, Pod};
 use k8s_openapi::api::storage::v1::StorageClass;
 use kube::api::DynamicObject;
+use manifest::LAST_APPLIED;
 use parking_lot::{Mutex, RwLock};
 use planner::facts::{ClaimFacts, NodeFacts, PodFacts, StorageClassFacts};
 use planner::labels::INTENT_HASH;
@@ -19,9 +20,6 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::whole;
-
-/// Kubernetes' own note of what `kubectl apply` sent: as large as the object, of no use here.
-const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// How many objects that were deleted are remembered of each kind: an answer to a write may come later than the news
 /// that the object is gone.
@@ -246,7 +244,8 @@ impl Facts for Json {
         let is_meddled_with = whole::is_meddled_with(&object);
         object.metadata.managed_fields = None;
         if let Some(annotations) = &mut object.metadata.annotations {
-            annotations.remove(LAST_APPLIED);
+            // It is as large as the object, and of use only for the keys that kubectl has dropped.
+            annotations.retain(|name, text| name != LAST_APPLIED || manifest::has_null(text));
             // It is not what was meant any more, whatever it says.
             if is_meddled_with {
                 annotations.remove(INTENT_HASH);

@@ -19,11 +19,14 @@ pub struct Decided {
 /// Plans for a cluster as the API server has it; `kept` is the last manifest that was accepted.
 pub fn decide(cluster: &Value, kept: Option<&Value>, facts: &Facts, now: Timestamp) -> Decided {
     let ends = facts.cluster.deleting && !is_protected(cluster);
-    let read = match manifest::read(cluster) {
-        // No mistake can keep it: only what its end needs is read.
-        Err(_) if ends => manifest::read_for_deletion(cluster),
-        read => read,
-    };
+    let dropped = manifest::dropped_keys(cluster);
+    let is_complete = dropped.0.is_empty();
+    let read =
+        match manifest::read(cluster).and_then(|read| if is_complete { Ok(read) } else { Err(dropped) }) {
+            // No mistake can keep it: only what its end needs is read.
+            Err(_) if ends => manifest::read_for_deletion(cluster),
+            read => read,
+        };
     let refusal = match read {
         Ok(validated) => {
             let plan = planner::plan(&validated, facts, now);
@@ -36,7 +39,8 @@ pub fn decide(cluster: &Value, kept: Option<&Value>, facts: &Facts, now: Timesta
     };
     // Whoever says pause means that, and what goes needs nothing to heal.
     let is_paused = cluster["spec"]["paused"] == true;
-    let kept = kept.filter(|kept| !is_paused && !ends && **kept != cluster["spec"]);
+    // A dropped key leaves the spec as it was accepted, and the cluster is still reconciled by that.
+    let kept = kept.filter(|kept| !is_paused && !ends && (**kept != cluster["spec"] || !is_complete));
     let kept = kept.map(|spec| {
         let mut kept = json!({ "metadata": cluster["metadata"], "spec": spec });
         // An edit that cannot be applied protects all the same.
@@ -131,6 +135,18 @@ mod tests {
 
     fn makes_children(plan: &Plan) -> bool {
         plan.steps.iter().any(|step| matches!(step.action, Action::Create(_)))
+    }
+
+    #[test]
+    fn a_key_that_kubectl_dropped_is_rejected_and_the_cluster_is_still_reconciled() {
+        let mut stored = cluster(good());
+        let mut applied = stored.clone();
+        applied["spec"]["brokers"]["flush"]["mode:Sync"] = Value::Null;
+        stored["metadata"]["annotations"] = json!({ manifest::LAST_APPLIED: applied.to_string() });
+        let Decided { plan, accepted } =
+            decide(&stored, Some(&stored["spec"]), &facts(), Timestamp::UNIX_EPOCH);
+        assert_eq!(said(&plan, "SpecAccepted"), ("False".to_owned(), "InvalidSpec".to_owned()));
+        assert_eq!((accepted, makes_children(&plan)), (false, true));
     }
 
     #[test]

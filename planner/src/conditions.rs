@@ -1,14 +1,15 @@
 //! The conditions: what holds, why in one word, and in words what happens next or what to do.
 
 use manifest::REFUSING_AFTER_FORCED;
-use manifest::cluster::status::{Condition, GroupState, GroupStatus};
+use manifest::cluster::status::{Condition, GroupState, GroupStatus, LastFailover};
 use manifest::cluster::{FlushMode, Listener, ReplicationMode, StorageType};
 
 use crate::desired::Desired;
 use crate::facts::Leader;
+use crate::faults;
 use crate::plan::Outcome;
 use crate::plan::controllers::is_sound;
-use crate::plan::initialization::without_leader;
+use crate::plan::initialization::cannot_elect;
 use crate::plan::volumes::ignores_attributes;
 use crate::seen::Seen;
 use crate::shape::VolumeShape;
@@ -97,6 +98,15 @@ pub const REASONS: &[(&str, &[&str])] = &[
             "NoGateway",
             "StateLost",
             "RequestRefused",
+            "PossibleLoss",
+            "LogDamaged",
+            "DiskFailing",
+            "TableDamaged",
+            "LogIncomplete",
+            "ClockSkew",
+            "ConnectionLimit",
+            "TableNearLimit",
+            "BrokerFault",
             "AsExpected",
             "ObservationFailed",
         ],
@@ -162,8 +172,9 @@ pub(crate) fn conditions(
     seen: &Seen,
     outcome: &Outcome,
     groups: &[GroupStatus],
+    lossy: Option<&LastFailover>,
 ) -> Vec<Condition> {
-    let view = View { desired, seen, outcome, groups };
+    let view = View { desired, seen, outcome, groups, lossy };
     let mut all = vec![
         ("SpecAccepted", view.spec_accepted()),
         ("Ready", view.ready()),
@@ -215,6 +226,7 @@ struct View<'a, 'b> {
     seen: &'a Seen<'b>,
     outcome: &'a Outcome,
     groups: &'a [GroupStatus],
+    lossy: Option<&'a LastFailover>,
 }
 
 impl View<'_, '_> {
@@ -491,13 +503,16 @@ impl View<'_, '_> {
         if self.desired.spec().stopped {
             return said("False", "AsExpected", "spec.stopped is true");
         }
-        let without_leader = without_leader(self.desired, self.seen, &self.outcome.raft);
-        if let Some(waiting) = without_leader.as_ref().or_else(|| self.waiting(&["RequestRefused"])) {
+        let cannot_elect = cannot_elect(self.desired, self.seen, &self.outcome.raft);
+        if let Some(waiting) = cannot_elect.as_ref().or_else(|| self.waiting(&["RequestRefused"])) {
             return said("True", waiting.reason, waiting.message.clone());
         }
         let wanted = usize::try_from(self.desired.replicas_per_group()).unwrap_or(usize::MAX);
         for group in self.groups.iter().filter(|group| group.state == GroupState::Active) {
             if let Some(member) = group.members.iter().find(|member| !member.ready) {
+                if let Some(cause) = worst(faults::of_broker(self.desired, &member.pod)) {
+                    return cause;
+                }
                 let why = member.message.as_deref().unwrap_or_default();
                 return said("True", "MemberNotReady", format!("{} is not ready: {why}", member.pod));
             }
@@ -514,6 +529,14 @@ impl View<'_, '_> {
                 "MemberNotReady",
                 format!("{pod} is not ready, or has not caught up with the other controllers"),
             );
+        }
+        if let Some(fault) = worst(faults::all(self.desired, self.groups, self.lossy)) {
+            return fault;
+        }
+        let mut name_servers = 0..self.desired.effective.name_servers.replicas;
+        if let Some(ordinal) = name_servers.find(|ordinal| !self.seen.name_servers.is_ready(*ordinal)) {
+            let text = format!("{} is not ready", self.desired.names.name_server(ordinal));
+            return said("True", "MemberNotReady", text);
         }
         if let Some(waiting) = self.waiting(&["ListenerWithoutAddress"]) {
             return said("True", waiting.reason, waiting.message.clone());
@@ -630,6 +653,10 @@ impl View<'_, '_> {
             false => said("True", "Matches", "volumes are as the manifest says"),
         }
     }
+}
+
+fn worst(faults: Vec<Waiting>) -> Option<Said> {
+    faults.into_iter().find(|fault| fault.blocked).map(|fault| said("True", fault.reason, fault.message))
 }
 
 fn goes(group: &GroupStatus) -> bool {

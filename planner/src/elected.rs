@@ -9,6 +9,10 @@ use crate::names::ordinal_of;
 use crate::object::Kind;
 use crate::seen::{SeenSet, child};
 
+/// From the controllers' rejection of a broker that has seen a later epoch. Such a broker is not registered, so it reports
+/// this as its reason and no epoch.
+const REJECTED_AS_AHEAD: &str = "their state is outdated";
+
 impl<'a> Desired<'a> {
     /// Returns what a controller says, if it answers.
     pub(crate) fn controller(&self, ordinal: u32) -> Option<&'a ControllerFacts> {
@@ -86,6 +90,16 @@ impl<'a> Desired<'a> {
         }
         let recorded = self.facts.cluster.group(group).and_then(|group| group.epoch).map(i64::unsigned_abs);
         self.answers_of(group).map(|(_, answer)| answer.epoch).chain(recorded).max().unwrap_or(0)
+    }
+
+    /// Returns the controllers' epoch of a group if a broker has seen a later one: their state was restored from a backup.
+    /// Controllers are asked after brokers, so an election in between is not mistaken for that.
+    pub(crate) fn outdated_epoch(&self, group: u32) -> Option<u64> {
+        // Rebuilt controllers are at epoch 0 until all members have registered.
+        let known = self.election(group).map(|election| election.epoch).filter(|epoch| *epoch > 0)?;
+        let is_ahead =
+            |answer: &MemberFacts| answer.epoch > known || answer.reason.contains(REJECTED_AS_AHEAD);
+        self.answers_of(group).any(|(_, answer)| is_ahead(answer)).then_some(known)
     }
 
     /// Whether controllers do not hear from a member. They know long before Kubernetes does, but a new leader of theirs has

@@ -13,8 +13,8 @@ use serde_json::Value;
 use crate::Timestamp;
 use crate::facts::ClusterFacts;
 use crate::labels::{FINALIZER, OPERATOR};
-use crate::manual;
 use crate::plan::OTHERS_FIRST;
+use crate::{faults, manual};
 
 mod objects;
 
@@ -82,8 +82,17 @@ pub fn explain(seen: &Seen, now: Timestamp) -> Explanation {
         let conditions = of_conditions(cluster, &causes);
         findings.extend(causes);
         findings.extend(restarts_first(cluster, seen.others));
+        // A condition has room for one fault, and is not repeated.
+        let others = of_faults(cluster).into_iter().filter(|fault| {
+            !conditions.iter().any(|said| {
+                said.reason == fault.reason
+                    && said.message.contains(&fault.message)
+                    && (fault.what == LOSSY || fault.is_about(&said.message))
+            })
+        });
+        let others = Vec::from_iter(others);
         findings.extend(conditions);
-        findings.extend(of_members(cluster));
+        findings.extend(others);
     }
     let headline = match ready {
         _ if deletion_waits => "it is deleted and still there: its deletion waits".to_owned(),
@@ -225,14 +234,31 @@ fn restarts_first(cluster: &ClusterFacts, others: &[ClusterFacts]) -> Vec<Findin
     others.iter().filter(restarts).map(finding).collect()
 }
 
-/// What members that are ready say needs a person: the cluster is well, its messages are not.
-fn of_members(cluster: &ClusterFacts) -> Vec<Finding> {
-    let members = cluster.status.brokers.group_statuses.iter().flat_map(|group| &group.members);
-    let found = members.filter(|member| member.ready).flat_map(|member| {
-        let found = member.message.iter().flat_map(|message| message.split("; "));
-        found.filter_map(move |found| Some((&member.pod, found.split_once(": ")?)))
-    });
-    found.map(|(pod, (reason, message))| of_reason(&format!("Pod {pod}"), reason, message)).collect()
+const LOSSY: &str = "status.lossyFailover";
+
+/// What brokers report in `attention`, and a failover that may have lost messages.
+fn of_faults(cluster: &ClusterFacts) -> Vec<Finding> {
+    let lossy = cluster.status.lossy_failover.iter();
+    let mut findings = Vec::from_iter(
+        lossy.map(|lossy| of_reason(LOSSY, faults::POSSIBLE_LOSS, &faults::describe_loss(lossy))),
+    );
+    for member in cluster.status.brokers.group_statuses.iter().flat_map(|group| &group.members) {
+        let mut own: Vec<Finding> = Vec::new();
+        // The message of a member that is not ready begins with why.
+        let parts =
+            member.message.iter().flat_map(|message| message.split("; ")).skip(usize::from(!member.ready));
+        for part in parts {
+            match (faults::parse(part), own.last_mut()) {
+                (Some((reason, words)), _) => {
+                    own.push(of_reason(&format!("Pod {}", member.pod), reason, words))
+                }
+                (None, Some(last)) => last.message = format!("{}; {part}", last.message),
+                (None, None) => {}
+            }
+        }
+        findings.append(&mut own);
+    }
+    findings
 }
 
 /// Returns by how much a lease is overdue, if nobody has it.
@@ -508,7 +534,7 @@ StatefulSet mq-broker-0 NoPriorityClass
   do:    make that PriorityClass, or name another one in `scheduling.priorityClassName`
 
 Available=False GroupWithoutMaster
-  means: A group takes no messages: its master is not ready. Its slaves serve consumers meanwhile.
+  means: A group takes no messages: its master is not ready. Slaves that are ready serve consumers meanwhile.
   do:    Mend what keeps the master's pod from running. With a fixed mode no other member takes over; the master comes back \
 with its own volume. In mode `Controller` bring back a member that was in sync; if all of those are \
              lost, see the unclean election in docs/day-2.md.

@@ -16,6 +16,7 @@
 //! | `plan/` | what to do next, one file per decision |
 //! | `status.rs`, `conditions.rs`, `refused.rs` | what is reported, also of a manifest that is refused |
 //! | `stateless.rs` | how the Deployments of proxy, gateway and console are doing |
+//! | `faults.rs` | what is wrong although every pod is ready |
 //! | `stuck.rs` | what does not mend by waiting |
 //! | `accepted.rs` | the last manifest that was accepted, as it is kept |
 //! | `manual.rs` | every reason of a condition in words, and what to do |
@@ -38,6 +39,7 @@ pub mod documents;
 mod elected;
 pub mod explain;
 pub mod facts;
+pub mod faults;
 mod hash;
 pub mod labels;
 pub mod manual;

@@ -37,13 +37,14 @@ impl Reason {
 }
 
 /// Reasons that stand in no condition.
-const ELSEWHERE: [(&str, &str); 14] = [
+const ELSEWHERE: [(&str, &str); 15] = [
     ("ConsumersFail", "the alert `GantryConsumersFail`"),
     ("DeadLetters", "the alert `GantryDeadLetters`, `gantry status`, the message of a member"),
     ("DelayedMessagesLate", "the alert `GantryDelayedMessagesLate`"),
     ("FrequentFailovers", "the alert `GantryFrequentFailovers`"),
     ("GatewayFull", "the alert `GantryGatewayFull`"),
     ("GatewaySendsFail", "the alert `GantryGatewaySendsFail`"),
+    ("LogRepaired", "events, `gantry status`, the message of a member"),
     ("NotItsTurn", "events, and the message of `Progressing`"),
     ("OtherOperator", "events"),
     ("ProxyRequestsFail", "the alert `GantryProxyRequestsFail`"),
@@ -104,9 +105,27 @@ pub const MANUAL: &[Reason] = &[
          waits.",
     ),
     entry(
+        "BrokerFault",
+        "A broker reports a fault whose reason this version of the operator does not know.",
+        "Follow the message, and look its reason up in the manual of the broker's version.",
+    ),
+    entry(
         "CARotation",
         "The issuer or an authority has changed. Members trust both, then get new certificates, then drop the former one.",
         "Give clients the new `ca.crt` from the ConfigMap `NAME-client`. Members need nothing.",
+    ),
+    entry(
+        "ClockSkew",
+        "A broker's clock is wrong, or was wrong while it stored messages. Retention, delayed messages and searches \
+         by time depend on it.",
+        "Check time synchronization (NTP) on the node of the pod that the message names.",
+    ),
+    entry(
+        "ConnectionLimit",
+        "A broker has refused client connections within the last minute, because it has reached `maxConnections` or its limit \
+         on open files. Connected clients and the other members are still served.",
+        "Look for a client that leaks connections. Otherwise raise `maxConnections` in `brokers.config`; the broker's log says \
+         whether the limit on open files is the cause instead.",
     ),
     entry(
         "ConsumersFail",
@@ -146,6 +165,13 @@ pub const MANUAL: &[Reason] = &[
          itself cannot be taken back. Only if the operator is gone for good: \
          `kubectl patch rktmq NAME --type merge -p '{\"metadata\":{\"finalizers\":null}}'` gives up the order, and Kubernetes \
          takes what the cluster made, without its volumes.",
+    ),
+    entry(
+        "DiskFailing",
+        "A write to a broker's disk failed, or its I/O hangs. In mode `Controller` another replica takes over from \
+         such a master.",
+        "Check the volume and the kernel log of its node. To replace the disk while another replica is in sync, run \
+         `gantry replace-store NAME POD --yes`, then delete the pod and its volume claim.",
     ),
     entry("Done", "The groups that had to go have gone.", "Nothing."),
     entry(
@@ -207,7 +233,7 @@ pub const MANUAL: &[Reason] = &[
     ),
     entry(
         "GroupWithoutMaster",
-        "A group takes no messages: its master is not ready. Its slaves serve consumers meanwhile.",
+        "A group takes no messages: its master is not ready. Slaves that are ready serve consumers meanwhile.",
         "`gantry explain NAME` says why the master's pod does not run: most often its image, its volume, its node, or its \
          store. With a fixed mode no other member takes over; the master comes back with its own volume. \
          In mode `Controller` bring back a member that was in sync; if all of those are lost, see the unclean election in \
@@ -237,6 +263,26 @@ pub const MANUAL: &[Reason] = &[
         "Do what the message says. Of `NodePort`: nodes need an address of the type in `listeners[].nodePort.addressType`, and \
          the operator must be allowed to read nodes. Of `LoadBalancer`: Kubernetes needs a controller that makes load \
          balancers; events of the service (`kubectl describe service`) say what it waits for.",
+    ),
+    entry(
+        "LogDamaged",
+        "Messages in a broker's log fail their checksum, and no good copy has been found yet. The message names them. \
+         Consumers get an error when they reach them.",
+        "If the group has other replicas, bring them back: the damage is repaired automatically from one of them. If no \
+         replica has a good copy, let each consumer group read up to the named messages, then skip them with `gantry group \
+         reset GROUP --topic TOPIC --broker BROKER --queue QUEUE --to OFFSET`. OFFSET is the last named offset plus one.",
+    ),
+    entry(
+        "LogIncomplete",
+        "A replica lacks old log segments that its master has, so those messages have one copy less.",
+        "Give its disk room: it then copies the segments back by itself. If the reason stays, have the replica copy the \
+         whole log: `gantry replace-store NAME POD --yes`, then delete the pod and its volume claim.",
+    ),
+    entry(
+        "LogRepaired",
+        "A damaged range of a broker's log, or a damaged table, was repaired from another replica within the last hour. No \
+         message was lost, and the cluster stays ready.",
+        "Nothing the first time. If it recurs on the same pod, replace its disk.",
     ),
     entry("Matches", "Volumes are as the manifest says.", "Nothing."),
     entry(
@@ -342,6 +388,14 @@ pub const MANUAL: &[Reason] = &[
          broke.",
     ),
     entry(
+        "PossibleLoss",
+        "Acknowledged messages may be lost. Either a failover elected a replica that may lack some, which is reported \
+         for one hour and shown in `status.lossyFailover`, or a broker truncated confirmed messages and moved them to \
+         the directory `set-aside` of its store.",
+        "Have producers resend what they sent shortly before the time in the message. Keep the former master's \
+         volume, and copy its `set-aside` directory: it has the truncated messages.",
+    ),
+    entry(
         "Protected",
         "All listeners and the links between members require TLS, and clients must say who they are.",
         "Nothing.",
@@ -430,8 +484,9 @@ pub const MANUAL: &[Reason] = &[
     entry(
         "StateLost",
         "The volumes of all controllers, or of a majority, are empty although they had begun: nobody knows which members \
-         are in sync, so nobody is elected.",
-        "Bring the volumes back. If that is impossible, empty those that are left and run `gantry controllers rebuild \
+         are in sync, so nobody is elected. The same holds when the volumes were restored from a backup, and brokers have seen \
+         a later epoch than the controllers know.",
+        "Bring the current volumes back. If that is impossible, empty those that are left and run `gantry controllers rebuild \
          --cluster NAME`: each group then waits for all of its members and elects the longest log, which loses nothing that was \
          acknowledged.",
     ),
@@ -465,6 +520,19 @@ pub const MANUAL: &[Reason] = &[
         "The cluster is on its way to what the manifest says, and for a minute something has kept it from there that does not \
          mend by waiting. The word behind the colon is the cause, as in `Stuck:Unschedulable`.",
         "Do what the message says; the condition `Stuck` has it too.",
+    ),
+    entry(
+        "TableDamaged",
+        "A broker's file of topics, consumer groups, offsets or users fails its checksum. The message names the file.",
+        "Bring the group's other replicas back and restart this broker: it copies the table from one of them. Without \
+         another replica, create the missing entries again, then remove the file that the message names.",
+    ),
+    entry(
+        "TableNearLimit",
+        "A broker has at least 80 % of the topics, consumer groups or consumer offsets that it allows. At the limit it refuses \
+         new ones; existing ones keep working.",
+        "Delete unused topics and groups, or raise the setting that the message names in `brokers.config`: `maxTopics`, \
+         `maxConsumerGroups` or `maxConsumerOffsets`.",
     ),
     entry(
         "TimedOut",
@@ -558,7 +626,7 @@ const QUESTIONS: [(&str, &str); 13] = [
     ("Ready", "Is everything as the manifest says, and in sync?"),
     ("Available", "Does every group take messages, and are routes to be found?"),
     ("Progressing", "Is the operator changing something?"),
-    ("Degraded", "Is redundancy lost, or a listener unreachable, while the service works?"),
+    ("Degraded", "Is redundancy lost, a listener unreachable, or data damaged or at risk?"),
     ("Redundant", "Does each group survive the loss of a member without loss of an acknowledged message?"),
     ("ScaleIn", "Have the groups gone that had to go? Only while it was asked for"),
     ("StorageResized", "Are the volumes as large as the manifest says?"),

@@ -8,7 +8,7 @@ use manifest::cluster::{FlushMode, ReplicationMode, Stateless};
 use manifest::{BrokerRole, REFUSING_AFTER_FORCED};
 
 use crate::build::endpoints::endpoints;
-use crate::conditions::{ROLLOUT_WAITS, conditions, security};
+use crate::conditions::{LONGEST_MESSAGE, ROLLOUT_WAITS, conditions, security};
 use crate::desired::Desired;
 use crate::facts::{MemberFacts, StoreState};
 use crate::labels::{Part, ROLE};
@@ -57,7 +57,8 @@ pub(crate) fn status(desired: &Desired, seen: &Seen, outcome: &Outcome) -> Clust
         .collect();
     let set = seen.name_servers.set.map_or(0, |set| set.replicas);
     let ready = (0..set).filter(|ordinal| seen.name_servers.is_ready(*ordinal)).count();
-    let conditions = conditions(desired, seen, outcome, &groups);
+    let lossy_failover = failover::lossy_failover(desired, outcome);
+    let conditions = conditions(desired, seen, outcome, &groups, lossy_failover.as_ref());
     let version = &desired.effective.version;
     let before = &facts.cluster.status;
     // A new cluster has a version when it has run once.
@@ -83,6 +84,7 @@ pub(crate) fn status(desired: &Desired, seen: &Seen, outcome: &Outcome) -> Clust
         storage: StorageStatus { resizing: outcome.resizing.clone(), lost: lost(seen) },
         certificates: security::certificates(desired),
         last_failover: failover::last_failover(desired, outcome),
+        lossy_failover,
         operator: OperatorStatus { version: facts.operator.version.clone() },
     }
 }
@@ -235,6 +237,18 @@ fn member(desired: &Desired, seen: &SeenGroup, group: u32, ordinal: u32) -> Memb
         let address = crate::build::addresses::of_broker(desired, group, ordinal, listener).ok()?;
         (address.host != crate::build::addresses::OWN_POD).then(|| address.to_string())
     });
+    let not_ready = match ready {
+        true => None,
+        false if trouble.is_none() && answer.is_none() && desired.is_missed(group, ordinal) => {
+            Some("controllers do not hear from it".to_owned())
+        }
+        false if answer.is_some_and(|answer| answer.ready) && seen.role.out.contains(&ordinal) => {
+            Some("it is not in the sync state set".to_owned())
+        }
+        false => Some(why_not_ready(answer, trouble)),
+    };
+    let attention = answer.into_iter().flat_map(|answer| answer.attention.iter().cloned());
+    let message = Vec::from_iter(not_ready.into_iter().chain(attention)).join("; ");
     MemberStatus {
         ordinal: small(ordinal),
         broker_id: answer.map(|answer| answer.broker_id),
@@ -246,16 +260,7 @@ fn member(desired: &Desired, seen: &SeenGroup, group: u32, ordinal: u32) -> Memb
         disk_used_percent: answer.and_then(|answer| answer.disk_used_percent).map(small),
         config_hash: answer.map(|answer| answer.config_hash.clone()),
         ready,
-        message: match ready {
-            true => answer.map(|answer| answer.attention.join("; ")).filter(|found| !found.is_empty()),
-            false if trouble.is_none() && answer.is_none() && desired.is_missed(group, ordinal) => {
-                Some("controllers do not hear from it".to_owned())
-            }
-            false if answer.is_some_and(|answer| answer.ready) && seen.role.out.contains(&ordinal) => {
-                Some("it is not in the sync state set".to_owned())
-            }
-            false => Some(why_not_ready(answer, trouble)),
-        },
+        message: (!message.is_empty()).then(|| message.chars().take(LONGEST_MESSAGE).collect()),
         pod,
     }
 }

@@ -146,7 +146,7 @@ pub(crate) const NOT_ITS_TURN: &str = "NotItsTurn";
 impl Waiting {
     /// Whether people are to hear of it, by an event, when it first appears: they have to do something, or somebody else has.
     pub fn is_news(&self) -> bool {
-        self.blocked || self.reason == NOT_ITS_TURN
+        self.blocked || [NOT_ITS_TURN, crate::faults::LOG_REPAIRED].contains(&self.reason)
     }
 }
 

@@ -155,3 +155,50 @@ tests:
       value: 1
   - expr: ALERTS{alertstate="firing",alertname!="GantryNoNameServer"}
     eval_time: 30m
+- name: a fault that a broker reports fires its alert, an unknown one too, a repair none
+  interval: 1m
+  input_series:
+  - series: gantry_broker_attention{namespace="default",pod="orders-broker-0-0",reason="LogDamaged"}
+    values: 1+0x10
+  - series: gantry_broker_attention{namespace="default",pod="orders-broker-0-0",reason="TableNearLimit"}
+    values: 1+0x10
+  - series: gantry_broker_attention{namespace="default",pod="orders-broker-0-0",reason="OfANewerBroker"}
+    values: 1+0x10
+  - series: gantry_broker_attention{namespace="default",pod="orders-broker-0-0",reason="LogRepaired"}
+    values: 1+0x10
+  - series: gantry_broker_attention{namespace="default",pod="orders-broker-0-0",reason="ClockSkew"}
+    values: 0+0x10
+  promql_expr_test:
+  - expr: count by (alertname) (ALERTS{alertstate="firing",alertname!="GantryNoNameServer"})
+    eval_time: 6m
+    exp_samples:
+    - { labels: '{alertname="GantryLogDamaged"}', value: 1 }
+    - { labels: '{alertname="GantryTableNearLimit"}', value: 1 }
+    - { labels: '{alertname="GantryBrokerFault"}', value: 1 }
+- name: a lossy failover is reported for an hour, also after the next failover
+  interval: 1m
+  input_series:
+  - series: gantry_controller_group_lossy_failover_timestamp_seconds{namespace="default",pod="orders-controller-0",group="g"}
+    values: _ 60 60 stale
+  promql_expr_test:
+  - expr: count(ALERTS{alertstate="firing",alertname="GantryLossyFailover"})
+    eval_time: 59m
+    exp_samples: [{ labels: '{}', value: 1 }]
+  - expr: count(ALERTS{alertstate="firing",alertname="GantryLossyFailover"})
+    eval_time: 61m
+    exp_samples: []
+- name: controllers that are behind the brokers of a group are reported
+  interval: 1m
+  input_series:
+  - series: gantry_broker_epoch{namespace="default",pod="orders-broker-1-2"}
+    values: 5+0x10
+  - series: gantry_broker_epoch{namespace="default",pod="orders-broker-11-0"}
+    values: 5+0x10
+  - series: gantry_controller_group_epoch{namespace="default",pod="orders-controller-0",group="orders-broker-1"}
+    values: 5+0x10
+  - series: gantry_controller_group_epoch{namespace="default",pod="orders-controller-0",group="orders-broker-11"}
+    values: 3+0x10
+  promql_expr_test:
+  - expr: count by (alertname, index) (ALERTS{alertstate="firing",alertname!="GantryNoNameServer"})
+    eval_time: 5m
+    exp_samples: [{ labels: '{alertname="GantryControllerStateLost",index="11"}', value: 1 }]

@@ -1,10 +1,10 @@
 //! Writes the new brokers' membership into the manifest, where it outlives restarts: in Kubernetes, in the file of `gantry up`,
 //! or by asking the user to.
 
-use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use daemon::files::{Mode, replace};
 use manifest::cluster::ExternalAccess;
 use serde_json::{Value, json};
 
@@ -63,7 +63,7 @@ impl Manifest {
                     format!("edit spec.nameServers in {}; use --print and edit it yourself", file.display())
                 };
                 let text = edited(&manifest_file::read(file)?, external, access).with_context(failed)?;
-                replace(file, &text).with_context(failed)?;
+                replace(file, text.as_bytes(), Mode::Preserve).with_context(failed)?;
             }
             Manifest::Printed => {
                 let lines = entries.join("\n    ");
@@ -79,16 +79,6 @@ impl Manifest {
 
 fn entries(external: &[String], access: ExternalAccess) -> [String; 2] {
     [format!("external: {}", json!(external)), format!("externalAccess: {access:?}")]
-}
-
-/// A command that is killed leaves the old text or the new one. The file may hold secrets, so its mode stays.
-fn replace(file: &Path, text: &str) -> std::io::Result<()> {
-    let temporary = file.with_added_extension("migrate");
-    let mut new = std::fs::File::create(&temporary)?;
-    new.set_permissions(file.metadata()?.permissions())?;
-    new.write_all(text.as_bytes())?;
-    new.sync_all()?;
-    std::fs::rename(temporary, file)
 }
 
 /// Returns the text with these values, and with its comments and layout. Each place that might be the right one is tried, and

@@ -156,6 +156,11 @@ fn details(cluster: &ClusterFacts, now: Timestamp) -> String {
     if let Some(all) = &status.controllers {
         let _ = writeln!(out, "\n{}", controllers::members(all));
     }
+    if let Some(lossy) =
+        status.lossy_failover.as_ref().filter(|lossy| Some(*lossy) != status.last_failover.as_ref())
+    {
+        let _ = writeln!(out, "\nPossible loss: {}", planner::faults::describe_loss(lossy));
+    }
     if let Some(last) = &status.last_failover {
         let _ = writeln!(out, "\n{}", controllers::last_failover(last));
     }

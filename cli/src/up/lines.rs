@@ -213,8 +213,12 @@ impl Line {
                 format!("edit: not followed, the cluster goes on as it is:{lines}")
             }
             Line::Event(Event::Step { text, .. }) => format!("edit: {text}"),
-            Line::Event(Event::Waiting { text, blocked: false, .. }) => format!("edit: waiting: {text}"),
-            Line::Event(Event::Waiting { text, blocked: true, .. }) => format!("note: {text}"),
+            Line::Event(Event::Waiting { text, blocked: false, reason })
+                if *reason != planner::faults::LOG_REPAIRED =>
+            {
+                format!("edit: waiting: {text}")
+            }
+            Line::Event(Event::Waiting { text, .. }) => format!("note: {text}"),
             Line::Event(Event::DocumentsApplied { changed }) => match changed.len() {
                 ..=5 => format!("applied: {}", changed.join(", ")),
                 count => format!("applied: {} and {} more", changed[..3].join(", "), count - 3),

@@ -212,7 +212,9 @@ fn slave_away(cluster: &Cluster) {
 }
 
 fn name_server_away(cluster: &Cluster) {
-    cluster.good("status");
+    let status = cluster.run("status");
+    let dead = format!("\n  name server {} does not answer: ", cluster.place.name_server());
+    assert!(status.status == 6 && status.notes.contains(&dead), "{}", status.notes);
     cluster.good("produce orders --count 2");
     assert_eq!(cluster.held("orders"), (22, 22));
     cluster.good("topic create more");

@@ -64,7 +64,7 @@ async fn ask(routes: &Routes, address: &str) -> Result<Answer, RequestError> {
 }
 
 /// An error with its causes.
-fn in_full(error: &dyn Error) -> String {
+pub(super) fn in_full(error: &dyn Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
     while let Some(error) = cause {

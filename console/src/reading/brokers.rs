@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use client::health::{Status, judge, observe};
+use client::health::{Status, assess, observe};
 use client::{replica, survey};
 use protocol::bodies::connection::ProducerTableInfo;
 use protocol::bodies::route::MASTER_ID;
@@ -28,7 +28,9 @@ pub struct Health {
 impl Reader {
     pub async fn health(&self) -> Result<Rc<Health>> {
         self.shared("health", "", VALUE_LASTS, async {
-            let observed = observe(&self.routes, self.routes.cluster()).await?;
+            let (observed, expected) =
+                tokio::join!(observe(&self.routes, self.routes.cluster()), (self.expected)(&self.routes));
+            let observed = observed?;
             let answered = observed.iter().filter_map(|broker| {
                 Some((broker.address.clone(), broker.answer.as_ref().ok()?.facts.clone()))
             });
@@ -45,9 +47,15 @@ impl Reader {
             let stored = stored.filter(|_| !facts.is_empty());
             let delivered = stored.and(facts.values().map(rate_out).sum());
             let (rate_in, rate_out) = (self.record(Series::In, stored), self.record(Series::Out, delivered));
-            let mut status = judge(observed);
+            let has_manifest = expected.is_some() || self.has_operator;
+            let mut status = assess(&self.routes, observed, expected).await;
             let members = status.rows.iter().map(|row| (row.group.as_str(), row.members)).collect();
-            status.attention.extend(self.roll.borrow_mut().missing(&members, now_ms()));
+            let mut roll = self.roll.borrow_mut();
+            status.attention.extend(roll.missing(&members, now_ms()));
+            if !has_manifest {
+                let groups = status.rows.iter().map(|row| (row.group.as_str(), row.takes_messages));
+                status.problems.extend(roll.vanished(&Vec::from_iter(groups), now_ms()));
+            }
             Ok(Health { status, facts, rate_in, rate_out })
         })
         .await

@@ -41,7 +41,8 @@ impl Facts for Seen {
     /// Status and finalizer are our own writes.
     fn differs(&self, other: &Seen) -> bool {
         let (one, other) = (&self.document, &other.document);
-        (one.generation, one.deleting, &one.rotate) != (other.generation, other.deleting, &other.rotate)
+        (one.generation, one.deleting, &one.rotate, &one.problem)
+            != (other.generation, other.deleting, &other.rotate, &other.problem)
     }
 }
 

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use super::object;
 use crate::access::SERVERS;
 use crate::desired::Desired;
+use crate::faults::{self, LOSS_REPORTED_S};
 use crate::labels::Part;
 use crate::manual;
 use crate::object::{Kind, Object};
@@ -153,6 +154,27 @@ fn alerts(desired: &Desired) -> Value {
             summary: "delayed messages and retries of {{ $labels.pod }} come {{ $value | humanizeDuration }} late",
         },
     ];
+    let attention = |matcher: String| {
+        format!("gantry_broker_attention{{namespace=\"{namespace}\",pod=~\"{brokers}\",{matcher}}} == 1")
+    };
+    let names = faults::OF_BROKERS.map(|(reason, ..)| format!("Gantry{reason}"));
+    alerts.extend(faults::OF_BROKERS.iter().zip(&names).map(|((reason, severity, summary), name)| Alert {
+        name,
+        reason,
+        severity,
+        after: if *severity == "critical" { "0s" } else { "5m" },
+        expression: attention(format!("reason=\"{reason}\"")),
+        summary,
+    }));
+    let known = [&faults::OF_BROKERS.map(|(reason, ..)| reason)[..], &faults::ADVISORY].concat().join("|");
+    alerts.push(Alert {
+        name: "GantryBrokerFault",
+        reason: faults::UNKNOWN,
+        severity: "warning",
+        after: "5m",
+        expression: attention(format!("reason!~\"{known}\"")),
+        summary: "{{ $labels.pod }} reports {{ $labels.reason }}; see kubectl gantry explain",
+    });
     alerts.extend(of_access(desired));
     // A sum of no pods is nothing and would be no alert.
     let summary = format!("no name server of {namespace}/{cluster} is ready: clients find no routes");
@@ -166,6 +188,7 @@ fn alerts(desired: &Desired) -> Value {
             summary: &summary,
         });
         alerts.extend(controllers.iter().flat_map(|pods| of_failover(namespace, pods, &ready(pods))));
+        alerts.extend(controllers.iter().filter_map(|pods| state_lost(desired, pods, &of_brokers("epoch"))));
         let pods_of = |role: &str| format!("{cluster}-{role}-[a-z0-9]+-[a-z0-9]{{5}}");
         if desired.spec().proxy.enabled {
             let pods = pods_of("proxy");
@@ -211,7 +234,7 @@ fn of_access(desired: &Desired) -> Vec<Alert<'static>> {
 }
 
 /// By what controllers say; only their leader tells of groups. `ready` speaks for those that do not run.
-fn of_failover(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>; 3] {
+fn of_failover(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>; 4] {
     let metric =
         |name: &str| format!("gantry_controller_{name}{{namespace=\"{namespace}\",pod=~\"{pods}\"}}");
     [
@@ -243,7 +266,46 @@ fn of_failover(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>; 3] 
             ),
             summary: "the master of {{ $labels.group }} changes again and again",
         },
+        Alert {
+            name: "GantryLossyFailover",
+            reason: faults::POSSIBLE_LOSS,
+            severity: "critical",
+            after: "0s",
+            // The next failover of the group removes the series.
+            expression: format!(
+                "abs(time() - max by (group) (max_over_time({}[{LOSS_REPORTED_S}s]))) < {LOSS_REPORTED_S}",
+                metric("group_lossy_failover_timestamp_seconds")
+            ),
+            summary: "a failover of {{ $labels.group }} may have lost acknowledged messages",
+        },
     ]
+}
+
+/// Brokers and controllers share no label for a group, so both get its number, from the pod's and the group's name. There is
+/// no alert where names do not contain the number.
+fn state_lost(desired: &Desired, controllers: &str, broker_epochs: &str) -> Option<Alert<'static>> {
+    let (cluster, namespace) = (&desired.names.cluster, &desired.names.namespace);
+    let template =
+        Some(&desired.spec().brokers.group_name_template).filter(|name| name.contains("{group}"))?;
+    let names =
+        template.replace("{cluster}", cluster).replace("{letter}", "[a-z]+").replace("{group}", "([0-9]+)");
+    let known =
+        format!("gantry_controller_group_epoch{{namespace=\"{namespace}\",pod=~\"{controllers}\"}} > 0");
+    let by_index = |epochs: &str, label: &str, pattern: &str| {
+        format!("max by (index) (label_replace({epochs}, \"index\", \"$1\", \"{label}\", \"{pattern}\"))")
+    };
+    Some(Alert {
+        name: "GantryControllerStateLost",
+        reason: "StateLost",
+        severity: "critical",
+        after: "2m",
+        expression: format!(
+            "{} > {}",
+            by_index(broker_epochs, "pod", ".*-([0-9]+)-[0-9]+"),
+            by_index(&known, "group", &names)
+        ),
+        summary: "group {{ $labels.index }} is in a later epoch than the controllers know: a master that fails is not replaced",
+    })
 }
 
 fn of_proxies(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>; 2] {

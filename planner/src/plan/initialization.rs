@@ -51,13 +51,20 @@ pub(super) fn initialize(desired: &Desired, seen: &Seen, recorded: &RaftRecord) 
     Some(Step { event: Some("ControllersInitialized"), ..Step::quiet(action, reason) })
 }
 
-/// Returns why no controller leads, where one should.
-pub(crate) fn without_leader(desired: &Desired, seen: &Seen, recorded: &RaftRecord) -> Option<Waiting> {
-    if desired.effective.controllers.is_none()
-        || desired.spec().stopped
-        || desired.leading_controller().is_some()
-    {
+/// Returns why the controllers could not replace a master, where they should.
+pub(crate) fn cannot_elect(desired: &Desired, seen: &Seen, recorded: &RaftRecord) -> Option<Waiting> {
+    if desired.effective.controllers.is_none() || desired.spec().stopped {
         return None;
+    }
+    if desired.leading_controller().is_some() {
+        let (group, known) =
+            seen.groups.keys().find_map(|group| Some((group, desired.outdated_epoch(*group)?)))?;
+        let message = format!(
+            "the controllers know epoch {known} of group {group} and its brokers a later one, so a master that fails is not \
+             replaced; bring the current volumes of the controllers back, or empty all of them and rebuild the state from \
+             the brokers' logs: gantry controllers rebuild"
+        );
+        return Some(Waiting { reason: "StateLost", message, blocked: true });
     }
     let waits =
         |message: &str| Waiting { reason: "NoControllerLeader", message: message.to_owned(), blocked: false };

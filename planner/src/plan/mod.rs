@@ -15,7 +15,7 @@ use crate::facts::Facts;
 use crate::labels::FINALIZER;
 use crate::seen::Seen;
 use crate::step::{Action, Class, Plan, Step, Waiting};
-use crate::{status, stuck};
+use crate::{faults, status, stuck};
 use children::{delete_leftovers, ensure_children};
 use claims::{grow, make_anew, note_on_claims, remove_claims, replace_lost, take_back};
 use groups::Records;
@@ -96,6 +96,11 @@ pub fn plan(validated: &Validated, facts: &Facts, now: Timestamp) -> Plan {
     outcome.stuck = stuck::find(&desired, &seen);
     let status = status::status(&desired, &seen, &outcome);
     outcome.waiting.extend(outcome.stuck.and_then(|cause| cause.waiting(&desired)));
+    outcome.waiting.extend(faults::all(
+        &desired,
+        &status.brokers.group_statuses,
+        status.lossy_failover.as_ref(),
+    ));
     Plan { steps: outcome.steps, waiting: outcome.waiting, status, refused: !outcome.refused.is_empty() }
 }
 
@@ -203,7 +208,7 @@ fn reconcile(desired: &Desired, seen: &Seen, outcome: &mut Outcome) {
     push(desired, seen, &built, outcome);
     outcome.steps.extend(access.touches);
     outcome.steps.extend(initialization::initialize(desired, seen, &outcome.raft));
-    outcome.waiting.extend(initialization::without_leader(desired, seen, &outcome.raft));
+    outcome.waiting.extend(initialization::cannot_elect(desired, seen, &outcome.raft));
     outcome.steps.extend(orders::forget(desired, seen, &outcome.records));
     copy_metadata(desired, seen, outcome);
     hand_over(desired, outcome);

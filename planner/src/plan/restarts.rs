@@ -133,7 +133,7 @@ fn roll_view(desired: &Desired, seen: &Seen, records: &Records, index: u32) -> r
     let controllers = desired.effective.controllers.as_ref();
     let floor =
         controllers.filter(|_| desired.is_controlled(index)).map(|wanted| wanted.min_in_sync_replicas);
-    let can_elect = desired.leading_controller().is_some();
+    let can_elect = desired.leading_controller().is_some() && desired.outdated_epoch(index).is_none();
     let is_whole = group.role.all_ready() && group.claims.values().all(|claim| !claim.deleting);
     let migrates = desired.is_to_migrate(index) && can_elect && is_whole;
     let hands_over =

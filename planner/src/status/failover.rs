@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::status::{ControllerMember, ControllersStatus, LastFailover};
-use manifest::units::format_duration;
+use manifest::units::{format_duration, parse_duration};
 
 use super::{count, small};
 use crate::desired::Desired;
+use crate::facts::FailoverFacts;
+use crate::faults::LOSS_REPORTED_S;
 use crate::plan::Outcome;
 use crate::plan::controllers::is_sound;
 use crate::seen::Seen;
@@ -48,15 +50,40 @@ pub(super) fn controllers(desired: &Desired, seen: &Seen, outcome: &Outcome) -> 
 /// Returns the latest of all groups. What the status says stays while controllers know of none, or know less of it.
 pub(super) fn last_failover(desired: &Desired, outcome: &Outcome) -> Option<LastFailover> {
     let before = desired.facts.cluster.status.last_failover.clone();
-    let all = outcome
-        .records
-        .groups
-        .keys()
-        .filter_map(|group| Some((*group, desired.election(*group)?.last_failover.as_ref()?)));
-    let Some((group, last)) = all.max_by_key(|(_, last)| last.elected_ms) else { return before };
+    let Some(found) = latest(desired, outcome, |_| true) else { return before };
+    let is_complete = |before: &LastFailover| {
+        (before.group, before.epoch) == (found.group, found.epoch) && !before.writable.is_empty()
+    };
+    before.filter(is_complete).or(Some(found))
+}
+
+/// Returns the latest recent one that may have lost messages. Controllers keep only the last failover of each group, so the
+/// status remembers it.
+pub(super) fn lossy_failover(desired: &Desired, outcome: &Outcome) -> Option<LastFailover> {
+    let before = desired.facts.cluster.status.lossy_failover.clone();
+    // Dated by the election: a group may have been without a master for hours before a person forced one.
+    let elected_s = |lossy: &LastFailover| {
+        let waited = parse_duration(&lossy.elected).unwrap_or_default().as_secs();
+        Some(lossy.at.parse::<Timestamp>().ok()?.as_second().saturating_add_unsigned(waited))
+    };
+    // In both directions, so that a wrong clock cannot make it last longer.
+    let is_recent = |lossy: &LastFailover| {
+        elected_s(lossy).is_some_and(|at| (desired.now.as_second() - at).abs() < LOSS_REPORTED_S)
+    };
+    before
+        .into_iter()
+        .chain(latest(desired, outcome, |last| last.possible_loss))
+        .filter(is_recent)
+        .max_by_key(elected_s)
+}
+
+fn latest(desired: &Desired, outcome: &Outcome, wanted: fn(&FailoverFacts) -> bool) -> Option<LastFailover> {
+    let groups = outcome.records.groups.keys();
+    let all = groups.filter_map(|group| Some((*group, desired.election(*group)?.last_failover.as_ref()?)));
+    let (group, last) = all.filter(|(_, last)| wanted(last)).max_by_key(|(_, last)| last.elected_ms)?;
     let after = |time_ms: u64| format_duration(Duration::from_millis(time_ms.saturating_sub(last.missed_ms)));
     let at = i64::try_from(last.missed_ms).ok().and_then(|time_ms| Timestamp::from_millisecond(time_ms).ok());
-    let found = LastFailover {
+    Some(LastFailover {
         group: small(group),
         from: last.from.map(|from| desired.names.broker(group, from)).unwrap_or_default(),
         to: desired.names.broker(group, last.to),
@@ -67,9 +94,5 @@ pub(super) fn last_failover(desired: &Desired, outcome: &Outcome) -> Option<Last
         detected: None,
         elected: after(last.elected_ms),
         writable: last.writable_ms.map(after).unwrap_or_default(),
-    };
-    let is_complete = |before: &LastFailover| {
-        (before.group, before.epoch) == (found.group, found.epoch) && !before.writable.is_empty()
-    };
-    before.filter(is_complete).or(Some(found))
+    })
 }

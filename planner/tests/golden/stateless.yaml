@@ -2055,7 +2055,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   annotations:
-    gantry.rs/intent-hash: 24a82a823c93146f
+    gantry.rs/intent-hash: a172b6b278bc3743
   labels:
     app.kubernetes.io/component: cluster
     app.kubernetes.io/instance: mq
@@ -2169,6 +2169,104 @@ spec:
           humanizeDuration }} late
       expr: >-
         gantry_broker_delayed_late_seconds{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+"} > 60
+      for: 5m
+      labels:
+        severity: warning
+    - alert: GantryPossibleLoss
+      annotations:
+        description: "Have producers resend what they sent shortly before the time in the message. Keep the former master's volume, and copy its `set-aside` directory: it has the truncated messages."
+        runbook: docs/troubleshooting.md#possibleloss
+        summary: "{{ $labels.pod }} has truncated confirmed messages and set them aside"
+      expr: >-
+        gantry_broker_attention{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+",reason="PossibleLoss"} == 1
+      for: 0s
+      labels:
+        severity: critical
+    - alert: GantryLogDamaged
+      annotations:
+        description: "If the group has other replicas, bring them back: the damage is repaired automatically from one of them. If no replica has a good copy, let each consumer group read up to the named messages, then skip them with `gantry group reset GROUP --topic TOPIC --broker BROKER --queue QUEUE --to OFFSET`. OFFSET is the last named offset plus one."
+        runbook: docs/troubleshooting.md#logdamaged
+        summary: "{{ $labels.pod }} has unreadable messages and has found no good copy yet"
+      expr: >-
+        gantry_broker_attention{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+",reason="LogDamaged"} == 1
+      for: 0s
+      labels:
+        severity: critical
+    - alert: GantryDiskFailing
+      annotations:
+        description: >-
+          Check the volume and the kernel log of its node. To replace the disk while
+          another replica is in sync, run `gantry replace-store mq POD --yes`, then delete the
+          pod and its volume claim.
+        runbook: docs/troubleshooting.md#diskfailing
+        summary: writes to the disk of {{ $labels.pod }} fail or hang
+      expr: >-
+        gantry_broker_attention{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+",reason="DiskFailing"} == 1
+      for: 0s
+      labels:
+        severity: critical
+    - alert: GantryTableDamaged
+      annotations:
+        description: "Bring the group's other replicas back and restart this broker: it copies the table from one of them. Without another replica, create the missing entries again, then remove the file that the message names."
+        runbook: docs/troubleshooting.md#tabledamaged
+        summary: a metadata table of {{ $labels.pod }} is damaged
+      expr: >-
+        gantry_broker_attention{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+",reason="TableDamaged"} == 1
+      for: 0s
+      labels:
+        severity: critical
+    - alert: GantryLogIncomplete
+      annotations:
+        description: "Give its disk room: it then copies the segments back by itself. If the reason stays, have the replica copy the whole log: `gantry replace-store mq POD --yes`, then delete the pod and its volume claim."
+        runbook: docs/troubleshooting.md#logincomplete
+        summary: "{{ $labels.pod }} lacks old segments that its master has"
+      expr: >-
+        gantry_broker_attention{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+",reason="LogIncomplete"} == 1
+      for: 5m
+      labels:
+        severity: warning
+    - alert: GantryClockSkew
+      annotations:
+        description: Check time synchronization (NTP) on the node of the pod that the message names.
+        runbook: docs/troubleshooting.md#clockskew
+        summary: the clock of {{ $labels.pod }} is or was wrong
+      expr: >-
+        gantry_broker_attention{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+",reason="ClockSkew"} == 1
+      for: 5m
+      labels:
+        severity: warning
+    - alert: GantryConnectionLimit
+      annotations:
+        description: >-
+          Look for a client that leaks connections. Otherwise raise `maxConnections` in
+          `brokers.config`; the broker's log says whether the limit on open files is the
+          cause instead.
+        runbook: docs/troubleshooting.md#connectionlimit
+        summary: "{{ $labels.pod }} is at its connection limit"
+      expr: >-
+        gantry_broker_attention{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+",reason="ConnectionLimit"} == 1
+      for: 5m
+      labels:
+        severity: warning
+    - alert: GantryTableNearLimit
+      annotations:
+        description: "Delete unused topics and groups, or raise the setting that the message names in `brokers.config`: `maxTopics`, `maxConsumerGroups` or `maxConsumerOffsets`."
+        runbook: docs/troubleshooting.md#tablenearlimit
+        summary: a metadata table of {{ $labels.pod }} is nearly full
+      expr: >-
+        gantry_broker_attention{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+",reason="TableNearLimit"} == 1
+      for: 5m
+      labels:
+        severity: warning
+    - alert: GantryBrokerFault
+      annotations:
+        description: >-
+          Follow the message, and look its reason up in the manual of the broker's
+          version.
+        runbook: docs/troubleshooting.md#brokerfault
+        summary: "{{ $labels.pod }} reports {{ $labels.reason }}; see kubectl gantry explain"
+      expr: >-
+        gantry_broker_attention{namespace="default",pod=~"mq-broker-[0-9]+-[0-9]+",reason!~"PossibleLoss|LogDamaged|DiskFailing|TableDamaged|LogIncomplete|ClockSkew|ConnectionLimit|TableNearLimit|DeadLetters|LogRepaired|StoragePressure|TransactionsUndecided"} == 1
       for: 5m
       labels:
         severity: warning

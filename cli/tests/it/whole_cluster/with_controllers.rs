@@ -1,12 +1,15 @@
 //! `gantry up` in mode `Controller`, and the commands that are about its masters and controllers.
 
-use std::process::Stdio;
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::process::{Command, Stdio};
 
+use protocol::requests::BrokerIdentity;
 use rustix::process::{Signal, kill_process};
 use serde_json::{Value, json};
 use testkit::wait::until;
 
-use crate::place::{Place, Up, gantry, pid};
+use crate::place::{Place, Up, gantry, outcome, pid};
 
 #[test]
 fn masters_change_by_command_and_by_death_and_lost_controllers_are_rebuilt() {
@@ -76,6 +79,9 @@ fn a_member_that_is_not_in_sync_leads_only_on_a_persons_word() {
     drop(master);
     eventually(&place, "produce orders --body after");
     wait_for_bodies(&place, &["kept", "after"]);
+    for command in ["status", "explain"] {
+        wait_for_complaint(&place, command, "may have lost acknowledged messages");
+    }
     stop(up);
 }
 
@@ -105,6 +111,78 @@ fn a_lost_store_and_silent_controllers_are_reported_and_an_interrupted_switchove
     assert_eq!((command.wait().unwrap().code(), asks_for_switchover(&place)), (Some(1), false));
     drop(controller);
     stop(up);
+}
+
+#[test]
+fn a_missing_group_and_a_frozen_name_server_are_reported_everywhere() {
+    let text = manifest("controllers: { replicas: 1 },", 1, "Controller");
+    let place = Place::new(
+        &text.replace("groups: 1", "groups: 2").replace("Servers: { replicas: 1", "Servers: { replicas: 2"),
+    );
+    let (up, events) = start(&place);
+    let console = events.last().unwrap()["console"].as_str().unwrap();
+    eventually(&place, "topic create orders");
+    eventually(&place, "status");
+
+    // Name servers would forget a frozen broker only after two minutes.
+    let frozen = Suspended::new(pid_of(&events, "dev-broker-1-0"));
+    let second = format!("127.0.0.1:{}", 9877 + place.offset);
+    let forget = || [&place.name_server(), &second].map(|address| unregister(address, "dev-broker-1"));
+    let missing = "dev-broker-1 is missing: none of its brokers is registered";
+    let partial = "only a part of the cluster: no broker of dev-broker-1 is registered";
+    // `gantry up` is found by its first name server, so with the second one the controllers have to tell.
+    for address in [&place.name_server(), &second] {
+        for (line, code, words) in
+            [("status", 6, missing), ("topic describe orders", 0, partial), ("group list", 0, partial)]
+        {
+            until("the group to be missed", || {
+                forget();
+                let (exit, said) =
+                    outcome(gantry().args(line.split(' ')).args(["-n", address]).output().unwrap());
+                (exit == Some(code) && said.contains(words))
+                    .then_some(())
+                    .ok_or(format!("{line}: {exit:?} {said}"))
+            });
+        }
+    }
+    until("the console to miss the group", || {
+        let page = overview(console);
+        (page.contains(r#""healthy":false"#) && page.contains(missing)).then_some(()).ok_or(page)
+    });
+    kill_process(frozen.0, Signal::KILL).unwrap();
+    eventually(&place, "status");
+
+    let frozen = Suspended::new(pid_of(&events, "dev-namesrv-1"));
+    wait_for_complaint(&place, "explain", "dev-namesrv-1 is not ready");
+    drop(frozen);
+    stop(up);
+}
+
+#[test]
+fn controllers_restored_to_an_earlier_epoch_have_lost_their_state() {
+    let place = place("controllers: { replicas: 1 },", 2, "Controller");
+    let (up, events) = start(&place);
+    eventually(&place, "explain");
+    let (store, backup) = (place.data().join("dev-controller-0/store"), place.data().join("backup"));
+    let controller = pid_of(&events, "dev-controller-0");
+    let frozen = Suspended::new(controller);
+    assert!(Command::new("cp").arg("-r").args([&store, &backup]).status().unwrap().success());
+    drop(frozen);
+    // Several epochs, because the restored controller holds an election of its own when the brokers stop.
+    (0..3).for_each(|_| drop(json(&place, "switchover 0")));
+
+    let frozen = Suspended::new(controller);
+    std::fs::rename(&store, place.data().join("current")).unwrap();
+    std::fs::rename(&backup, &store).unwrap();
+    kill_process(frozen.0, Signal::KILL).unwrap();
+    for command in ["status", "explain"] {
+        wait_for_complaint(&place, command, "StateLost");
+    }
+    // Brokers that start anew report no epoch, because the controllers do not let them register.
+    up.stop(Signal::TERM);
+    let mut up = Up::start(place.command());
+    while up.event("waiting")["reason"] != "StateLost" {}
+    up.stop(Signal::TERM);
 }
 
 #[test]
@@ -195,10 +273,49 @@ fn json(place: &Place, line: &str) -> Value {
 }
 
 fn wait_for_complaint(place: &Place, line: &str, words: &str) {
-    until("the command to give the expected result", || match run(place, line) {
-        Err(said) if said.contains(words) => Ok(()),
-        other => Err(format!("{line}: {other:?}")),
+    until("the command to give the expected result", || {
+        let output = gantry().args(line.split(' ')).args(["-n", &place.name_server()]).output().unwrap();
+        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        (!output.status.success() && said.contains(words)).then_some(()).ok_or(format!("{line}: {said}"))
     });
+}
+
+/// Removes a broker group from a name server.
+fn unregister(name_server: &str, group: &str) {
+    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
+        let client = client::Connections::default().to(name_server).await.unwrap();
+        let Some(known) =
+            client::namesrv::cluster_info(&client).await.unwrap().broker_addr_table.remove(group)
+        else {
+            return;
+        };
+        for (id, address) in &known.broker_addrs {
+            let broker = BrokerIdentity {
+                broker_name: group.into(),
+                broker_addr: address.into(),
+                cluster_name: known.cluster.as_str().into(),
+                broker_id: *id,
+            };
+            client::namesrv::unregister_broker(&client, &broker).await.unwrap();
+        }
+    });
+}
+
+/// Logs in by the console's link, and returns its first page as JSON.
+fn overview(link: &str) -> String {
+    let (host, query) = link.trim_start_matches("http://").split_once('/').unwrap();
+    let get = |path: &str, cookie: &str| {
+        let (mut stream, mut response) = (TcpStream::connect(host).unwrap(), String::new());
+        write!(
+            stream,
+            "GET /{path} HTTP/1.1\r\nHost: {host}\r\nCookie: {cookie}\r\nConnection: close\r\n\r\n"
+        )
+        .unwrap();
+        stream.read_to_string(&mut response).unwrap();
+        response
+    };
+    let login = get(query, "");
+    get("?format=json", login.split_once("set-cookie: ").unwrap().1.split(';').next().unwrap())
 }
 
 fn asks_for_switchover(place: &Place) -> bool {

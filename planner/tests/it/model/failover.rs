@@ -4,9 +4,10 @@ use std::sync::LazyLock;
 
 use manifest::Validated;
 use planner::Timestamp;
+use planner::explain::{Explanation, Seen, explain};
 use planner::facts::{
-    Answer, ControllerFacts, ElectionFacts, Facts, FailoverFacts, MemberFacts, NodeFacts, OperatorSettings,
-    StoreState,
+    Answer, ClusterFacts, ControllerFacts, ElectionFacts, Facts, FailoverFacts, MemberFacts, NodeFacts,
+    OperatorSettings, StoreState,
 };
 use planner::labels::{ELECT_UNCLEAN, POD_NAME, REBUILD_CONTROLLERS, ROLE, SWITCHOVER};
 use planner::object::Kind;
@@ -273,6 +274,69 @@ fn empty_controllers_begin_anew_only_on_a_persons_word_which_holds_for_one_loss(
 }
 
 #[test]
+fn controllers_behind_the_brokers_have_lost_their_state() {
+    let mut story = Story::settled();
+    story.member(1).epoch += 1;
+    assert_eq!([story.reason("Degraded"), story.reason("Ready")], ["StateLost", "Degraded"]);
+    let mut rolling = Story::settled();
+    let pods = rolling.facts.pods.clone();
+    rolling.spec["brokers"]["resources"] = json!({ "requests": { "cpu": "3" } });
+    rolling.rehearse();
+    let is_broker = |name: &str| name.contains("-broker-");
+    rolling.facts.pods.retain(|pod| !is_broker(&pod.name));
+    rolling.facts.pods.extend(pods.into_iter().filter(|pod| is_broker(&pod.name)));
+    let restarts = |story: &Story| story.plan().status.rollout.unwrap().current.is_some();
+    assert!(restarts(&rolling));
+    rolling.member(1).epoch = rolling.election().epoch + 1;
+    assert!(!restarts(&rolling));
+    // After a rebuild the controllers begin at 0.
+    story.election().epoch = 0;
+    assert_ne!(story.reason("Degraded"), "StateLost");
+}
+
+#[test]
+fn every_fault_of_a_broker_is_a_condition_an_event_and_a_finding_and_a_repair_only_an_event() {
+    let faults = "LogDamaged LogIncomplete TableDamaged DiskFailing ClockSkew PossibleLoss TableNearLimit ConnectionLimit";
+    let cases = faults.split(' ').map(|reason| (reason, reason, Some((reason, true)))).chain([
+        ("OfANewerBroker", "BrokerFault", Some(("BrokerFault", true))),
+        ("LogRepaired", "AsExpected", Some(("LogRepaired", false))),
+        ("DeadLetters", "AsExpected", None),
+    ]);
+    for (reported, condition, event) in cases {
+        let mut story = Story::settled();
+        story.member(2).attention = vec![format!("{reported}: this; {}", "long ".repeat(300))];
+        let plan = story.plan();
+        let events = plan.waiting.iter().filter(|waiting| waiting.is_news());
+        assert_eq!(Vec::from_iter(events.map(|event| (event.reason, event.blocked))), Vec::from_iter(event));
+        assert_eq!(story.reason("Degraded"), condition);
+        // The API server rejects a status with a longer text.
+        assert_eq!(plan.status.brokers.group_statuses[0].members[2].message.as_ref().unwrap().len(), 1_024);
+        story.member(2).attention = vec![format!("{reported}: this; that")];
+        let explanation = story.explain();
+        assert_eq!(explanation.ready, condition == "AsExpected");
+        let found = explanation.findings.iter().filter(|finding| finding.reason == reported);
+        assert_eq!(Vec::from_iter(found.map(|finding| finding.message.ends_with("this; that"))), [true]);
+    }
+}
+
+#[test]
+fn a_lossy_failover_is_reported_for_an_hour_after_its_election_whatever_follows_it() {
+    let mut story = Story::settled();
+    let elected_ms = story.now.as_millisecond().unsigned_abs();
+    let missed_ms = elected_ms - 7_200_000;
+    let lossy = FailoverFacts { possible_loss: true, missed_ms, elected_ms, ..FailoverFacts::default() };
+    story.election().last_failover = Some(lossy.clone());
+    story.facts.cluster.status = story.plan().status;
+    story.election().last_failover = Some(FailoverFacts { possible_loss: false, epoch: 1, ..lossy });
+    story.now = Timestamp::from_second(story.now.as_second() + 3_599).unwrap();
+    let explanation = story.explain();
+    let reasons = Vec::from_iter(explanation.findings.iter().map(|finding| finding.reason.as_str()));
+    assert_eq!((explanation.ready, reasons), (false, vec!["PossibleLoss"]));
+    story.now = Timestamp::from_second(story.now.as_second() + 1).unwrap();
+    assert_eq!((story.explain().ready, story.plan().status.lossy_failover), (true, None));
+}
+
+#[test]
 fn a_lost_status_takes_the_identity_that_controllers_have() {
     let mut story = Story::settled();
     let before = std::mem::take(&mut story.facts.cluster.status).controllers;
@@ -371,6 +435,21 @@ impl Story {
 
     fn reason(&self, kind: &str) -> String {
         self.plan().status.conditions.into_iter().find(|condition| condition.kind == kind).unwrap().reason
+    }
+
+    fn explain(&self) -> Explanation {
+        let cluster = &ClusterFacts { status: self.plan().status, ..self.facts.cluster.clone() };
+        let seen = Seen {
+            cluster,
+            pods: &[],
+            claims: &[],
+            sets: &[],
+            events: &[],
+            classes: None,
+            lease: None,
+            others: &[],
+        };
+        explain(&seen, self.now)
     }
 
     fn is_refused(&self, why: &str) {

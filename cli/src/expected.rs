@@ -1,0 +1,56 @@
+//! What should exist of a cluster, by the operator or `gantry up`, for commands that otherwise only ask name servers.
+
+use std::time::Duration;
+
+use client::health::{Expected, missing_groups};
+use client::routes::Routes;
+use manifest::cluster::ClusterStatus;
+use manifest::cluster::status::GroupState;
+use tokio::time::timeout;
+
+use crate::operated::Operated;
+use crate::output;
+use crate::whom::{self, Whom};
+
+/// How long `gantry up` may take for a fresh status; it asks its members first, and some may hang.
+const FRESH_STATUS_TIMEOUT: Duration = Duration::from_secs(10);
+/// The same for its last status, which it has at hand.
+const LATEST_STATUS_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// Returns the present status of the cluster behind these routes, if `gantry up` runs it.
+pub async fn of_runner(routes: &Routes) -> Option<ClusterStatus> {
+    let runner = Operated::here(&routes.name_servers().join(";")).ok()?;
+    Some(timeout(FRESH_STATUS_TIMEOUT, runner.read()).await.ok()?.ok()?.status)
+}
+
+/// Returns what a status says should exist, and what it says is wrong.
+pub fn by(status: &ClusterStatus) -> Expected {
+    // Groups that join or leave are not registered all the time.
+    let groups = status.brokers.group_statuses.iter();
+    let groups = groups.filter(|group| matches!(group.state, GroupState::Active | GroupState::Draining));
+    Expected {
+        groups: groups.map(|group| (group.name.clone(), group.members.len())).collect(),
+        problems: planner::faults::of_status(status),
+    }
+}
+
+/// Warns if a whole broker group is missing, so that a command sees only a part of the cluster.
+pub async fn warn_if_partial(arguments: &whom::Arguments, routes: &Routes) {
+    let missing = missing_groups(routes, latest(arguments).await.as_ref().map(by)).await;
+    if !missing.is_empty() {
+        output::note(&format!(
+            "gantry: the result covers only a part of the cluster: no broker of {} is registered; see gantry status",
+            missing.join(", ")
+        ));
+    }
+}
+
+async fn latest(arguments: &whom::Arguments) -> Option<ClusterStatus> {
+    let cluster = match arguments.of_topics().ok()? {
+        Whom::NameServer { address, .. } => {
+            timeout(LATEST_STATUS_TIMEOUT, Operated::here(&address).ok()?.latest()).await.ok()?.ok()?
+        }
+        kubernetes => Operated::reach(kubernetes).await.ok()?.1,
+    };
+    Some(cluster.status)
+}

@@ -1,0 +1,198 @@
+//! Compares what is registered with what should exist. Name servers forget a broker that dies, so a cluster that has lost a
+//! whole group looks complete to them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use protocol::bodies::replicas_info::{BrokerReplicasInfo, ReplicasInfo};
+use protocol::codes::RequestCode;
+use protocol::json::JsonBody;
+use protocol::requests::NoFields;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+
+use super::observe::in_full;
+use super::{Observed, Status, judge};
+use crate::admin::Admin;
+use crate::error::{Asked, RequestError};
+use crate::routes::Routes;
+use crate::together::together;
+use crate::{Connections, broker, namesrv};
+
+/// Short, because a firewall may keep clients away from the controllers.
+const CONTROLLERS_TIMEOUT: Duration = Duration::from_secs(1);
+/// The runtime fact in which a broker lists its controllers.
+const CONTROLLERS: &str = "controllerAddr";
+
+/// What the operator or `gantry up` knows of a cluster.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Expected {
+    /// The broker groups that should be registered, each with its number of members.
+    pub groups: BTreeMap<String, usize>,
+    /// What it has found wrong, in words.
+    pub problems: Vec<String>,
+}
+
+/// Returns the verdict on a cluster: [`judge`], every name server, and a comparison with `expected` or, without that, with
+/// the controllers.
+pub async fn assess(routes: &Routes, observed: Vec<Observed>, expected: Option<Expected>) -> Status {
+    let of_controllers = async {
+        let answers = observed.iter().filter_map(|broker| broker.answer.as_ref().ok());
+        let lists = answers.filter_map(|answer| answer.facts.get(CONTROLLERS)).filter(|_| expected.is_none());
+        ask_controllers(routes.connections(), lists.map(String::as_str).collect()).await
+    };
+    let (name_servers, elections) = tokio::join!(check_name_servers(routes), of_controllers);
+    let mut status = judge(observed);
+    let differences = match expected {
+        Some(expected) => compare(&status, expected),
+        None => compare_elections(&status, &elections),
+    };
+    status.problems.extend(differences.into_iter().chain(name_servers));
+    status
+}
+
+/// Returns the broker groups that should exist and have no registered broker, as far as that can be found out.
+pub async fn missing_groups(routes: &Routes, expected: Option<Expected>) -> Vec<String> {
+    let Ok(info) = Admin::new(routes.clone()).cluster_info().await else { return Vec::new() };
+    let mut registered = info.broker_addr_table;
+    registered.retain(|_, group| !group.broker_addrs.is_empty());
+    let mut groups: Vec<String> = match expected {
+        Some(expected) => expected.groups.into_keys().collect(),
+        None => {
+            let ours =
+                registered.values().find(|group| routes.cluster().is_none_or(|name| name == group.cluster));
+            let facts = async {
+                let client = routes.connections().to(ours?.broker_addrs.values().next()?).await.ok()?;
+                broker::runtime_info(&client).await.ok()?.remove(CONTROLLERS)
+            };
+            let list = timeout(CONTROLLERS_TIMEOUT, facts).await.ok().flatten();
+            let elections =
+                ask_controllers(routes.connections(), list.as_deref().into_iter().collect()).await;
+            elections.into_iter().filter(|(_, group)| is_down(group)).map(|(name, _)| name).collect()
+        }
+    };
+    groups.retain(|group| !registered.contains_key(group));
+    groups
+}
+
+fn compare(status: &Status, expected: Expected) -> Vec<String> {
+    let fewer = expected.groups.iter().filter_map(|(name, wanted)| {
+        let is_reported =
+            || status.problems.iter().any(|problem| problem.starts_with(&format!("{name} has ")));
+        match status.rows.iter().filter(|row| row.group == *name).count() {
+            0 => Some(missing(name)),
+            count if count < *wanted && !is_reported() => {
+                Some(format!("{name} has {count} of its {wanted} members"))
+            }
+            _ => None,
+        }
+    });
+    fewer.chain(expected.problems).collect()
+}
+
+fn compare_elections(status: &Status, elections: &BTreeMap<String, ReplicasInfo>) -> Vec<String> {
+    let differences = elections.iter().filter_map(|(name, group)| {
+        let mut rows = status.rows.iter().filter(|row| row.group == *name).peekable();
+        if rows.peek().is_none() {
+            return is_down(group).then(|| missing(name));
+        }
+        let seen = rows.filter_map(|row| Some(row.election.as_ref()?.epoch)).max()?;
+        // 0 is before the first election; the response caps an epoch at the largest value of 32 bits.
+        let known = group.master_epoch;
+        (known > 0 && known < i32::MAX && seen > u64::from(known.unsigned_abs())).then(|| {
+            format!(
+                "StateLost: {name} is in epoch {seen} and the controllers know only {known}, so a master that fails is not \
+                 replaced; rebuild the controllers"
+            )
+        })
+    });
+    differences.collect()
+}
+
+fn missing(group: &str) -> String {
+    format!("{group} is missing: none of its brokers is registered")
+}
+
+/// A group with live members that is not registered here may belong to other name servers.
+fn is_down(group: &ReplicasInfo) -> bool {
+    !group.in_sync_replicas.iter().chain(&group.not_in_sync_replicas).any(|replica| replica.alive)
+}
+
+async fn check_name_servers(routes: &Routes) -> Vec<String> {
+    let check = |address: &String| {
+        let (connections, address) = (routes.connections().clone(), address.clone());
+        async move {
+            let asked = async { namesrv::cluster_info(&connections.to(&address).await?).await };
+            let error = asked.await.err().filter(|error| error.refusal().is_none())?;
+            Some(format!("name server {address} does not answer: {}", in_full(&error)))
+        }
+    };
+    together(routes.name_servers().iter().map(check)).await.into_iter().flatten().collect()
+}
+
+/// Returns the groups that the leader of each list of controllers knows; none if it cannot be reached.
+async fn ask_controllers(connections: &Connections, lists: BTreeSet<&str>) -> BTreeMap<String, ReplicasInfo> {
+    let mut groups = BTreeMap::new();
+    for list in lists {
+        let mut asked = JoinSet::new();
+        for address in list.split(';').filter(|address| !address.is_empty()) {
+            asked.spawn(timeout(CONTROLLERS_TIMEOUT, all_groups(connections.clone(), address.to_owned())));
+        }
+        // Followers reject the request.
+        while let Some(answer) = asked.join_next().await {
+            if let Ok(Ok(Ok(known))) = answer {
+                groups.extend(known.replicas_info_table);
+                break;
+            }
+        }
+    }
+    groups
+}
+
+async fn all_groups(connections: Connections, address: String) -> Result<BrokerReplicasInfo, RequestError> {
+    let client = connections.to(&address).await?;
+    let code = RequestCode::CONTROLLER_GET_SYNC_STATE_DATA;
+    let asked = Asked { client: &client, code, timeout: CONTROLLERS_TIMEOUT };
+    let response = asked.success(&NoFields, b"[]").await?;
+    BrokerReplicasInfo::decode(&response.body).map_err(|error| asked.unreadable(error))
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::bodies::replicas_info::Replica;
+
+    use super::super::Answer;
+    use super::*;
+
+    /// Group `a` with its master alone, in epoch 3.
+    fn status() -> Status {
+        let facts = [("memberId", "0"), ("masterEpoch", "3"), ("syncStateSet", "0")];
+        let answer =
+            Ok(Answer::read(&facts.map(|(key, value)| (key.to_owned(), value.to_owned())).into(), None));
+        let [cluster, group, address] = ["C", "a", "h:1"].map(str::to_owned);
+        judge(vec![Observed { cluster, group, id: 0, address, answer, denied: false }])
+    }
+
+    #[test]
+    fn groups_and_members_of_the_manifest_are_missed() {
+        let groups = [("a".to_owned(), 2), ("b".to_owned(), 2)].into();
+        assert_eq!(
+            compare(&status(), Expected { groups, problems: vec!["more".to_owned()] }),
+            ["a has 1 of its 2 members", "b is missing: none of its brokers is registered", "more"]
+        );
+    }
+
+    #[test]
+    fn controllers_reveal_a_group_that_is_down_and_their_own_outdated_state() {
+        let problems = |name: &str, master_epoch, alive| {
+            let in_sync_replicas = vec![Replica { alive, ..Replica::default() }];
+            let group = ReplicasInfo { master_epoch, in_sync_replicas, ..ReplicasInfo::default() };
+            compare_elections(&status(), &[(name.to_owned(), group)].into()).concat()
+        };
+        assert_eq!(problems("b", 1, false), "b is missing: none of its brokers is registered");
+        assert!(
+            problems("a", 2, true).starts_with("StateLost: a is in epoch 3 and the controllers know only 2")
+        );
+        assert_eq!([problems("b", 1, true), problems("a", 3, true), problems("a", 0, true)], [""; 3]);
+    }
+}

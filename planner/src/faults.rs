@@ -1,0 +1,88 @@
+//! Faults that leave every pod running and ready: what brokers report in `attention`, and a failover that may have lost
+//! messages. Conditions, events, alerts and `gantry explain` all take them from here.
+
+use manifest::cluster::ClusterStatus;
+use manifest::cluster::status::{GroupStatus, LastFailover};
+
+use crate::desired::Desired;
+use crate::step::Waiting;
+
+/// Reasons that are shown but do not make a cluster unhealthy. Every other reason does, also one from a newer broker.
+pub const ADVISORY: [&str; 4] = ["DeadLetters", LOG_REPAIRED, "StoragePressure", "TransactionsUndecided"];
+pub const LOG_REPAIRED: &str = "LogRepaired";
+pub(crate) const POSSIBLE_LOSS: &str = "PossibleLoss";
+/// Stands for a reason that this version does not know.
+pub(crate) const UNKNOWN: &str = "BrokerFault";
+/// How long a failover that may have lost messages is reported.
+pub(crate) const LOSS_REPORTED_S: i64 = 3_600;
+
+/// The faults that brokers report, the worst first: reason, severity of its alert, summary of its alert.
+pub(crate) const OF_BROKERS: [(&str, &str, &str); 8] = [
+    (POSSIBLE_LOSS, "critical", "{{ $labels.pod }} has truncated confirmed messages and set them aside"),
+    ("LogDamaged", "critical", "{{ $labels.pod }} has unreadable messages and has found no good copy yet"),
+    ("DiskFailing", "critical", "writes to the disk of {{ $labels.pod }} fail or hang"),
+    ("TableDamaged", "critical", "a metadata table of {{ $labels.pod }} is damaged"),
+    ("LogIncomplete", "warning", "{{ $labels.pod }} lacks old segments that its master has"),
+    ("ClockSkew", "warning", "the clock of {{ $labels.pod }} is or was wrong"),
+    ("ConnectionLimit", "warning", "{{ $labels.pod }} is at its connection limit"),
+    ("TableNearLimit", "warning", "a metadata table of {{ $labels.pod }} is nearly full"),
+];
+
+/// Splits `Reason: words`, if a text has that form.
+pub(crate) fn parse(entry: &str) -> Option<(&str, &str)> {
+    entry.split_once(": ").filter(|(reason, _)| {
+        reason.starts_with(char::is_uppercase) && reason.chars().all(char::is_alphanumeric)
+    })
+}
+
+/// Returns the faults of a broker, the worst first, and after them its repairs, which do not block.
+pub(crate) fn of_broker(desired: &Desired, pod: &str) -> Vec<Waiting> {
+    let answer = desired.facts.members.get(pod).and_then(|answer| answer.known());
+    let entries = answer.into_iter().flat_map(|answer| &answer.attention).filter_map(|entry| parse(entry));
+    let found =
+        entries.filter_map(|(reason, words)| match OF_BROKERS.iter().find(|known| known.0 == reason) {
+            Some((reason, ..)) => Some(Waiting { reason, message: format!("{pod}: {words}"), blocked: true }),
+            None if reason == LOG_REPAIRED => {
+                Some(Waiting { reason: LOG_REPAIRED, message: format!("{pod}: {words}"), blocked: false })
+            }
+            None if ADVISORY.contains(&reason) => None,
+            None => {
+                Some(Waiting { reason: UNKNOWN, message: format!("{pod}: {reason}: {words}"), blocked: true })
+            }
+        });
+    worst_first(found.collect())
+}
+
+/// Returns the same of a whole cluster.
+pub(crate) fn all(desired: &Desired, groups: &[GroupStatus], lossy: Option<&LastFailover>) -> Vec<Waiting> {
+    let loss =
+        lossy.map(|lossy| Waiting { reason: POSSIBLE_LOSS, message: describe_loss(lossy), blocked: true });
+    let members = groups.iter().flat_map(|group| &group.members);
+    worst_first(loss.into_iter().chain(members.flat_map(|member| of_broker(desired, &member.pod))).collect())
+}
+
+fn worst_first(mut found: Vec<Waiting>) -> Vec<Waiting> {
+    let rank = |reason| OF_BROKERS.iter().position(|known| known.0 == reason).unwrap_or(OF_BROKERS.len());
+    found.sort_by_key(|fault| (!fault.blocked, rank(fault.reason)));
+    found
+}
+
+/// Says which failover may have lost messages.
+pub fn describe_loss(LastFailover { group, to, at, cause, .. }: &LastFailover) -> String {
+    format!("the failover of group {group} to {to} at {at} ({cause}) may have lost acknowledged messages")
+}
+
+/// Returns what a status says is wrong, a line each. Changes in progress are not faults.
+pub fn of_status(status: &ClusterStatus) -> Vec<String> {
+    let bad = status.conditions.iter().filter(|condition| match condition.kind.as_str() {
+        "Available" => condition.status != "True",
+        "Degraded" => condition.status != "False",
+        _ => false,
+    });
+    let mut lines: Vec<String> = bad.map(|bad| format!("{}: {}", bad.reason, bad.message)).collect();
+    lines.extend(
+        status.lossy_failover.iter().map(|lossy| format!("{POSSIBLE_LOSS}: {}", describe_loss(lossy))),
+    );
+    lines.dedup();
+    lines
+}
