@@ -57,7 +57,8 @@ e2e: ## the scenarios on a real Kubernetes on this host; E2E=name for one, E2E_K
 timed: ## the tests with upper bounds on time, one at a time; needs a quiet machine
 	@tests/setup test
 	cargo build --release --package gateway
-	TIMED=1 GANTRY_GATEWAY=$(abspath $(or $(CARGO_TARGET_DIR),target))/release/gantry-gateway \
+	TIMED=1 FAILOVER_TOPICS=50000 FAILOVER_GROUPS=100000 \
+	  GANTRY_GATEWAY=$(abspath $(or $(CARGO_TARGET_DIR),target))/release/gantry-gateway \
 	  $(NEXTEST) --profile timed --run-ignored all --filterset "$${ONLY:-all()}"
 
 sim: ## the simulation of failover with many seeds; SIM_SEEDS=N for another number, SIM_SEED=N replays one
@@ -72,7 +73,9 @@ chaos: ## the fault tests and the models with many more faults and seeds, then t
 	WIRE_FRAMES=100000 CRASH_KILLS=200 REPLICATION_KILLS=30 SLAVE_FAULTS=10 MESSAGES=200000 CUTS=10 WAITING_KILLS=20 POP_KILLS=20 \
 	  $(CHAOS) 'binary(system) & test(/^(wire|crash|replication|scheduled)::/)'
 	FAILOVER_KILLS=50 FAILOVER_ROUNDS=5 FAILOVER_SWITCHOVERS=100 FAILOVER_TABLES=200 FAILOVER_FAULTS=150 FAILOVER_RATE=5000 \
-	  FAILOVER_MESSAGES=3500 FAILOVER_USERS=200 $(CHAOS) 'binary(system) & test(/^failover::/)'
+	  FAILOVER_MESSAGES=3500 FAILOVER_USERS=200 $(CHAOS) 'binary(system) & test(/^failover::/) - test(/::upgrade::/)'
+	STORAGE_FAULTS=150 $(CHAOS) 'binary(system) & test(/^failover::storage::/)'
+	UPGRADE_FROM=$$(tests/released/build 1941b8b) $(CHAOS) 'binary(system) & test(/^failover::upgrade::/)'
 	FEATURES_SEEDS=10000 LOST_MASTERS=20 POP_SEEDS=3000 $(CHAOS) 'binary_id(broker::it) & test(/^(features|lost_master|pop)::/)'
 	tests/compat/build reference-server-4.9
 	MIGRATE_FROM=5.3,4.9 MIGRATE_RATE=2000 MIGRATE_ROUTE_SECONDS=6 $(CHAOS) 'binary(system) & test(/^migrate::/)'

@@ -18,9 +18,9 @@ use crate::servers::{Group, Place, create_topic, log_end};
 
 /// What `catchup` asks for.
 #[derive(Args, Clone, Copy, Debug)]
-#[command(next_help_heading = "Options of catchup, cold and groups")]
+#[command(next_help_heading = "Options of catchup, cold, groups and scrub")]
 pub struct CatchUpOptions {
-    /// MiB of log that the slave lacks, or that `cold` reads
+    /// MiB of log that the slave lacks, or that `cold` or `scrub` reads
     #[arg(long, default_value_t = 1024, value_parser = clap::value_parser!(u64).range(1..=65_536))]
     pub backlog: u64,
     /// Messages sent per second meanwhile

@@ -50,6 +50,8 @@ fn count(place: &Place, sends: u64) -> Result<u64> {
     let mut command = Command::new("valgrind");
     let profile = format!("--callgrind-out-file={}", place.data.join(PROFILE).display());
     command.args(["--tool=callgrind", &profile]).arg(&place.program);
+    // What the scrub reads depends on the time that a run takes, not on its sends.
+    command.env("GANTRY_SCRUB_BYTES_PER_SECOND", "0");
     let server = Server::start_gantry(Ack::Written, place, command)?;
     let messages =
         Messages { topic: TOPIC.to_owned(), queues: QUEUES, body: 1024, header: Serialization::Binary };

@@ -85,6 +85,7 @@ pub fn run(options: &Options) -> Result<()> {
         report.add_findings(match name {
             Name::Groups => scale::groups::measure(&place, options).context("measure many groups")?,
             Name::Cold => scale::cold::measure(&place, options).context("measure a cold backlog")?,
+            Name::Scrub => scale::scrub::measure(&place, options).context("measure the scrub")?,
             Name::Backlog => scale::backlog::measure(&place, options).context("measure a long backlog")?,
             Name::Connections => {
                 scale::connections::measure(&place, options).context("measure many connections")?

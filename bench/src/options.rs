@@ -101,6 +101,8 @@ pub enum Name {
     Groups,
     /// How fast a backlog is read from the disk, and what sends notice
     Cold,
+    /// What sends notice while the scrub reads a backlog from the disk
+    Scrub,
     /// What a very long backlog costs sends, pulls, memory and a start; needs 20 GB of disk
     Backlog,
     /// What very many open connections cost sends and memory

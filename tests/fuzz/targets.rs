@@ -152,7 +152,7 @@ fn typed(code: RequestCode, ext: &ExtFields<'_>) {
     each! {
         CreateTopic TopicName DeleteSubscriptionGroup GroupName GetConsumeStats QueryMessage
         QueryMessageReply ViewMessage HeartbeatReply UnregisterClient ConsumerGroup ProducerGroup
-        GetRouteInfo RegisterBroker RegisterBrokerReply BrokerIdentity QueryDataVersionReply BrokerHeartbeat
+        GetPage GetPageReply GetRouteInfo RegisterBroker RegisterBrokerReply BrokerIdentity QueryDataVersionReply BrokerHeartbeat
         PutKvConfig KvConfigKey KvConfigReply KvNamespace KvNamespaceReply ClusterName BrokerName WipeWritePermReply
         AddWritePermReply DeleteTopicInNamesrv GetBrokerMemberGroup NotifyMinBrokerIdChange
         QueryConsumerOffset UpdateConsumerOffset QueueBound SearchOffset OffsetReply TimestampReply

@@ -76,7 +76,14 @@ impl Controllers {
                 let from = Sender { group: GROUP.into(), member: request.member, life: 0 };
                 (from, Some(Command::Register { request, at_ms: env.now }))
             }
-            Request::Heartbeat(beat) => {
+            Request::Heartbeat(mut beat) => {
+                match env.mutant {
+                    Some(Mutant::TrustsARestartedLog) => beat.restarted = false,
+                    Some(Mutant::HidesAHangingDisk) => (beat.unfit, beat.failing) = (beat.full, false),
+                    Some(Mutant::FullDisksCannotLead) => beat.full = false,
+                    Some(Mutant::TrustsTheControllersClock) => beat.wall_ms = env.wall_ms(CONTROLLERS),
+                    _ => {}
+                }
                 let from = beat.from.clone();
                 if let Some((state, _)) =
                     self.deposed.as_ref().filter(|(_, until)| env.now < *until && env.random.one_in(2))
@@ -182,7 +189,7 @@ fn policy(env: &Env) -> Policy {
 }
 
 fn view<'a>(group: &'a Group, env: &Env) -> View<'a> {
-    View { group, policy: policy(env), now: Now { ms: env.now, wall_ms: env.now } }
+    View { group, policy: policy(env), now: Now { ms: env.now, wall_ms: env.wall_ms(CONTROLLERS) } }
 }
 
 fn notify(env: &mut Env) {

@@ -4,6 +4,7 @@ use protocol::bodies::failover::{AlterSet, MemberId};
 
 use crate::ledger::Checked;
 use crate::network::CONTROLLERS;
+use crate::storage;
 use crate::world::{Env, World};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,10 +24,21 @@ pub enum Fault {
     Switchover,
     NewLeader,
     Rebuild,
+    FlippedBit,
+    LostFile,
+    TruncatedFile,
+    /// The disk returns to an earlier state.
+    Rollback,
+    /// Until the member is replaced, if it leads and another one could.
+    HangingDisk,
+    /// All members restart with full disks, which only a master frees.
+    AllDisksFull,
+    /// One wall clock, which may be the controllers', is a year ahead from then on.
+    ClockJump,
 }
 
 /// Each with the share of seeds that have it, as one in so many.
-pub const FAULTS: [(Fault, usize); 13] = [
+pub const FAULTS: [(Fault, usize); 20] = [
     (Fault::Kill, 2),
     (Fault::PowerLoss, 2),
     (Fault::Blackout, 8),
@@ -40,6 +52,13 @@ pub const FAULTS: [(Fault, usize); 13] = [
     (Fault::Switchover, 3),
     (Fault::NewLeader, 3),
     (Fault::Rebuild, 8),
+    (Fault::FlippedBit, 3),
+    (Fault::LostFile, 4),
+    (Fault::TruncatedFile, 4),
+    (Fault::Rollback, 2),
+    (Fault::HangingDisk, 4),
+    (Fault::AllDisksFull, 10),
+    (Fault::ClockJump, 4),
 ];
 
 pub fn strike(world: &mut World) -> Checked {
@@ -54,6 +73,25 @@ pub fn strike(world: &mut World) -> Checked {
     env.tell(format_args!("FAULT {fault:?} at member {victim} (other: {other}) for {span} ms"));
     env.counts.faults += 1;
     match fault {
+        // Beside a damaged disk, that would be a second one; and rebuilt controllers know of no set.
+        Fault::PowerLoss | Fault::Blackout | Fault::Rebuild
+            if env.faulty_disk.is_some() && (!env.setup.sync_flush || fault == Fault::Rebuild) => {}
+        Fault::FlippedBit | Fault::LostFile | Fault::TruncatedFile | Fault::Rollback => {
+            storage::damage(world, fault, victim, until)?
+        }
+        Fault::HangingDisk => {
+            member.process.iter_mut().for_each(|process| _ = process.hangs.get_or_insert(env.now..until))
+        }
+        Fault::AllDisksFull => {
+            for member in members {
+                member.kill(env);
+                member.idle_until = env.now + env.draw(span);
+            }
+            env.full_after_epoch = controllers.group().map(|group| group.state.epoch);
+        }
+        Fault::ClockJump => {
+            env.wrong_clock = env.wrong_clock.or(Some(if other == victim { CONTROLLERS } else { victim }))
+        }
         Fault::Kill => {
             member.kill(env);
             member.idle_until = until;

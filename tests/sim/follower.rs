@@ -6,6 +6,7 @@ use protocol::bodies::failover::MemberId;
 use replication::epochs::{History, Rejoin, decide_rejoin};
 use replication::wire::Hello;
 
+use crate::faults::Fault;
 use crate::ledger::{Checked, Failure};
 use crate::log::Log;
 use crate::mutants::Mutant;
@@ -59,6 +60,7 @@ impl Follower {
         connection: u64,
         message: ToFollower,
         log: &mut Log,
+        caught_up: &mut bool,
         env: &mut Env,
     ) -> Checked {
         let Some(stream) = self.stream.as_mut().filter(|stream| stream.connection == connection) else {
@@ -70,7 +72,11 @@ impl Follower {
                 if epoch >= self.mandate.epoch && log.store.promise_epoch(epoch).is_ok()
                     || env.breaks(Mutant::FollowsAnOlderEpoch) =>
             {
-                rejoin(self.id, &history, log, env)?;
+                if rejoin(self.id, &history, log, env)? {
+                    *caught_up = false;
+                    // A former master may have kept a hole long after its blocks were repaired.
+                    env.faulty_disk.get_or_insert((self.id, Fault::FlippedBit));
+                }
                 (stream.joined, self.lost) = (Some((epoch, history)), false);
                 self.send(
                     ToMaster::Hello(Hello { member: self.id, life: self.mandate.life, epoch }, log.end()),
@@ -84,6 +90,10 @@ impl Follower {
                 self.report(log, env);
             }
             _ => self.close(env),
+        }
+        if let Some((_, history)) = self.stream.as_ref().and_then(|stream| stream.joined.as_ref()) {
+            *caught_up |= self.mandate.life > 0
+                && (log.stored(env) >= history.end || env.breaks(Mutant::CaughtUpWhenItJoins));
         }
         Ok(())
     }
@@ -106,14 +116,17 @@ impl Follower {
     }
 }
 
-fn rejoin(id: MemberId, master: &History, log: &mut Log, env: &mut Env) -> Checked {
-    let to = match decide_rejoin(&history(&log.store), master) {
+/// Says whether it has given up records that the master has, because they are damaged here.
+fn rejoin(id: MemberId, master: &History, log: &mut Log, env: &mut Env) -> Result<bool, Failure> {
+    let common = match decide_rejoin(&history(&log.store), master) {
         _ if env.breaks(Mutant::RejoinsByLength) => log.end().min(master.end),
         Rejoin::CutBack(to) => to,
         Rejoin::StartOver => {
             return Err(Failure::Stuck(format!("member {id} starts over, though no log was trimmed")));
         }
     };
+    let hole = log.store.first_hole().filter(|_| !env.breaks(Mutant::KeepsItsHoles));
+    let to = log.store.intact_end(hole.unwrap_or(common).min(common))?;
     env.tell(format_args!(
         "member {id} keeps {to} of {} bytes and joins {:?}",
         log.end(),
@@ -124,7 +137,7 @@ fn rejoin(id: MemberId, master: &History, log: &mut Log, env: &mut Env) -> Check
     if env.setup.sync_flush {
         log.store.flush_now();
     }
-    Ok(())
+    Ok(to < common)
 }
 
 fn copy(history: &History, mut bytes: &[u8], log: &mut Log) -> Checked {

@@ -35,7 +35,8 @@ pub fn ensure(holds: bool, otherwise: impl FnOnce() -> String) -> Checked {
 /// What an election may cost.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Loss {
-    /// Rebuilt controllers cannot know how far consumers have read what no producer was acknowledged for.
+    /// Rebuilt controllers cannot know how far consumers have read what no producer was acknowledged for. Nor does a log
+    /// tell it whose disk went back to records of a master that was replaced.
     Unacknowledged,
     /// More has failed at once than the settings cover, or a person has accepted it.
     Anything,
@@ -53,6 +54,11 @@ pub struct Ledger {
 }
 
 impl Ledger {
+    /// Returns how many bytes clients have seen.
+    pub fn shown(&self) -> usize {
+        self.shown.len()
+    }
+
     /// Clients can read this much of a member's log.
     pub fn on_shown(&mut self, member: MemberId, epoch: u64, log: &[u8]) -> Checked {
         if epoch < self.valid_from {

@@ -6,15 +6,15 @@ use std::sync::Arc;
 
 use protocol::message::{self, Decoded, NewRecord};
 use store::disk::memory::MemoryDisk;
-use store::disk::{Create, Disk};
-use store::{Batch, Store, StoreConfig, Term, whole_records};
+use store::disk::{Create, Disk, File};
+use store::{Batch, ReadError, Store, StoreConfig, Term, whole_records};
 
-use crate::ledger::{Checked, Failure};
+use crate::ledger::{Checked, Failure, ensure};
 use crate::mutants::Mutant;
 use crate::world::Env;
 
 /// Small, so that cuts cross segments.
-const SEGMENT: u64 = 8192;
+pub const SEGMENT: u64 = 8192;
 const MAX_RECORD: usize = 1024;
 const MESSAGES: &str = "M";
 const TOPICS: &str = "T";
@@ -22,7 +22,7 @@ const TOPICS: &str = "T";
 pub struct Log {
     pub store: Arc<Store>,
     disk: MemoryDisk,
-    /// Always read back from the store.
+    /// Read back from the store; where that finds damage, what stood there before.
     pub bytes: Vec<u8>,
     pub topics: BTreeSet<u64>,
     /// Up to where changes of topics are taken over.
@@ -35,13 +35,14 @@ pub fn whole(bytes: &[u8]) -> &[u8] {
 }
 
 impl Log {
-    pub fn open(disk: &MemoryDisk) -> Result<Log, Failure> {
+    /// `before` is the log as the last process left it.
+    pub fn open(disk: &MemoryDisk, before: &[u8]) -> Result<Log, Failure> {
         let config =
             StoreConfig { segment_bytes: SEGMENT, max_record_bytes: MAX_RECORD, ..StoreConfig::new("/s") };
         let store = Store::open(config, Arc::new(disk.clone()))?;
         let mut log = Log { store, disk: disk.clone(), bytes: Vec::new(), topics: BTreeSet::new(), mark: 0 };
         log.confirm(0);
-        log.read_on()?;
+        log.read_on(before)?;
         Ok(log)
     }
 
@@ -70,7 +71,7 @@ impl Log {
             std::iter::empty(),
         );
         match self.store.append(&mut batch, id as i64) {
-            Ok(_) => self.read_on().map(|()| true),
+            Ok(_) => self.read_on(&[]).map(|()| true),
             Err(_) if term != self.store.term() => Ok(false),
             Err(e) => Err(e.into()),
         }
@@ -78,7 +79,7 @@ impl Log {
 
     pub fn append_copy(&mut self, bytes: &[u8]) -> Checked {
         self.store.append_log(self.end(), bytes, &mut |_, _| ())?;
-        self.read_on()
+        self.read_on(&[])
     }
 
     pub fn cut(&mut self, to: u64, env: &mut Env) -> Checked {
@@ -92,17 +93,38 @@ impl Log {
             self.mark = to as usize;
         }
         if env.breaks(Mutant::NoZerosBehindACut) {
-            let (at, path) = (to % SEGMENT, format!("/s/commitlog/{:020}", to - to % SEGMENT));
-            self.disk
-                .open(Path::new(&path), Create::No)?
-                .write_at(&gone[..gone.len().min((SEGMENT - at) as usize)], at)?;
+            let at = to % SEGMENT;
+            self.segment(to)?.write_at(&gone[..gone.len().min((SEGMENT - at) as usize)], at)?;
         }
-        self.bytes.clear();
-        self.read_on()
+        let before = std::mem::take(&mut self.bytes);
+        self.read_on(&before)
     }
 
-    fn read_on(&mut self) -> Checked {
-        while self.store.read_log(self.bytes.len() as u64, usize::MAX, true, &mut self.bytes)?.bytes > 0 {}
+    fn segment(&self, at: u64) -> std::io::Result<Arc<dyn File>> {
+        self.disk.open(Path::new(&format!("/s/commitlog/{:020}", at - at % SEGMENT)), Create::No)
+    }
+
+    fn read_on(&mut self, before: &[u8]) -> Checked {
+        loop {
+            let at = self.bytes.len();
+            match self.store.read_log(at as u64, usize::MAX, true, &mut self.bytes) {
+                Ok(read) if read.bytes == 0 => break,
+                Err(ReadError::Damaged { range }) if at < before.len() => {
+                    self.bytes.extend(&before[at..before.len().min(range.end as usize)]);
+                }
+                // Appended to a block that is damaged further up.
+                Err(ReadError::Damaged { range }) if range.start < at as u64 => {
+                    let mut bytes = vec![0; (range.end.min(self.end()) - at as u64) as usize];
+                    self.segment(at as u64)?.read_at(&mut bytes, at as u64 % SEGMENT)?;
+                    self.bytes.extend(bytes);
+                }
+                read => _ = read?,
+            }
+        }
+        let both = self.bytes.len().min(before.len());
+        ensure(self.bytes[..both] == before[..both], || {
+            "a store returns other bytes than it was given".to_owned()
+        })?;
         while self.mark < self.bytes.len() {
             self.mark += match message::decode(&self.bytes[self.mark..], MAX_RECORD) {
                 Decoded::Record(record) => {

@@ -1,7 +1,7 @@
 //! Deterministic simulation of failover in one broker group.
 //!
 //! - **The product's own:** the controllers' state, liveness and elections; a member's duty, the master's sync state set,
-//!   the rejoin by epochs; the store, on a disk in memory that can lose power.
+//!   the rejoin by epochs; the store, on a disk in memory that can lose power and be damaged (`storage`); its scrub and repair.
 //! - **Modelled:** what connects them in a broker (`member`, `master`, `follower`), its table of topics (`log`), and Raft,
 //!   as one register with slow commits and stale readers (`controllers`).
 //! - **Drawn from the seed:** the group's size and settings, clock drift, the fate of every message, and the `faults`.
@@ -25,6 +25,7 @@ mod master;
 mod member;
 mod mutants;
 mod network;
+mod storage;
 mod world;
 
 use ledger::Failure;
@@ -48,18 +49,19 @@ fn nothing_acknowledged_is_lost_and_every_group_heals() {
     let only = number("SIM_SEED");
     let first = number("SIM_FROM").unwrap_or(0);
     let seeds = only.map_or(first..first + number("SIM_SEEDS").unwrap_or(SEEDS), |seed| seed..seed + 1);
-    let (mut acknowledged, mut faults, mut elections, mut cuts) = (0, 0, 0, 0);
+    let (mut acknowledged, mut faults, mut disk_faults, mut elections, mut cuts) = (0, 0, 0, 0, 0);
     for seed in seeds.clone() {
         let counts = World::new(seed, mutant, only.is_some()).run();
         let counts =
             counts.unwrap_or_else(|failure| panic!("{failure}; replay it with SIM_SEED={seed} make sim"));
         acknowledged += counts.acknowledged;
         faults += counts.faults;
+        disk_faults += counts.disk_faults;
         elections += counts.elections;
         cuts += counts.cuts;
     }
     println!(
-        "seeds {seeds:?}: {acknowledged} acknowledged, {faults} faults, {elections} elections, {cuts} logs cut back"
+        "seeds {seeds:?}: {acknowledged} acknowledged, {faults} faults, {disk_faults} disks damaged, {elections} elections, {cuts} logs cut back"
     );
 }
 
@@ -69,6 +71,7 @@ fn every_mutant_is_found() {
     for (mutant, pinned) in MUTANTS {
         let breaks = |seed| match World::new(seed, Some(mutant), false).run() {
             Err(Failure::Unsafe(what)) => Some((seed, what)),
+            Err(Failure::Stuck(what)) if mutant.stops_the_group() => Some((seed, what)),
             _ => None,
         };
         let Some((seed, what)) = std::iter::once(pinned).chain(0..SEARCH).find_map(breaks) else {

@@ -178,7 +178,15 @@ impl Master {
             let rest = &log.bytes[stream.sent as usize..];
             let has_room = stream.sent < stream.reported + FRAME as u64;
             if has_room && !rest.is_empty() || env.now >= stream.sent_at + BEAT_MS {
-                let (at, bytes) = (stream.sent, whole(&rest[..rest.len().min(FRAME)]).to_vec());
+                let (at, mut bytes) = (stream.sent, whole(&rest[..rest.len().min(FRAME)]).to_vec());
+                // What is damaged cannot be sent before it is repaired.
+                let end = at + bytes.len() as u64;
+                if log.store.damaged().iter().any(|range| range.start < end && at < range.end) {
+                    bytes.clear();
+                }
+                if bytes.is_empty() && env.now < stream.sent_at + BEAT_MS {
+                    continue;
+                }
                 (stream.sent, stream.sent_at) = (at + bytes.len() as u64, env.now);
                 env.send(
                     self.id,

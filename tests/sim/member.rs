@@ -1,6 +1,7 @@
 //! A machine and the broker on it. As in the product, it asks the controllers one thing at a time, and takes up a new duty
 //! a while after it has heard of it.
 
+use std::ops::Range;
 use std::time::Instant;
 
 use broker::role::Duty;
@@ -8,31 +9,35 @@ use broker::role::elected::decide::{Mandate, decide_duty, is_stale};
 use broker::role::elected::history;
 use protocol::bodies::failover::{AlterSet, Assignment, HandOver, Heartbeat, MemberId, Register, Sender};
 use replication::sync_set::SetChange;
-use store::Term;
 use store::disk::memory::MemoryDisk;
+use store::{Scrub, Term};
 
 use crate::controllers::GROUP;
-use crate::faults;
+use crate::faults::{self, Fault};
 use crate::follower::Follower;
 use crate::ledger::{Checked, ensure};
 use crate::log::Log;
 use crate::master::Master;
 use crate::mutants::Mutant;
 use crate::network::{CONTROLLERS, Call, Message, Request, ToFollower};
-use crate::world::Env;
+use crate::storage;
+use crate::world::{Env, YEAR_MS};
 
 pub struct Member {
     pub id: MemberId,
-    disk: MemoryDisk,
-    /// How often the machine has lost power.
+    pub disk: MemoryDisk,
+    /// An earlier state of the disk, with its log.
+    pub snapshot: Option<(MemoryDisk, Vec<u8>)>,
+    /// How often the machine has lost power, or was stopped to damage its disk.
     pub boot: u64,
+    power_losses: u64,
     /// It has lost power while it did not flush, and has not been called level since.
     pub damaged: bool,
     /// Until when it is down, or its process stands still.
     pub idle_until: u64,
     pub process: Option<Process>,
     /// Its log when the last process ended.
-    last_log: Vec<u8>,
+    pub last_log: Vec<u8>,
 }
 
 pub struct Process {
@@ -50,6 +55,12 @@ pub struct Process {
     /// `writable` and `master_lost`, as last told.
     told: (Option<u64>, Option<u64>),
     pub unfit_until: u64,
+    /// When its disk hangs: it neither appends nor flushes.
+    pub hangs: Option<Range<u64>>,
+    pub caught_up: bool,
+    pub scrub: Scrub,
+    /// A pass of the scrub is complete.
+    pub has_scrubbed: bool,
 }
 
 pub enum Role {
@@ -63,7 +74,9 @@ impl Member {
         Member {
             id,
             disk: MemoryDisk::new(1 << 30),
+            snapshot: None,
             boot: 0,
+            power_losses: 0,
             damaged: false,
             idle_until: 0,
             process: None,
@@ -90,6 +103,7 @@ impl Member {
             self.last_log = process.log.bytes;
         }
         self.disk.lose_power(env.random.bits());
+        self.power_losses += 1;
         (self.boot, self.damaged) = (self.boot + 1, !env.setup.sync_flush);
     }
 
@@ -104,6 +118,13 @@ impl Member {
             }
             return Ok(());
         };
+        if matches!(message, Message::Tick)
+            && env.setup.faults.contains(&Fault::Rollback)
+            && env.faulty_disk.is_none()
+            && env.random.one_in(60)
+        {
+            self.snapshot = Some((storage::snapshot(&self.disk), process.log.bytes.clone()));
+        }
         process.on_message(from, message, env)?;
         self.damaged &=
             process.assignment.as_ref().is_none_or(|(known, _)| known.group.doubtful.contains(&self.id));
@@ -118,20 +139,24 @@ impl Member {
     }
 
     pub fn start(&mut self, env: &mut Env) -> Checked {
-        let (id, log) = (self.id, Log::open(&self.disk)?);
+        let (id, log) = (self.id, Log::open(&self.disk, &self.last_log)?);
         ensure(self.last_log.starts_with(&log.bytes), || {
             format!("member {id} starts with records that it had cut off")
         })?;
         if env.breaks(Mutant::ForgetsItsDoubt) {
             log.store.clear_doubt()?;
         }
-        log.store.note_use(&self.boot.to_string(), env.setup.sync_flush)?;
+        log.store.note_use(&self.power_losses.to_string(), env.setup.sync_flush)?;
         env.tell(format_args!("member {id} starts with {} of {} bytes", log.end(), self.last_log.len()));
         self.process = Some(Process {
             id,
             call: Call { id: 0, process: env.unique(), boot: self.boot },
             log,
-            role: Role::Following(Follower::new(id, None, Mandate::default())),
+            // A disk that has forgotten its promises is safe only where controllers are reached: a documented limit.
+            role: match env.faulty_disk {
+                Some((victim, Fault::Rollback)) if victim == id => Role::Waiting,
+                _ => Role::Following(Follower::new(id, None, Mandate::default())),
+            },
             duty: None,
             assignment: None,
             asking: None,
@@ -139,6 +164,10 @@ impl Member {
             has_news: false,
             told: (None, None),
             unfit_until: 0,
+            hangs: None,
+            caught_up: false,
+            scrub: Scrub::default(),
+            has_scrubbed: false,
         });
         Ok(())
     }
@@ -148,6 +177,12 @@ impl Process {
     fn on_message(&mut self, from: MemberId, message: Message, env: &mut Env) -> Checked {
         match (message, &mut self.role) {
             (Message::Tick, _) => self.on_tick(env)?,
+            (Message::Append { .. } | Message::ToFollower(_, ToFollower::Frame { .. }), _)
+                if self.hangs.is_some() => {}
+            (Message::RangeRequest(range, theirs), _) => {
+                env.send(self.id, from, storage::on_range_request(&self.log, range, &theirs)?)
+            }
+            (Message::RangeCopy(range, copy), _) => self.log.store.repair(range, &copy)?,
             (Message::Notification, _) => self.has_news = true,
             (Message::Answer(call, answer), _) if call == self.call => self.on_answer(answer, env)?,
             (Message::Append { process, term }, _) if process == self.call.process => {
@@ -160,7 +195,7 @@ impl Process {
                 env.send(self.id, from, Message::ToFollower(connection, ToFollower::Close))
             }
             (Message::ToFollower(connection, message), Role::Following(follower)) => {
-                follower.on_message(connection, message, &mut self.log, env)?;
+                follower.on_message(connection, message, &mut self.log, &mut self.caught_up, env)?;
             }
             _ => {}
         }
@@ -169,9 +204,11 @@ impl Process {
 
     fn on_tick(&mut self, env: &mut Env) -> Checked {
         self.take_up_duty(env)?;
+        self.look_after_disk(env)?;
         let store = &self.log.store;
-        let flushes =
-            store.flushed_offset() < store.written() && (env.setup.sync_flush || env.random.one_in(30));
+        let flushes = self.hangs.is_none()
+            && store.flushed_offset() < store.written()
+            && (env.setup.sync_flush || env.random.one_in(30));
         if flushes {
             store.flush_now();
         }
@@ -185,6 +222,7 @@ impl Process {
             Role::Waiting => {}
         }
         let standing = self.standing(env);
+        env.full_after_epoch.take_if(|epoch| standing.0 > Some(*epoch));
         if standing.0.is_some() && env.producing {
             let longest = if env.random.one_in(8) { 1_500 } else { 50 };
             let delay = env.draw(longest);
@@ -198,6 +236,29 @@ impl Process {
             self.report(env);
         }
         Ok(())
+    }
+
+    fn look_after_disk(&mut self, env: &mut Env) -> Checked {
+        let is_replaceable = self.assignment.as_ref().is_some_and(|(known, _)| {
+            let mut others = known.group.set.difference(&known.group.doubtful);
+            matches!(self.role, Role::Leading(_)) && others.any(|other| *other != self.id)
+        });
+
+        self.hangs.take_if(|hangs| env.now >= hangs.end && !is_replaceable);
+        if env.random.one_in(5) {
+            self.log.store.persist_confirmed();
+        }
+        if env.faulty_disk.is_none() && !self.log.store.is_damaged() {
+            return Ok(());
+        }
+        if self.log.store.scrub(&mut self.scrub)?.is_none() {
+            (self.scrub, self.has_scrubbed) = (Scrub::default(), true);
+        }
+        if env.breaks(Mutant::NeverRepairs) {
+            Ok(())
+        } else {
+            storage::request_repair(self.id, &self.log, env)
+        }
     }
 
     fn append(&mut self, term: Term, env: &mut Env) -> Checked {
@@ -223,6 +284,11 @@ impl Process {
         (self.told, self.has_news) = (self.standing(env), false);
         let (member, store) = (self.id, &self.log.store);
         let log = history(store).log_end();
+        let failing = self
+            .hangs
+            .as_ref()
+            .is_some_and(|hangs| env.now >= hangs.start + env.setup.policy.election_timeout_ms);
+        let full = !failing && (env.now < self.unfit_until || env.full_after_epoch.is_some());
         let request = match &self.assignment {
             None => Request::Register(Register {
                 group: GROUP.into(),
@@ -240,7 +306,16 @@ impl Process {
                 confirmed: store.confirmed(),
                 writable: self.told.0,
                 master_lost: self.told.1,
-                unfit: env.now < self.unfit_until,
+                unfit: full || failing,
+                full,
+                failing,
+                restarted: !self.caught_up,
+                ever_confirmed: history(store).position(store.ever_confirmed()),
+                begin: Some(store.begin()),
+                damaged: store.is_damaged(),
+                has_gaps: store.first_hole().is_some(),
+                wall_ms: env.wall_ms(member),
+                ..Heartbeat::default()
             }),
         };
         self.ask(request, env);
@@ -264,6 +339,9 @@ impl Process {
         if self.assignment.as_ref().is_some_and(|(known, _)| is_stale(known, &answer)) {
             return Ok(());
         }
+        ensure(answer.group_time_ms.is_none_or(|time| time < YEAR_MS), || {
+            "one wrong clock sets the group's time".to_owned()
+        })?;
         if let Some(master) = answer.group.master.as_mut().filter(|_| env.breaks(Mutant::ElectsAnIdNotALife))
         {
             master.life = answer.life;
@@ -302,6 +380,7 @@ impl Process {
             Duty::Lead if self.log.store.epochs().promised <= mandate.epoch => {
                 let mut master = Master::begin(self.id, mandate.epoch, &mut self.log, env)?;
                 master.on_assignment(assignment, sent, env);
+                self.caught_up = true;
                 Role::Leading(Box::new(master))
             }
             Duty::Follow { .. } => Role::Following(Follower::new(

@@ -28,30 +28,53 @@ pub enum Mutant {
     LeaseCountsFromTheAnswer,
     AppendsAfterItsTerm,
     TopicAnsweredWithoutCopies,
+    TrustsARestartedLog,
+    CaughtUpWhenItJoins,
+    NoChecksums,
+    KeepsItsHoles,
+    NeverRepairs,
+    HidesAHangingDisk,
+    FullDisksCannotLead,
+    TrustsTheControllersClock,
+}
+
+impl Mutant {
+    /// Says whether it loses nothing, but keeps a group from recovering.
+    pub fn stops_the_group(self) -> bool {
+        matches!(self, NeverRepairs | HidesAHangingDisk | FullDisksCannotLead)
+    }
 }
 
 /// Each with a seed that finds it. A change of the rules may move that; the test then searches, and prints the new one.
-pub const MUTANTS: [(Mutant, u64); 22] = [
-    (RemovalCountsBeforeItIsGranted, 0),
+pub const MUTANTS: [(Mutant, u64); 30] = [
+    (RemovalCountsBeforeItIsGranted, 1),
     (AdditionCountsWhenGranted, 2),
     (AnyAnswerEndsAnAddition, 2),
-    (AddsWhoIsBehind, 0),
-    (LevelWithoutEpochBegin, 2),
+    (AddsWhoIsBehind, 1),
+    (LevelWithoutEpochBegin, 1),
     (FloorIsEnoughToAcknowledge, 0),
-    (NoFloor, 8),
-    (ElectsOutsideTheSet, 0),
-    (ElectsTheDoubtful, 2),
-    (ElectsAnIdNotALife, 2),
-    (NewMasterCutsToFlushed, 0),
-    (RejoinsByLength, 5),
-    (FollowsAnOlderEpoch, 30),
-    (AcksOfAnyEpoch, 50),
-    (NoZerosBehindACut, 11),
-    (ForgetsItsDoubt, 3),
-    (MetadataMarkStaysAfterACut, 4),
+    (NoFloor, 13),
+    (ElectsOutsideTheSet, 2),
+    (ElectsTheDoubtful, 15),
+    (ElectsAnIdNotALife, 1),
+    (NewMasterCutsToFlushed, 1),
+    (RejoinsByLength, 1),
+    (FollowsAnOlderEpoch, 253),
+    (AcksOfAnyEpoch, 11),
+    (NoZerosBehindACut, 58),
+    (ForgetsItsDoubt, 14),
+    (MetadataMarkStaysAfterACut, 1),
     (ReadsPastConfirmed, 0),
-    (AloneWithoutALease, 57),
-    (LeaseCountsFromTheAnswer, 565),
-    (AppendsAfterItsTerm, 0),
+    (AloneWithoutALease, 16),
+    (LeaseCountsFromTheAnswer, 696),
+    (AppendsAfterItsTerm, 2),
     (TopicAnsweredWithoutCopies, 0),
+    (TrustsARestartedLog, 41),
+    (CaughtUpWhenItJoins, 27),
+    (NoChecksums, 21),
+    (KeepsItsHoles, 177),
+    (NeverRepairs, 5),
+    (HidesAHangingDisk, 38),
+    (FullDisksCannotLead, 4),
+    (TrustsTheControllersClock, 0),
 ];

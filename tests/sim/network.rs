@@ -2,6 +2,7 @@
 //! also doubled and overtaken, as by retries on new connections. Any can be late or lost.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use protocol::bodies::failover::{AlterSet, Assignment, HandOver, Heartbeat, MemberId, Register};
 use replication::epochs::History;
@@ -31,6 +32,9 @@ pub enum Message {
     },
     ToMaster(u64, ToMaster),
     ToFollower(u64, ToFollower),
+    /// For a repair, with the history of the requester's log.
+    RangeRequest(Range<u64>, History),
+    RangeCopy(Range<u64>, Vec<u8>),
 }
 
 /// Which request, of which process, since which start of its machine.

@@ -10,14 +10,17 @@ use testkit::random::Random;
 
 use crate::controllers::Controllers;
 use crate::faults::{self, FAULTS, Fault};
-use crate::ledger::{Checked, Failure, Ledger, Loss};
+use crate::ledger::{Checked, Failure, Ledger, Loss, ensure};
 use crate::member::{Member, Role};
 use crate::mutants::Mutant;
 use crate::network::{CONTROLLERS, Message, Network, Packet};
+use crate::storage;
 
 const STORM: Range<u64> = 1_500..25_000;
 /// Longer than the longest probation of a slow follower.
 const HEALED_BY: u64 = STORM.end + 90_000;
+/// How far a wrong wall clock is ahead.
+pub const YEAR_MS: u64 = 365 * 86_400_000;
 
 pub struct World {
     pub env: Env,
@@ -27,6 +30,8 @@ pub struct World {
     pub overwhelmed: bool,
     /// The set has not reached the floor since an election that may leave it smaller.
     pub below_floor: bool,
+    /// The length of the log that won the last unclean election, until clients have seen more.
+    unclean_end: Option<usize>,
 }
 
 /// What all parts share.
@@ -40,6 +45,11 @@ pub struct Env {
     pub counts: Counts,
     pub producing: bool,
     pub commits_stall_until: u64,
+    /// The one member whose disk was damaged, until it has everything again.
+    pub faulty_disk: Option<(MemberId, Fault)>,
+    /// All disks are full until a master of a later epoch can acknowledge.
+    pub full_after_epoch: Option<u64>,
+    pub wrong_clock: Option<MemberId>,
     /// Only differences to it are ever used.
     origin: Instant,
     last_unique: u64,
@@ -62,6 +72,7 @@ pub struct Setup {
 pub struct Counts {
     pub acknowledged: u64,
     pub faults: u64,
+    pub disk_faults: u64,
     pub elections: u64,
     pub cuts: u64,
 }
@@ -98,6 +109,9 @@ impl World {
             counts: Counts::default(),
             producing: true,
             commits_stall_until: 0,
+            faulty_disk: None,
+            full_after_epoch: None,
+            wrong_clock: None,
             origin: Instant::now(),
             last_unique: 0,
             verbose,
@@ -106,7 +120,14 @@ impl World {
         env.network.mishap_every = Some(*env.random.pick(&[40, 200, 1_000]));
         env.members().chain([CONTROLLERS]).for_each(|node| env.after(1, node, Message::Tick));
         let members = env.members().map(Member::new).collect();
-        World { env, controllers: Controllers::default(), members, overwhelmed: false, below_floor: true }
+        World {
+            env,
+            controllers: Controllers::default(),
+            members,
+            overwhelmed: false,
+            below_floor: true,
+            unclean_end: None,
+        }
     }
 
     pub fn run(mut self) -> Result<Counts, Failure> {
@@ -128,6 +149,7 @@ impl World {
                 .group()
                 .is_some_and(|group| world.env.members().all(|member| group.is_complete(member)))
         })?;
+        self.run_until("the damaged disk is repaired", |world| world.env.faulty_disk.is_none())?;
         self.env.producing = false;
         self.run_until("all logs are equal", |world| {
             world.members.iter().all(|it| it.log() == world.members[0].log())
@@ -164,18 +186,21 @@ impl World {
             None => self.controllers.on_message(packet.message, env),
         }
         let is_first = self.controllers.group().is_none_or(|group| group.state.epoch == 0);
+        let set = self.controllers.group().map(|group| &group.state.set);
+        let only_copy = set.filter(|set| set.len() == 1).and_then(|set| set.first().copied());
         if let Some(elect) = self.controllers.commit(env) {
-            self.on_elected(elect, is_first)?;
+            self.on_elected(elect, is_first, only_copy)?;
         }
         self.check()
     }
 
-    fn on_elected(&mut self, elect: Elect, is_first: bool) -> Checked {
+    fn on_elected(&mut self, elect: Elect, is_first: bool, only_copy: Option<MemberId>) -> Checked {
         self.env.counts.elections += 1;
         let (failover, winner) = (elect.failover.unwrap_or_default(), &self.members[elect.master as usize]);
+        let can_lead = self.is_as_registered(winner);
         let ledger = &mut self.env.ledger;
         if failover.cause == "Unclean" {
-            self.below_floor = true;
+            (self.below_floor, self.unclean_end) = (true, Some(winner.log().len()));
             ledger.excuse(Loss::Anything, elect.epoch, winner.log())?;
         } else if is_first {
             ledger.excuse(
@@ -183,8 +208,19 @@ impl World {
                 elect.epoch,
                 winner.log(),
             )?;
-        } else if failover.possible_loss && self.overwhelmed {
+        } else if failover.possible_loss && (self.overwhelmed || self.unclean_end.is_some()) {
+            // An epoch without records leaves no trace in a log, so the loser of an unclean election can still outdo the winner.
+            self.unclean_end = self.unclean_end.map(|_| winner.log().len());
             ledger.excuse(Loss::Anything, elect.epoch, winner.log())?;
+        } else if let Some((victim, fault)) = self.env.faulty_disk {
+            if only_copy == Some(victim)
+                && !winner.process.as_ref().is_some_and(|it| it.caught_up && victim == winner.id)
+            {
+                // The set shrank to the victim while its disk was being damaged.
+                ledger.excuse(Loss::Anything, elect.epoch, winner.log())?;
+            } else if fault == Fault::Rollback && victim == winner.id && can_lead {
+                ledger.excuse(Loss::Unacknowledged, elect.epoch, winner.log())?;
+            }
         }
         match &winner.process {
             Some(process) if self.is_as_registered(winner) => {
@@ -197,7 +233,12 @@ impl World {
 
     /// A member that has lost power, and perhaps records, cannot act in the life that it had before.
     fn is_as_registered(&self, member: &Member) -> bool {
-        self.env.setup.sync_flush || self.controllers.boots.get(&member.id) == Some(&member.boot)
+        self.controllers.boots.get(&member.id) == Some(&member.boot)
+            || (self.env.setup.sync_flush && !self.is_faulty(member))
+    }
+
+    fn is_faulty(&self, member: &Member) -> bool {
+        self.env.faulty_disk.is_some_and(|(victim, _)| victim == member.id)
     }
 
     /// An election may come at any time, so whoever could win one must have everything at all times.
@@ -206,8 +247,22 @@ impl World {
             return Ok(());
         };
         for member in &self.members {
-            if group.is_complete(member.id) && self.is_as_registered(member) {
+            // Of a damaged disk nothing is expected until its member says that it has caught up.
+            let caught_up = member.process.as_ref().filter(|process| process.caught_up);
+            if group.is_complete(member.id)
+                && self.is_as_registered(member)
+                && (caught_up.is_some() || !self.is_faulty(member))
+            {
                 self.env.ledger.check_complete(member.id, "may be elected", member.log())?;
+                // A master keeps its holes, until it has joined a successor.
+                let has_hole = caught_up.is_some_and(|process| {
+                    let has_joined =
+                        matches!(&process.role, Role::Following(follower) if follower.epoch().is_some());
+                    has_joined && process.log.store.first_hole().is_some()
+                });
+                ensure(!has_hole, || {
+                    format!("member {} may be elected with a hole in its index", member.id)
+                })?;
             }
             if let Some(Role::Leading(master)) = member.process.as_ref().map(|process| &process.role)
                 && master.set.epoch() == group.state.epoch
@@ -215,6 +270,10 @@ impl World {
                 self.env.ledger.check_complete(member.id, "leads", member.log())?;
             }
         }
+        if self.env.faulty_disk.is_some_and(|(victim, _)| storage::is_repaired(self, victim)) {
+            self.env.faulty_disk = None;
+        }
+        self.unclean_end.take_if(|end| self.env.ledger.shown() > *end);
         self.below_floor &= group.state.set.len() < self.env.setup.policy.floor;
         self.overwhelmed &=
             self.members.iter().any(|member| member.damaged) || !group.state.doubtful.is_empty();
@@ -251,6 +310,10 @@ impl Env {
 
     pub fn clock(&self, member: MemberId) -> Instant {
         self.origin + Duration::from_micros(self.now * self.setup.clock_rates[member as usize])
+    }
+
+    pub fn wall_ms(&self, node: MemberId) -> u64 {
+        1 + self.now + if self.wrong_clock == Some(node) { YEAR_MS } else { 0 }
     }
 
     pub fn send(&mut self, from: MemberId, to: MemberId, message: Message) {

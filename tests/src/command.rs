@@ -70,12 +70,15 @@ pub enum Surroundings<'a> {
     FewFiles(u32),
     /// A wall clock that is off by the seconds in this file, such as `+60`; needs libfaketime.
     OwnClock(&'a Path),
+    /// The `gantry` of another release.
+    Release(&'a Path),
 }
 
 impl Surroundings<'_> {
     fn command(self) -> Command {
         match self {
             Surroundings::Ours => Command::new(gantry()),
+            Surroundings::Release(program) => Command::new(program),
             Surroundings::SmallDisk(folder, size) => on_small_disk(folder, size),
             Surroundings::OwnClock(file) => with_clock(file),
             Surroundings::FewFiles(files) => {

@@ -130,7 +130,8 @@ impl Group {
             // A Java slave asks the name server; a Java master takes that port at every address.
             let listens = match (setup.slave, ordinal) {
                 (Maker::Java, 1) if setup.master == Maker::Gantry => format!("{RELAYED}:{}", port + 1),
-                _ => format!("127.0.0.1:{}", 9910 + ordinal + slot.offset),
+                // Two apart: until it knows its master, a slave sends its requests to the port below.
+                _ => format!("127.0.0.1:{}", 9909 + 2 * ordinal + slot.offset),
             };
             let link = relay(listens, port + 1);
             Slave { server: broker(ordinal, Some(&link)), link }

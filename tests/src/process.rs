@@ -45,6 +45,13 @@ impl Process {
         self.status("VmHWM:") * 1024
     }
 
+    /// Returns the CPU time of all its threads, in ticks of 10 ms.
+    pub fn cpu_ticks(self) -> u64 {
+        let stat = fs::read_to_string(format!("/proc/{}/stat", self.0)).expect("a process that runs");
+        let fields = stat.rsplit_once(')').expect("a name in parentheses").1.split_whitespace();
+        fields.skip(11).take(2).map(|ticks| ticks.parse::<u64>().expect("a number")).sum()
+    }
+
     /// Returns how many files and sockets it has open.
     pub fn open_files(self) -> usize {
         fs::read_dir(format!("/proc/{}/fd", self.0)).map_or(0, Iterator::count)

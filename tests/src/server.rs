@@ -55,6 +55,7 @@ pub struct Server {
 struct Running {
     child: Option<Child>,
     starts: usize,
+    release: Option<PathBuf>,
 }
 
 impl Server {
@@ -81,6 +82,18 @@ impl Server {
         self
     }
 
+    /// Adds a setting that it does not have yet, for its next start.
+    pub fn set(&self, key: &str, value: &str) {
+        let path = self.folder.join("settings.properties");
+        let settings = fs::read_to_string(&path).expect("a file in our own folder");
+        fs::write(path, format!("{settings}{key}={value}\n")).expect("a file in our own folder");
+    }
+
+    /// Has its next starts run the `gantry` of another release, or with `None` this one.
+    pub fn set_release(&self, program: Option<&Path>) {
+        self.lock().release = program.map(Path::to_owned);
+    }
+
     /// Starts it without waiting for anything.
     ///
     /// # Panics
@@ -88,11 +101,12 @@ impl Server {
     pub fn start(&self) {
         let (config, log) = (self.folder.join("settings.properties"), self.folder.join("log"));
         let (store, clock) = (self.folder.join("store"), self.folder.join("clock"));
+        let release = self.lock().release.clone();
         let surroundings = match (self.small_disk, self.soft_limit) {
             (Some(size), _) => Surroundings::SmallDisk(&store, size),
             (None, Some(files)) => Surroundings::FewFiles(files),
             (None, None) if clock.exists() => Surroundings::OwnClock(&clock),
-            (None, None) => Surroundings::Ours,
+            (None, None) => release.as_deref().map_or(Surroundings::Ours, Surroundings::Release),
         };
         let mut running = self.lock();
         assert!(running.child.is_none(), "{} runs already", self.name);

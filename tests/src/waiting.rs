@@ -11,9 +11,10 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::{Decoded, decode};
 use protocol::requests::Fields;
+use testkit::wait::until;
 
 use crate::ledger::{bound, pull};
-use crate::talk::{Answer, Talk};
+use crate::talk::{Answer, Talk, tester};
 
 /// Settings of a broker under this load: delays of a second or two, and producers that are asked as often.
 pub const CONFIG: &[(&str, &str)] = &[
@@ -23,6 +24,10 @@ pub const CONFIG: &[(&str, &str)] = &[
     ("transactionCheckInterval", "500"),
     ("transactionCheckMax", "1000"),
 ];
+
+/// The heartbeat of the producer of the transactions.
+pub const HEARTBEAT: &[u8] =
+    br#"{"clientID":"p","producerDataSet":[{"groupName":"Paying"}],"consumerDataSet":[]}"#;
 
 /// Where the messages of each way come from and go to; the second is where they are looked for.
 const WAYS: [(Way, &str); 4] = [
@@ -190,12 +195,10 @@ fn through_crashes(addr: &str, stop: &AtomicBool, mut next: impl FnMut(&mut Talk
 
 /// Answers what the producers of the transactions are asked, until told to stop, through crashes.
 pub fn keep_answering(addr: &str, stop: &AtomicBool) {
-    const BEAT: &[u8] =
-        br#"{"clientID":"p","producerDataSet":[{"groupName":"Paying"}],"consumerDataSet":[]}"#;
     while !stop.load(Ordering::Relaxed) {
         let serve = || -> Result<()> {
             let mut talk = Talk::connect(addr)?;
-            talk.call(RequestCode::HEART_BEAT, &Fields(&[]), BEAT)?;
+            talk.call(RequestCode::HEART_BEAT, &Fields(&[]), HEARTBEAT)?;
             // Short, so that `stop` is seen soon.
             let mut talk = talk.waiting(Duration::from_millis(200))?;
             while !stop.load(Ordering::Relaxed) {
@@ -217,6 +220,24 @@ pub fn keep_answering(addr: &str, stop: &AtomicBool) {
             std::thread::sleep(Duration::from_millis(5));
         }
     }
+}
+
+/// Sends a half message with an even id, commits it when the producer is asked, and waits until `master` has the message.
+pub fn commit_when_asked(producer: &mut Talk, master: &str, id: u64) {
+    let half = format!("TRAN_MSG\u{1}true\u{2}PGROUP\u{1}Paying\u{2}UNIQ_KEY\u{1}{id:032X}\u{2}");
+    let sent = until("a half message to be stored", || {
+        put(producer, "Transactions", id, &half).ok().filter(|sent| sent.code == ResponseCode::SUCCESS)
+    });
+    let wanted = ("commitLogOffset".to_owned(), physical(&sent));
+    until("the producer to be asked", || {
+        producer.asked().ok().filter(|(code, fields)| {
+            *code == RequestCode::CHECK_TRANSACTION_STATE && fields.contains(&wanted)
+        })
+    });
+    end(producer, sent.field("queueOffset"), &wanted.1, id).expect("a connection");
+    until("the transaction to be committed", || {
+        read(&mut Talk::connect(master).ok()?.signing(Some(tester())), "Transactions").ok()?.remove(&id)
+    });
 }
 
 /// Says what becomes of a half message, as official clients do: nobody hears whether it worked.

@@ -3,5 +3,6 @@
 //!
 //! `CRASH_KILLS` (default 20) is the number of kills in the longest test, `CRASH_SEED` varies their moments.
 
+mod damage;
 mod full_disk;
 mod kills;

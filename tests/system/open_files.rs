@@ -18,8 +18,8 @@ const USUAL_LIMIT: u32 = 1024;
 fn a_broker_with_the_usual_limit_holds_thousands_of_files_and_clients() {
     let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
     assert!(
-        maximum.is_none_or(|most| most > 12_000),
-        "this test needs a hard limit (ulimit -Hn) above 12000"
+        maximum.is_none_or(|most| most > 16_000),
+        "this test needs a hard limit (ulimit -Hn) above 16000"
     );
     // This process holds the clients.
     setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum })
@@ -64,8 +64,8 @@ fn where_files_are_few_clients_are_refused_in_words_and_sends_go_on() {
     });
     assert!(broker.server.log().contains("openFilesReserve"), "{}", broker.server.log());
 
-    // Each second message makes the broker's next file.
-    for _ in 0..60 {
+    // Every second message starts a segment, which takes four files: 60 in all, of a reserve of 128.
+    for _ in 0..30 {
         assert!(
             ledger.send(&mut sender, "Files", 0, BODY).expect("a send is answered"),
             "{:?}",
@@ -79,5 +79,5 @@ fn where_files_are_few_clients_are_refused_in_words_and_sends_go_on() {
         client.call(RequestCode::GET_BROKER_RUNTIME_INFO, &NoFields, b"").ok()
     });
     let report = ledger.judge(&addr, "Files", 4);
-    assert_eq!((report.acknowledged, report.broken), (61, Vec::new()));
+    assert_eq!((report.acknowledged, report.broken), (31, Vec::new()));
 }

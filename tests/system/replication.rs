@@ -6,6 +6,7 @@
 //! see `docs/chaos.md`.
 
 mod catch_up;
+mod damage;
 mod examples;
 mod faults;
 mod identity;
@@ -18,9 +19,10 @@ mod retention;
 use std::sync::Arc;
 use std::time::Duration;
 
+use testkit::wait::until;
 use tests::group::Group;
 use tests::ledger::{Ledger, Report};
-use tests::load::Plan;
+use tests::load::{Load, Plan};
 use tests::sizes::Sizes;
 
 const TOPIC: &str = "Ledger";
@@ -57,6 +59,13 @@ fn plan(group: &Group) -> Plan {
         pause: Duration::ZERO,
         count: None,
     }
+}
+
+/// Sends a number of messages to a group's master.
+fn send(group: &Group, ledger: &Arc<Ledger>, count: u64) {
+    let load = Load::start(ledger, &Plan { count: Some(ledger.sent() + count), ..plan(group) });
+    until("everything to be sent", || load.is_over().then_some(()));
+    load.stop();
 }
 
 /// Judges a member that has everything, also what was answered late.

@@ -38,7 +38,7 @@ pub fn measure(place: &Place, options: &Options) -> Result<Findings> {
         );
     }
     let (ends, log) = (long.ends()?, log_end(long.address)?);
-    let (long, seconds) = long.restart(place)?;
+    let (long, seconds) = long.restart(place, &[])?;
     ensure!(long.ends()? == ends, "after a kill the queues no longer end at {ends:?}");
     let cost = |of, which: usize| {
         Comparison::new(of, GROWTH, pairs.iter().map(|pair| pair.map(|costs| costs[which])))

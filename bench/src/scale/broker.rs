@@ -62,11 +62,12 @@ impl<'a> Broker<'a> {
         Ok(Self { process, group, address, messages })
     }
 
-    /// Kills it and starts it again; returns the seconds until it was ready.
-    pub fn restart(mut self, place: &Place) -> Result<(Self, f64)> {
+    /// Kills it and starts it again, with more variables in its environment; returns the seconds until it was ready.
+    pub fn restart(mut self, place: &Place, variables: &[(&str, &str)]) -> Result<(Self, f64)> {
         drop(self.process);
-        let begun = Instant::now();
-        self.process = self.group.start_master(Ack::Written, Command::new(&place.program))?;
+        let (begun, mut command) = (Instant::now(), Command::new(&place.program));
+        command.envs(variables.iter().copied());
+        self.process = self.group.start_master(Ack::Written, command)?;
         Ok((self, begun.elapsed().as_secs_f64()))
     }
 

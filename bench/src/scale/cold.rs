@@ -66,7 +66,7 @@ pub fn measure(place: &Place, options: &Options) -> Result<Findings> {
 }
 
 /// Drops this store's pages from the page cache, and nobody else's.
-fn evict(store: &Path) -> Result<()> {
+pub(super) fn evict(store: &Path) -> Result<()> {
     for path in [files(&store.join("commitlog"))?, files(&store.join("index"))?].concat() {
         // The broker renames files while it seals a segment.
         let Ok(file) = File::open(&path) else { continue };

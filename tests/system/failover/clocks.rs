@@ -2,11 +2,16 @@
 
 use std::time::SystemTime;
 
+use protocol::codes::{RequestCode, ResponseCode};
+use protocol::requests::Fields;
 use testkit::wait::until;
 use tests::server::Server;
+use tests::talk::Talk;
+use tests::waiting;
 
 use crate::failover::fault::Fault::*;
-use crate::failover::group::Setup;
+use crate::failover::fault::switch_over;
+use crate::failover::group::{Group, Setup};
 use crate::failover::run::Run;
 
 /// Messages are kept for longer, so that retention takes none.
@@ -45,4 +50,61 @@ fn a_master_that_is_alone_gives_up_its_lease_when_its_machine_was_suspended() {
     until("the lease to end", || (!group.broker(master).is_ready()).then_some(()));
     others.into_iter().for_each(Server::start);
     run.judge();
+}
+
+const YEAR_S: i64 = 365 * DAY_S;
+
+#[test]
+fn a_short_jump_of_the_masters_clock_stores_no_wrong_time_and_delivers_no_timer() {
+    let group = Group::start(&Setup { config: waiting::CONFIG, own_clocks: true, ..Setup::default() });
+    let master = group.broker(group.wait_whole());
+    put(master, "Timers", 1, "TIMER_DELAY_SEC\u{1}3600\u{2}");
+    // A timer that is due soon makes the scheduler read the clock during the jump.
+    master.set_clock(YEAR_S);
+    put(master, "Timers", 2, "TIMER_DELAY_MS\u{1}1\u{2}");
+    let stored_ms = wait_for(master, "Timers", 2);
+    master.set_clock(0);
+    assert!(stored_ms < waiting::now_ms() + 60_000, "stored at {stored_ms}");
+    let came =
+        waiting::read(&mut Talk::connect(&master.addr()).expect("it serves"), "Timers").expect("it serves");
+    assert_eq!(Vec::from_iter(came.into_keys()), [2]);
+}
+
+#[test]
+fn delay_levels_and_transaction_checks_go_on_after_all_clocks_were_a_year_ahead() {
+    let setup = Setup { members: 2, config: waiting::CONFIG, own_clocks: true, ..Setup::default() };
+    let group = Group::start(&setup);
+    let restart_at = |ahead_s| {
+        let servers = || group.quorum.servers.iter().chain(group.brokers());
+        servers().for_each(Server::kill);
+        servers().for_each(|server| server.set_clock(ahead_s));
+        servers().for_each(Server::start);
+    };
+    group.wait_whole();
+    restart_at(YEAR_S);
+    put(group.broker(group.wait_whole()), "Delayed", 1, "DELAY\u{1}2\u{2}");
+    restart_at(0);
+    switch_over(&group, group.next(group.wait_whole()));
+    let (master, sent_ms) = (group.broker(group.wait_whole()), waiting::now_ms());
+    put(master, "Delayed", 2, "DELAY\u{1}2\u{2}");
+    wait_for(master, "Delayed", 1);
+    let came_ms = wait_for(master, "Delayed", 2);
+    assert!((sent_ms + 2_000..sent_ms + DAY_S * 1_000).contains(&came_ms), "{came_ms}, sent at {sent_ms}");
+    let mut producer = Talk::connect(&master.addr()).expect("the master serves");
+    producer.call(RequestCode::HEART_BEAT, &Fields(&[]), waiting::HEARTBEAT).expect("a response");
+    waiting::commit_when_asked(&mut producer, &master.addr(), 4);
+}
+
+fn put(broker: &Server, topic: &str, id: u64, properties: &str) {
+    until("a send to succeed", || {
+        let sent = waiting::put(&mut Talk::connect(&broker.addr()).ok()?, topic, id, properties);
+        sent.ok().filter(|sent| sent.code == ResponseCode::SUCCESS)
+    });
+}
+
+/// Returns the store time of a message once it is in its topic.
+fn wait_for(broker: &Server, topic: &str, id: u64) -> i64 {
+    until("a message to be delivered", || {
+        Some(waiting::read(&mut Talk::connect(&broker.addr()).ok()?, topic).ok()?.get(&id)?[0])
+    })
 }

@@ -36,6 +36,10 @@ pub fn cut_power(brokers: &[&Server], sync_flush: bool) {
 pub fn lose_end(store: &Path, physical: u64) {
     unseal(store, physical);
     truncate(store, physical);
+    // These follow the flush.
+    let (first, _) = segment(store, physical);
+    let checksums = files(&store.join("checksums")).filter(|(base, _)| *base >= first).map(|(_, path)| path);
+    checksums.chain([store.join("confirmed")]).for_each(|path| fs::remove_file(path).expect(OURS));
     let later = files(&store.join("commitlog")).filter(|(base, _)| *base > physical);
     later.for_each(|(_, path)| fs::remove_file(path).expect(OURS));
 }
@@ -61,7 +65,8 @@ pub fn unseal(store: &Path, physical: u64) {
     indexes.for_each(|(_, path)| fs::remove_file(path).expect(OURS));
 }
 
-fn segment(store: &Path, physical: u64) -> (u64, File) {
+/// Returns the base and the file of the segment that holds an offset.
+pub fn segment(store: &Path, physical: u64) -> (u64, File) {
     let before = files(&store.join("commitlog")).filter(|(base, _)| *base <= physical);
     let (base, path) = before.max().expect("a segment that holds the offset");
     (base, File::options().read(true).write(true).open(path).expect(OURS))

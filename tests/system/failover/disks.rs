@@ -79,7 +79,7 @@ fn a_member_that_lost_its_end_does_not_lead_for_being_back_first() {
 
 /// A start does not read what index files cover.
 #[test]
-fn damage_in_an_indexed_part_of_the_log_is_found_by_a_check_and_mended_by_a_new_disk() {
+fn damage_in_an_indexed_part_of_the_log_is_found_by_a_check_and_repaired_by_the_scrub() {
     let run = Run::start(&Setup::default());
     let slave = run.group.next(run.settle());
     let broker = run.group.broker(slave);
@@ -90,16 +90,19 @@ fn damage_in_an_indexed_part_of_the_log_is_found_by_a_check_and_mended_by_a_new_
     assert!(check().status.success(), "{:?}", check());
     damage::corrupt(&broker.store(), half);
     assert!(!check().status.success(), "{:?}", check());
-    replace_disk(&run.group, slave);
+    broker.start();
+    until("the repair", || {
+        broker.metric("gantry_broker_repaired_bytes_total", "").filter(|bytes| *bytes > 0.0)
+    });
     run.judge();
 }
 
-/// The remedy is the manual's: a switchover, then a new disk.
 #[test]
-fn a_master_does_not_pass_on_damage_in_the_middle_of_its_log() {
+fn a_master_repairs_damage_in_the_middle_of_its_log_before_a_new_member_copies_it() {
     // No election by a timeout: the new member must meet this master.
     let controller_config = &[("electionTimeoutMillis", "300000")];
-    let run = Run::start(&Setup { config: ONE_SEGMENT, controller_config, ..Setup::default() });
+    let config = &[ONE_SEGMENT, &[("scrubBytesPerSecond", "0")]].concat();
+    let run = Run::start(&Setup { config, controller_config, ..Setup::default() });
     let (group, sound) = (&run.group, run.settle());
     let (damaged, new) = (group.next(sound), group.next(group.next(sound)));
     let half = group.broker(damaged).end() / 2;
@@ -109,13 +112,8 @@ fn a_master_does_not_pass_on_damage_in_the_middle_of_its_log() {
     group.wait_whole();
     switch_over(group, damaged);
     replace_disk(group, new);
-    until("the damage to be refused", || {
-        group.broker(new).log().contains("the master's log is damaged").then_some(())
-    });
-    run.traffic.wait_served_by([damaged]);
-    switch_over(group, sound);
     group.wait_whole();
-    replace_disk(group, damaged);
+    assert!(group.broker(damaged).metric("gantry_broker_repaired_bytes_total", "") > Some(0.0));
     run.judge();
 }
 

@@ -66,7 +66,9 @@ impl Fault {
         match self {
             Switchover | MasterTerminated => Some(Duration::from_millis(500)),
             MasterKilled | MasterRestarted => Some(Duration::from_secs(1)),
-            MasterSuspended | MasterIsolated | MasterMute => Some(Duration::from_secs(4)),
+            MasterSuspended | MasterIsolated | MasterMute | MasterCutFromSlaves => {
+                Some(Duration::from_secs(4))
+            }
             _ => None,
         }
     }

@@ -34,6 +34,8 @@ pub struct Setup<'a> {
     pub small_disks: Option<u32>,
     /// Each broker and controller has a wall clock that can be set.
     pub own_clocks: bool,
+    /// Brokers and controllers start as this `gantry` of another release.
+    pub release: Option<&'a Path>,
 }
 
 impl Default for Setup<'_> {
@@ -47,6 +49,7 @@ impl Default for Setup<'_> {
             names_config: &[],
             small_disks: None,
             own_clocks: false,
+            release: None,
         }
     }
 }
@@ -119,6 +122,7 @@ impl Group {
         if setup.own_clocks {
             group.brokers().chain(&group.quorum.servers).for_each(|server| server.set_clock(0));
         }
+        group.brokers().chain(&group.quorum.servers).for_each(|server| server.set_release(setup.release));
         group.names.start_and_wait();
         group.quorum.initialize("first");
         group.brokers().for_each(Server::start);

@@ -55,6 +55,11 @@ fn an_isolated_master_acknowledges_nothing_that_its_successor_lacks() {
 }
 
 #[test]
+fn a_master_that_is_cut_off_from_its_slaves_is_replaced() {
+    survives(&Setup::default(), &[MasterCutFromSlaves]);
+}
+
+#[test]
 fn one_way_partitions_lose_nothing() {
     survives(&Setup::default(), &[MasterMute, MasterDeaf]);
 }

@@ -29,6 +29,27 @@ const PUBLIC: [i32; 11] = [101, 105, 106, 206, 219, 224, 304, 311, 312, 313, 901
 const ROLES: [&str; 3] = ["names", "controllers", "brokers"];
 
 #[test]
+fn a_signed_heartbeat_reaches_the_master_through_another_member_for_its_producers_only() {
+    let rig = Rig::start("enforce", Setup { members: 2, ..Setup::default() });
+    let master = rig.group.wait_whole();
+    let [master, slave] = [master, rig.group.next(master)].map(|member| rig.group.broker(member).addr());
+    let heartbeat = json!({
+        "clientID": "p",
+        "producerDataSet": [{ "groupName": "Paying" }],
+        "consumerDataSet": [{ "groupName": "Reading" }],
+    });
+    let mut producer = connect(&slave, Some(&tester()));
+    let answer = producer.call(Code::HEART_BEAT, &Fields(&[]), heartbeat.to_string().as_bytes());
+    assert_eq!(answer.expect("a response").code, ResponseCode::SUCCESS);
+    waiting::commit_when_asked(&mut producer, &master, 2);
+    let group = [("consumerGroup", "Reading")];
+    assert_ne!(
+        ask(&master, &tester(), Code::GET_CONSUMER_LIST_BY_GROUP, &group, "").code,
+        ResponseCode::SUCCESS
+    );
+}
+
+#[test]
 fn every_request_at_every_port_is_refused_without_permission_and_changes_nothing() {
     let rig = Rig::start("enforce", Setup { members: 2, ..Setup::default() });
     rig.add_user("nobody", &[("Topic:Other", "All"), ("Group:Other", "All")]);

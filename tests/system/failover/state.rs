@@ -173,8 +173,27 @@ fn delayed_messages_retries_and_transactions_come_once_through_failovers() {
     println!("{rounds} failovers, {} messages acknowledged in each way", waiting.acknowledged());
 }
 
+#[test]
+fn a_producer_that_reaches_the_master_through_another_member_is_asked_about_its_halves() {
+    let group = Group::start(&Setup { members: 2, config: waiting::CONFIG, ..Setup::default() });
+    let old = group.wait_whole();
+    let mut producer = Talk::connect(&group.broker(old).addr()).expect("the master serves");
+    producer.call(RequestCode::HEART_BEAT, &Fields(&[]), waiting::HEARTBEAT).expect("a response");
+    switch_over(&group, group.next(old));
+    let master = group.broker(group.wait_whole()).addr();
+    waiting::commit_when_asked(&mut producer, &master, 2);
+
+    let fields = [("clientID", "p"), ("producerGroup", "Paying")];
+    producer.call(RequestCode::UNREGISTER_CLIENT, &Fields(&fields), b"").expect("a response");
+    let mut admin = Talk::connect(&master).expect("the master serves");
+    until("the master to forget the producer", || {
+        let listed = admin.call(RequestCode::GET_PRODUCER_CONNECTION_LIST, &Fields(&fields), b"").ok()?;
+        (listed.code != ResponseCode::SUCCESS).then_some(())
+    });
+}
+
 /// Repeats a request until it succeeds, as clients do.
-fn succeed(addr: &str, request: impl Fn(&mut Talk) -> std::io::Result<Answer>) -> Answer {
+pub fn succeed(addr: &str, request: impl Fn(&mut Talk) -> std::io::Result<Answer>) -> Answer {
     until("a request to succeed", || match Talk::connect(addr).and_then(|mut talk| request(&mut talk)) {
         Ok(answer) if answer.code == ResponseCode::SUCCESS => Ok(answer),
         other => Err(format!("{other:?}")),

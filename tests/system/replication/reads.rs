@@ -8,11 +8,11 @@ use testkit::wait::until;
 use tests::consumer::committed;
 use tests::group::{Group, Setup};
 use tests::ledger::Ledger;
-use tests::load::{Load, Plan};
+use tests::load::Load;
 use tests::reader::Reader;
 use tests::talk::Talk;
 
-use crate::replication::{CONFIG, QUEUES, TOPIC, assert_has_everything, plan};
+use crate::replication::{CONFIG, QUEUES, TOPIC, assert_has_everything, plan, send};
 
 const GROUP: &str = "readers";
 const SLAVE: i64 = 1;
@@ -102,12 +102,6 @@ fn a_slave_started_anew_without_its_master_serves_what_it_has_and_follows_when_t
     group.assert_logs_identical();
     assert_has_everything(&ledger, &group.slave().addr());
     assert_eq!(group.complaints(&[]), Vec::<String>::new());
-}
-
-fn send(group: &Group, ledger: &Arc<Ledger>, count: u64) {
-    let load = Load::start(ledger, &Plan { count: Some(ledger.sent() + count), ..plan(group) });
-    until("everything to be sent", || load.is_over().then_some(()));
-    load.stop();
 }
 
 /// Reads until so many different messages were seen.

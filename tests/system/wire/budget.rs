@@ -73,19 +73,20 @@ fn answers_that_nobody_takes_do_not_pile_up() {
 }
 
 #[test]
-fn connections_over_the_limit_are_closed_and_those_under_it_served() {
+fn silent_connections_over_the_limit_are_closed_and_clients_served() {
     let cluster = cluster("many");
     let broker = Memory::of(&cluster, &cluster.broker_member(0));
     let healthy = Healthy::start(cluster.name_server(0), cluster.broker(0));
     let mut crowd: Vec<Talk> = (0..2_500).filter_map(|_| Talk::connect(&cluster.broker(0)).ok()).collect();
     assert!(crowd.len() > 2_000, "the crowd is too small: {}", crowd.len());
     // Sooner than the idle timeout of 120 s would close it.
-    let last = crowd.last_mut().expect("a crowd");
     assert!(
-        last.drain(testkit::wait::DEADLINE / 2).expect("a socket takes a timeout"),
-        "the last one is still open"
+        crowd[0].drain(testkit::wait::DEADLINE / 2).expect("a socket takes a timeout"),
+        "the oldest one is still open"
     );
-    assert!(broker.process.open_files() < 2_150, "{} files are open", broker.process.open_files());
+    until("the surplus to be closed", || (broker.process.open_files() < 2_150).then_some(()));
+    let mut late = Talk::connect(&cluster.broker(0)).expect("the broker takes connections");
+    send(&mut late, "BrokenTopic", 0, 0, 100).expect("a new client is served");
     broker.assert_grew_less_than(96 << 20);
     drop(crowd);
     healthy.finish();

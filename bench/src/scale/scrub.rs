@@ -1,0 +1,48 @@
+//! What a steady producer notices while the scrub reads a backlog from the disk at its default rate.
+
+use std::time::Instant;
+
+use anyhow::Result;
+
+use super::MIB;
+use super::broker::Broker;
+use super::cold::evict;
+use crate::catchup::BESIDE_THE_BODY;
+use crate::comparison::{Comparison, Findings};
+use crate::load::Shape;
+use crate::options::Options;
+use crate::procfs;
+use crate::report::median;
+use crate::scenarios::Bar;
+use crate::servers::Place;
+
+const WITHOUT_SCRUB: &[(&str, &str)] = &[("GANTRY_SCRUB_BYTES_PER_SECOND", "0")];
+
+/// Writes the backlog once. Every run has a new broker process, because a start begins a pass of the scrub.
+pub fn measure(place: &Place, options: &Options) -> Result<Findings> {
+    let (backlog, rate) = (options.catch_up.backlog, options.catch_up.rate);
+    println!("\nscrub: {backlog} MiB on the disk, send body={} rate={rate}", options.body);
+    let mut broker = Broker::start(place, "scrub", options)?;
+    broker.send(Shape::pipelined(1, 256), (backlog << 20) / (u64::from(options.body) + BESIDE_THE_BODY))?;
+
+    let (mut sends, mut read_rates) = (Vec::new(), Vec::new());
+    for _ in 0..2 * options.pairs {
+        let scrubs = sends.len() % 2 == 1;
+        broker = broker.restart(place, if scrubs { &[] } else { WITHOUT_SCRUB })?.0;
+        evict(&broker.group.store())?;
+        broker.send_alone(rate, options.warm_up())?;
+        let (before, begun) = (procfs::read_bytes(broker.pid())?, Instant::now());
+        sends.push(broker.send_alone(rate, options.measured())?);
+        let read_mib = (procfs::read_bytes(broker.pid())? - before) as f64 / MIB;
+        read_rates.extend(scrubs.then(|| read_mib / begun.elapsed().as_secs_f64()));
+    }
+    let pairs = sends.as_chunks::<2>().0;
+    let latency =
+        |quantile| pairs.iter().map(move |pair| pair.each_ref().map(|run| run.latency_us(quantile)));
+    let comparisons = vec![
+        Comparison::new("p50 of sends, us; baseline: no scrub", None, latency(0.5)),
+        Comparison::new("p99 of sends, us; baseline: no scrub", Some(Bar::Latency(1.1)), latency(0.99)),
+    ];
+    let facts = vec![("MiB/s that the scrub read from the device", median(read_rates))];
+    Ok(Findings { name: "scrub", comparisons, facts })
+}
