@@ -113,24 +113,31 @@ pub fn spawn_with_log(command: &mut Command, log: &Path) -> Child {
     command.stdin(Stdio::piped()).stdout(copy).stderr(log).spawn().expect("the program starts")
 }
 
-/// Returns `gantry` on a disk in memory that is mounted for it alone and goes with it.
-fn on_small_disk(folder: &Path, size: u32) -> Command {
+/// Returns `gantry` in its own mount namespace, after a shell command that prepares it. The process id stays the same.
+fn in_mount_namespace(preparation: &str) -> Command {
     let mut command = Command::new("unshare");
     if !rustix::process::getuid().is_root() {
         command.args(["--user", "--map-root-user"]);
     }
-    let script = format!("mount -t tmpfs -o size={size}m tmpfs '{}' && exec \"$@\"", folder.display());
-    command.args(["--mount", "sh", "-c", &script, "sh"]).arg(gantry());
+    command.args(["--mount", "sh", "-c", &format!("{preparation} && exec \"$@\""), "sh"]).arg(gantry());
     command
 }
 
-/// Returns `gantry` with libfaketime. The command `faketime` only says where that is: it would run `gantry` as its child, out
+/// Returns `gantry` on a disk in memory that is mounted for it alone and goes with it.
+fn on_small_disk(folder: &Path, size: u32) -> Command {
+    in_mount_namespace(&format!("mount -t tmpfs -o size={size}m tmpfs '{}'", folder.display()))
+}
+
+/// Returns `gantry` with libfaketime. The command `faketime` only locates the library: it would run `gantry` as its child, out
 /// of the reach of signals.
+///
+/// libfaketime keeps a semaphore in `/dev/shm` that is named after the process id. A killed process leaves it behind, and a later
+/// process with that id fails, so each process gets an empty `/dev/shm`.
 fn with_clock(file: &Path) -> Command {
-    let asked = Command::new("faketime").args(["-m", "-f", "+0", "printenv", "LD_PRELOAD"]).output();
-    let library = asked.expect("faketime, which tests/setup installs").stdout;
-    let mut command = Command::new(gantry());
-    command.env("LD_PRELOAD", String::from_utf8_lossy(&library).trim()).env("FAKETIME_TIMESTAMP_FILE", file);
+    let mut command = in_mount_namespace(
+        "mount -t tmpfs tmpfs /dev/shm && LD_PRELOAD=$(faketime -m -f +0 printenv LD_PRELOAD) && export LD_PRELOAD",
+    );
+    command.env("FAKETIME_TIMESTAMP_FILE", file);
     command.envs([("FAKETIME_NO_CACHE", "1"), ("FAKETIME_DONT_FAKE_MONOTONIC", "1"), ("NO_FAKE_STAT", "1")]);
     command
 }
