@@ -9,10 +9,14 @@ use std::sync::atomic::Ordering;
 use tracing::debug;
 
 use crate::checksums::{BLOCK, CHUNK};
+use crate::disk::bypass::CacheBypass;
 use crate::index::keys::Keys;
 use crate::scan::{scan_until, skip_damage};
 use crate::segment::Segment;
 use crate::store::Store;
+
+/// Bytes read in one step. Sends on the same CPU wait for a step, so it is kept well below their latency.
+pub(crate) const STEP: u64 = 64 << 10;
 
 /// How far one pass over the store has come.
 #[derive(Debug, Default)]
@@ -26,6 +30,8 @@ pub struct Scrub {
     /// Position in the segment's index file.
     index_at: u64,
     cuts: u64,
+    log_bypass: CacheBypass,
+    index_bypass: CacheBypass,
 }
 
 impl Store {
@@ -48,20 +54,20 @@ impl Store {
         }
         let (from, end) = (pass.next, segment.end().min(self.flushed_offset()));
         let bytes = if from < end {
-            let is_cold = segment.is_cold(from);
+            pass.log_bypass.before_read(&*segment.file, from - segment.base, end - segment.base);
             self.scrub_records(&segment, pass, end).inspect_err(|_| {
-                self.note_damage(&segment.blocks_of(from..end.min(from + CHUNK)));
+                self.note_damage(&segment.blocks_of(from..end.min(from + STEP)));
                 pass.next = u64::MAX;
             })?;
-            if is_cold {
-                segment.file.evict(from - segment.base, pass.next - from);
-            }
+            pass.log_bypass.after_read(&*segment.file, pass.next - segment.base);
             pass.next - from
         } else {
             pass.next = u64::MAX;
             let index = self.keys.read().get(&segment.base).cloned();
             let bytes = match index {
-                Some(Keys::Sealed(file)) => file.scrub(&*self.disk, &self.index_dir, pass.index_at),
+                Some(Keys::Sealed(file)) => {
+                    file.scrub(&*self.disk, &self.index_dir, pass.index_at, &mut pass.index_bypass)
+                }
                 _ => 0,
             };
             pass.index_at += bytes;
@@ -97,7 +103,7 @@ impl Store {
     }
 
     fn scrub_records(&self, segment: &Arc<Segment>, pass: &mut Scrub, end: u64) -> io::Result<()> {
-        let until = end.min(pass.next + CHUNK);
+        let until = end.min(pass.next + STEP);
         let reached = scan_until(segment, pass.next, until, |_| ())?;
         pass.next = if reached.full { end } else { reached.end.min(end) };
         if reached.full {
@@ -129,6 +135,6 @@ impl Store {
 impl Scrub {
     fn begin(&mut self, base: u64, store: &Store) {
         let cuts = store.cuts.load(Ordering::Acquire);
-        *self = Scrub { base: Some(base), next: base, intact_from: base, index_at: 0, cuts };
+        *self = Scrub { base: Some(base), next: base, intact_from: base, cuts, ..Scrub::default() };
     }
 }

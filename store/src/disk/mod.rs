@@ -5,6 +5,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+pub(crate) mod bypass;
 pub mod faulty;
 pub mod marker;
 pub mod memory;

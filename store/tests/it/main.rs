@@ -12,6 +12,7 @@ mod harness;
 mod model;
 mod noted;
 mod pair;
+mod scrub_cache;
 mod start_over;
 mod store;
 mod threads;
