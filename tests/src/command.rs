@@ -113,30 +113,34 @@ pub fn spawn_with_log(command: &mut Command, log: &Path) -> Child {
     command.stdin(Stdio::piped()).stdout(copy).stderr(log).spawn().expect("the program starts")
 }
 
-/// Returns `gantry` in its own mount namespace, after a shell command that prepares it. The process id stays the same.
-fn in_mount_namespace(preparation: &str) -> Command {
+/// Returns a command that mounts a tmpfs for itself alone and then becomes the program given as its arguments.
+fn with_tmpfs(directory: &Path, size_mib: u32) -> Command {
     let mut command = Command::new("unshare");
     if !rustix::process::getuid().is_root() {
         command.args(["--user", "--map-root-user"]);
     }
-    command.args(["--mount", "sh", "-c", &format!("{preparation} && exec \"$@\""), "sh"]).arg(gantry());
+    let script = format!("mount -t tmpfs -o size={size_mib}m tmpfs '{}' && exec \"$@\"", directory.display());
+    command.args(["--mount", "sh", "-c", &script, "sh"]);
     command
 }
 
 /// Returns `gantry` on a disk in memory that is mounted for it alone and goes with it.
 fn on_small_disk(folder: &Path, size: u32) -> Command {
-    in_mount_namespace(&format!("mount -t tmpfs -o size={size}m tmpfs '{}'", folder.display()))
+    let mut command = with_tmpfs(folder, size);
+    command.arg(gantry());
+    command
 }
 
 /// Returns `gantry` with libfaketime. The command `faketime` only locates the library: it would run `gantry` as its child, out
 /// of the reach of signals.
-///
-/// libfaketime keeps a semaphore in `/dev/shm` that is named after the process id. A killed process leaves it behind, and a later
-/// process with that id fails, so each process gets an empty `/dev/shm`.
 fn with_clock(file: &Path) -> Command {
-    let mut command = in_mount_namespace(
-        "mount -t tmpfs tmpfs /dev/shm && LD_PRELOAD=$(faketime -m -f +0 printenv LD_PRELOAD) && export LD_PRELOAD",
-    );
+    // `faketime` fails if /dev/shm has a semaphore with its process id, and every killed user of the library leaves one.
+    let mut faketime = with_tmpfs(Path::new("/dev/shm"), 1);
+    let output = faketime.args(["faketime", "-m", "-f", "+0", "printenv", "LD_PRELOAD"]).output();
+    let output = output.expect("unshare starts");
+    assert!(output.status.success(), "faketime, which tests/setup installs, failed: {output:?}");
+    let mut command = Command::new(gantry());
+    command.env("LD_PRELOAD", String::from_utf8_lossy(&output.stdout).trim());
     command.env("FAKETIME_TIMESTAMP_FILE", file);
     command.envs([("FAKETIME_NO_CACHE", "1"), ("FAKETIME_DONT_FAKE_MONOTONIC", "1"), ("NO_FAKE_STAT", "1")]);
     command
