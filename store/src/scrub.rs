@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 use tracing::debug;
 
 use crate::checksums::{BLOCK, CHUNK};
-use crate::disk::bypass::CacheBypass;
+use crate::disk::eviction::Eviction;
 use crate::index::keys::Keys;
 use crate::scan::{scan_until, skip_damage};
 use crate::segment::Segment;
@@ -30,8 +30,8 @@ pub struct Scrub {
     /// Position in the segment's index file.
     index_at: u64,
     cuts: u64,
-    log_bypass: CacheBypass,
-    index_bypass: CacheBypass,
+    log_eviction: Eviction,
+    index_eviction: Eviction,
 }
 
 impl Store {
@@ -54,19 +54,19 @@ impl Store {
         }
         let (from, end) = (pass.next, segment.end().min(self.flushed_offset()));
         let bytes = if from < end {
-            pass.log_bypass.before_read(&*segment.file, from - segment.base, end - segment.base);
+            pass.log_eviction.before_read(&*segment.file, from - segment.base, end - segment.base);
             self.scrub_records(&segment, pass, end).inspect_err(|_| {
                 self.note_damage(&segment.blocks_of(from..end.min(from + STEP)));
                 pass.next = u64::MAX;
             })?;
-            pass.log_bypass.after_read(&*segment.file, pass.next - segment.base);
+            pass.log_eviction.after_read(&*segment.file, pass.next - segment.base);
             pass.next - from
         } else {
             pass.next = u64::MAX;
             let index = self.keys.read().get(&segment.base).cloned();
             let bytes = match index {
                 Some(Keys::Sealed(file)) => {
-                    file.scrub(&*self.disk, &self.index_dir, pass.index_at, &mut pass.index_bypass)
+                    file.scrub(&*self.disk, &self.index_dir, pass.index_at, &mut pass.index_eviction)
                 }
                 _ => 0,
             };

@@ -1,43 +1,42 @@
-//! Makes a sequential pass over a file read the device, without changing how much of the file is in the page cache.
+//! Keeps a slow sequential pass over a file from filling the page cache: what was not cached before the pass is evicted again.
 //!
-//! Direct I/O would do the same, but on ext4 and XFS a direct read holds the inode lock, so appends would wait for it.
+//! Pages that were cached stay. Consumers may be about to read them, and if the device is damaged they can be the only intact copy.
+
+use std::collections::VecDeque;
+use std::ops::Range;
 
 use super::File;
 
 /// Evictions are aligned to the largest folio, because the kernel keeps a folio that is only partly inside the range.
 const WINDOW: u64 = 2 << 20;
-/// Distance of the eviction from the reader. It exceeds the kernel's readahead, so that no page is read twice.
+/// Distance of the probes from the reader. Any closer, the kernel's readahead would make every window look cached.
 const AHEAD: u64 = 4 * WINDOW;
 
 /// The state of one pass over one file.
 #[derive(Debug, Default)]
-pub(crate) struct CacheBypass {
-    /// Pages before this position were evicted before they were read.
-    prepared: u64,
-    /// Pages before this position were evicted again after they were read.
-    released: u64,
-    /// A part of the file was not cached. Never reset, because the pass's own readahead can make the next part look cached.
-    is_cold: bool,
+pub(crate) struct Eviction {
+    /// Windows before this position have been probed.
+    probed: u64,
+    /// The windows within [`AHEAD`] of the reader that were not cached.
+    cold: VecDeque<Range<u64>>,
 }
 
-impl CacheBypass {
-    /// Evicts the pages that are about to be read from `at` on. The file must be durable up to `end`.
+impl Eviction {
+    /// Records which of the windows between `at` and `end` that are read next are not cached.
     pub fn before_read(&mut self, file: &dyn File, at: u64, end: u64) {
-        while self.prepared < end.min(at + AHEAD) {
-            let next = end.min((self.prepared / WINDOW + 1) * WINDOW);
-            self.is_cold = self.is_cold || file.try_read_at(&mut [0], self.prepared).is_err();
-            file.evict(self.prepared, next - self.prepared);
-            self.prepared = next;
+        while self.probed < end.min(at + AHEAD) {
+            let next = end.min((self.probed / WINDOW + 1) * WINDOW);
+            if file.try_read_at(&mut [0], self.probed).is_err() {
+                self.cold.push_back(self.probed..next);
+            }
+            self.probed = next;
         }
     }
 
-    /// Evicts what has been read up to `at`, unless the file was cached before the pass.
+    /// Evicts the recorded windows that end at or before `at`.
     pub fn after_read(&mut self, file: &dyn File, at: u64) {
-        let next = if at >= self.prepared { self.prepared } else { at / WINDOW * WINDOW };
-        if self.is_cold && next > self.released {
-            let start = self.released / WINDOW * WINDOW;
-            file.evict(start, next - start);
+        while let Some(window) = self.cold.pop_front_if(|window| window.end <= at) {
+            file.evict(window.start, window.end - window.start);
         }
-        self.released = self.released.max(next);
     }
 }

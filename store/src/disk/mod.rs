@@ -5,7 +5,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-pub(crate) mod bypass;
+pub(crate) mod eviction;
 pub mod faulty;
 pub mod marker;
 pub mod memory;

@@ -21,7 +21,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use super::keys::KeyEntry;
 use super::queue::{Entry, Row};
 use crate::checksums::{self, Checksums};
-use crate::disk::bypass::CacheBypass;
+use crate::disk::eviction::Eviction;
 use crate::disk::{Create, Disk, File};
 
 /// Bytes of an entry.
@@ -326,10 +326,10 @@ impl IndexFile {
 
     /// Verifies the next part from a position on, and returns its length; 0 at the end. Computes missing checksums, which
     /// count from the next start on.
-    pub(crate) fn scrub(&self, disk: &dyn Disk, dir: &Path, at: u64, bypass: &mut CacheBypass) -> u64 {
+    pub(crate) fn scrub(&self, disk: &dyn Disk, dir: &Path, at: u64, eviction: &mut Eviction) -> u64 {
         let len = self.keys_at + u64::from(self.keys) * KEY as u64;
         let end = (at + crate::scrub::STEP).min(len);
-        bypass.before_read(&*self.file, at, len);
+        eviction.before_read(&*self.file, at, len);
         if at >= end || self.read(at, (end - at) as usize, true).is_err() {
             return 0;
         }
@@ -341,7 +341,7 @@ impl IndexFile {
             Ok(span) => _ = self.is_damaged.fetch_or(!span.damaged.is_empty(), Ordering::Relaxed),
             Err(e) => tracing::warn!(base = self.base, "write the checksums of an index file: {e}"),
         }
-        bypass.after_read(&*self.file, end);
+        eviction.after_read(&*self.file, end);
         end - at
     }
 

@@ -1,4 +1,4 @@
-//! The scrub verifies the device, not the page cache, and leaves the page cache as it found it.
+//! The scrub leaves the page cache as it found it.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -106,9 +106,9 @@ impl File for CachedFile {
     }
 }
 
-/// Runs a pass over a store whose files are all cached, or none of them. Returns the durable pages of its log and
-/// index, and the page cache.
-fn scrub(is_cached: bool) -> (Pages, PageCache) {
+/// Runs a pass over a sealed segment with its index, and a segment that is being written. Of these, the pages that `is_cached`
+/// selects by their position are cached before it.
+fn assert_cache_is_kept(is_cached: impl Fn(u64) -> bool) {
     let (disk, cache) = (MemoryDisk::new(1 << 30), Arc::<Mutex<PageCache>>::default());
     let config =
         StoreConfig { segment_bytes: SEGMENT, retention: keep_everything(), ..StoreConfig::new("/s") };
@@ -128,26 +128,26 @@ fn scrub(is_cached: bool) -> (Pages, PageCache) {
     let newest = PathBuf::from(format!("/s/commitlog/{SEGMENT:020}"));
     let newest = pages(&newest, 0..(store.written() - SEGMENT) / PAGE * PAGE);
     let all = &sealed | &newest;
-    let cached = if is_cached { all.clone() } else { Pages::new() };
-    *cache.lock().unwrap() = PageCache { cached, ..PageCache::default() };
+    let cached: Pages = all.iter().filter(|(_, page)| is_cached(page * PAGE)).cloned().collect();
+    *cache.lock().unwrap() = PageCache { cached: cached.clone(), ..PageCache::default() };
 
     let mut pass = Scrub::default();
     while store.scrub(&mut pass).unwrap().is_some() {}
     assert_eq!(store.damaged(), []);
-    let cache = std::mem::take(&mut *cache.lock().unwrap());
-    (all, cache)
-}
-
-#[test]
-fn cached_files_are_read_from_the_device_and_stay_cached() {
-    let (all, cache) = scrub(true);
-    assert_eq!(all.difference(&cache.read_from_device).next(), None, "verified in the page cache only");
-    assert_eq!(all.difference(&cache.cached).next(), None, "no longer cached");
+    let cache = cache.lock().unwrap();
+    let cold = &all - &cached;
+    assert_eq!(cold.difference(&cache.read_from_device).next(), None, "not verified");
+    assert_eq!(cold.intersection(&cache.cached).next(), None, "left in the cache");
+    assert_eq!(cached.difference(&cache.cached).next(), None, "evicted");
 }
 
 #[test]
 fn files_that_were_not_cached_do_not_fill_the_page_cache() {
-    let (all, cache) = scrub(false);
-    assert_eq!(all.difference(&cache.read_from_device).next(), None, "not verified");
-    assert_eq!(all.intersection(&cache.cached).next(), None, "still cached");
+    assert_cache_is_kept(|_| false);
+}
+
+#[test]
+fn cached_pages_stay_even_after_the_uncached_start_of_their_file() {
+    assert_cache_is_kept(|at| at >= 2 << 20);
+    assert_cache_is_kept(|_| true);
 }
