@@ -62,6 +62,14 @@ impl Process {
         matches!(self.stat(), Some((state, _)) if state != "Z")
     }
 
+    /// Returns whether all of its threads are stopped or have exited.
+    pub fn is_stopped(self) -> bool {
+        let threads = fs::read_dir(format!("/proc/{}/task", self.0)).into_iter().flatten();
+        threads
+            .filter_map(|thread| Process(thread.ok()?.file_name().to_str()?.parse().ok()?).stat())
+            .all(|(state, _)| matches!(state.as_str(), "T" | "t" | "Z"))
+    }
+
     /// Sends a signal; a process that is gone already is no error.
     pub fn signal(self, signal: Signal) {
         if let Some(pid) = i32::try_from(self.0).ok().and_then(Pid::from_raw) {

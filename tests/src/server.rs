@@ -163,9 +163,12 @@ impl Server {
         until(&format!("{} to stop", self.name), || child.try_wait().ok().flatten()).success()
     }
 
-    /// Stops its time, as a machine that hangs would.
+    /// Stops its time, as a machine that hangs would. Returns when no thread is in a system call any more.
     pub fn suspend(&self) {
-        self.process().into_iter().for_each(|process| process.signal(Signal::STOP));
+        if let Some(process) = self.process() {
+            process.signal(Signal::STOP);
+            until("every thread to stop", || process.is_stopped());
+        }
     }
 
     /// Lets its time go on.

@@ -193,7 +193,9 @@ fn confirmed_messages_that_the_master_lacks_are_set_aside_and_reported() {
     group.wait_for("a master without a second log", |status| status.writable);
     group.broker(1).start();
     until("the loss to be reported", || has_reason(group.broker(1), "PossibleLoss"));
-    assert!(group.broker(1).metric("gantry_broker_set_aside_bytes_total", "") >= Some((end - half) as f64));
+    until("the lost bytes to be counted", || {
+        group.broker(1).metric("gantry_broker_set_aside_bytes_total", "") >= Some((end - half) as f64)
+    });
 }
 
 #[test]
@@ -230,7 +232,10 @@ fn a_slave_whose_disk_was_full_is_not_preferred_and_copies_back_what_it_deleted(
         ("maxMessageSize", "8192"),
         ("diskSpaceCleanForciblyRatio", "96"),
     ];
-    let idle = Idle::start(&Setup { config, small_disks: Some(16), ..Setup::default() }, 300);
+    // On a busy machine, a failover before the disk is full could elect the slave under test.
+    let controller_config = &[("electionTimeoutMillis", "300000")];
+    let setup = Setup { config, controller_config, small_disks: Some(16), ..Setup::default() };
+    let idle = Idle::start(&setup, 300);
     let (group, master) = (&idle.group, idle.group.wait_whole());
     // Of two equal logs the lower number would win.
     let (slave, sound) = if master == 0 { (1, 2) } else { (0, 3 - master) };

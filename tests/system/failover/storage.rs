@@ -18,6 +18,9 @@ use crate::failover::run::Run;
 /// Small segments, so that there are sealed ones, and a scrub that soon comes round.
 const CONFIG: &[(&str, &str)] =
     &[("mappedFileSizeCommitLog", "262144"), ("scrubBytesPerSecond", "268435456")];
+/// Where faults strike; a directory that is listed several times is hit more often.
+const DIRECTORIES: &[&str] =
+    &["commitlog", "commitlog", "commitlog", "commitlog", "index", "checksums", "config", "config", "."];
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Kind {
@@ -39,10 +42,11 @@ fn random_faults_of_one_disk_in_a_group_of_two_lose_nothing() {
 }
 
 fn campaign(setup: &Setup<'_>, stream: u64) {
-    let mut random = Random::nth(stream, setting("FAILOVER_SEED", 1));
     let run = Run::start(setup);
     let group = &run.group;
     for round in 0..setting("STORAGE_FAULTS", 4) {
+        // How many numbers a round draws depends on timing, which must not change the faults of later rounds.
+        let mut random = Random::nth(setting("FAILOVER_SEED", 1), 2 * round + stream);
         let kind = *random.pick(&[
             Kind::FlippedBit,
             Kind::FlippedBit,
@@ -84,7 +88,11 @@ fn campaign(setup: &Setup<'_>, stream: u64) {
                     .expect("our own store");
                 String::new()
             }
-            _ => damage(&victim.store(), kind, flushed, &mut random),
+            _ => {
+                // Even the shortest campaign damages the log.
+                let directory = if round < 2 { "commitlog" } else { *random.pick(DIRECTORIES) };
+                damage(&victim.store(), directory, kind, flushed, &mut random)
+            }
         };
         println!("{round}: {kind:?} at {} {what}, all restart: {restarts_all}", victim.name);
         start_in_random_order(group, stopped, &mut random);
@@ -118,18 +126,7 @@ fn start_in_random_order(group: &Group, mut stopped: Vec<&Server>, random: &mut 
     }
 }
 
-fn damage(store: &Path, kind: Kind, flushed: u64, random: &mut Random) -> String {
-    let directory = *random.pick(&[
-        "commitlog",
-        "commitlog",
-        "commitlog",
-        "commitlog",
-        "index",
-        "checksums",
-        "config",
-        "config",
-        ".",
-    ]);
+fn damage(store: &Path, directory: &str, kind: Kind, flushed: u64, random: &mut Random) -> String {
     let entries = fs::read_dir(store.join(directory))
         .expect("our own store")
         .map(|entry| entry.expect("our own store").path());
