@@ -38,7 +38,7 @@ impl Use {
 pub(crate) struct Doubt {
     path: PathBuf,
     last: Mutex<Option<Use>>,
-    /// Held while the file is written. Readers do not wait for that: heartbeats must go on while the disk hangs.
+    /// Held while the file is written. Readers do not wait for that: heartbeats must continue while the disk hangs.
     changing: Mutex<()>,
     /// The last use is that of this process.
     is_own: AtomicBool,

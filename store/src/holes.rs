@@ -17,7 +17,7 @@ impl Store {
         self.holes.lock().iter().map(|hole| hole.start).find(|start| *start >= begin)
     }
 
-    /// Indexes the holes that have been repaired since the store was opened, and goes on without the others: the log is
+    /// Indexes the holes that have been repaired since the store was opened, and skips the others: the log is
     /// doubtful then, and a hole at its end is set aside and truncated. Must precede the first append.
     /// `has_master` says that another replica can supply that end again.
     ///

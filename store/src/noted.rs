@@ -12,7 +12,7 @@ use crate::disk::{Disk, mirror};
 pub(crate) struct Noted<T> {
     path: PathBuf,
     now: Mutex<T>,
-    /// Held while it is written. Readers do not wait for that: heartbeats must go on while the disk hangs.
+    /// Held while it is written. Readers do not wait for that: heartbeats must continue while the disk hangs.
     changing: Mutex<()>,
 }
 

@@ -1,6 +1,6 @@
 //! Opening what is there: indexes are loaded, and only what none of them covers is scanned. The scan ends at the
 //! first thing that is no intact record at its own position; from there on the segment is zeros again. Unless checksums or
-//! index files prove that the log was durable beyond that place: then it is damage, and the scan goes on behind it.
+//! index files prove that the log was durable beyond that place: then it is damage, and the scan resumes after it.
 
 use std::io;
 use std::ops::Range;

@@ -39,7 +39,7 @@ impl Store {
     /// shows in [`Store::damaged`]. Waits for the device.
     ///
     /// # Errors
-    /// Those of the disk; the next step goes on behind the failed one.
+    /// Those of the disk; the next step continues after the failed one.
     pub fn scrub(&self, pass: &mut Scrub) -> io::Result<Option<u64>> {
         if pass.base.is_none() {
             pass.begin(self.written(), self);

@@ -116,7 +116,7 @@ impl Follower {
     }
 }
 
-/// Says whether it has given up records that the master has, because they are damaged here.
+/// Returns whether it has discarded records that the master has, because they are damaged here.
 fn rejoin(id: MemberId, master: &History, log: &mut Log, env: &mut Env) -> Result<bool, Failure> {
     let common = match decide_rejoin(&history(&log.store), master) {
         _ if env.breaks(Mutant::RejoinsByLength) => log.end().min(master.end),

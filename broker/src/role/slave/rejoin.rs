@@ -65,7 +65,7 @@ pub(super) async fn rejoin(
     let suspect = store.first_hole().into_iter().chain(differs).filter(|at| *at >= master.begin);
     let to = blocking(|| store.intact_end(suspect.fold(common, u64::min))).map_err(disk("read the log"))?;
     if to < common {
-        // It may have reported what it gives up now, so it must not be elected before it has that again.
+        // It may have reported what it truncates now, so it must not be elected before it has that again.
         failover.set_caught_up(false);
         if failover.is_proven() {
             return Err(JoinError::NotLeading);

@@ -96,7 +96,7 @@ pub(crate) async fn sync_damaged(broker: &Broker, client: &Client, absent: Absen
     Ok(blocking(|| broker.repairs.on_tables_copied(broker))?)
 }
 
-/// Gives up the messages of the topics that a Gantry master has deleted.
+/// Discards the messages of the topics that a Gantry master has deleted.
 pub(super) fn drop_deleted(broker: &Broker, dropped: &BTreeMap<String, u64>) -> io::Result<()> {
     dropped.iter().try_for_each(|(topic, end)| apply::drop_messages(broker, topic, *end))
 }

@@ -178,7 +178,7 @@ fn controllers_restored_to_an_earlier_epoch_have_lost_their_state() {
     for command in ["status", "explain"] {
         wait_for_complaint(&place, command, "StateLost");
     }
-    // Brokers that start anew report no epoch, because the controllers do not let them register.
+    // Brokers that restart report no epoch, because the controllers do not let them register.
     up.stop(Signal::TERM);
     let mut up = Up::start(place.command());
     while up.event("waiting")["reason"] != "StateLost" {}
