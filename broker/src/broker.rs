@@ -17,7 +17,7 @@ use protocol::names::{HIDDEN_TOPICS, SCHEDULE_TOPIC};
 use protocol::properties::{self, names};
 use remoting::ClientOptions;
 use replication::Leader;
-use store::{Queue, Store};
+use store::{Queue, Store, Term};
 use tokio::sync::Notify;
 use tracing::info;
 
@@ -593,6 +593,11 @@ impl Broker {
     /// From now on sends and pulls are refused, with a code that sends clients elsewhere.
     pub fn stop(&self) {
         self.stopping.store(true, Ordering::Relaxed);
+    }
+
+    /// Says whether this broker is the master and `term` is still the current term.
+    pub fn leads_in(&self, term: Term) -> bool {
+        self.terms.leads() && self.store.term() == term
     }
 
     /// Says whether [`Broker::stop`] was called.

@@ -66,8 +66,12 @@ impl Delays {
 
     /// Goes on where the log says. Sends and pulls do not wait for it.
     fn begin_term(&self, broker: &Broker, term: Term) -> io::Result<()> {
-        let maker = Maker::go_on(broker, term)?;
-        *self.maker.lock() = Some(maker);
+        let loaded = Maker::go_on(broker, term)?;
+        let mut maker = self.maker.lock();
+        // Checked under the lock, so that nothing is installed after `end_term`.
+        if broker.leads_in(term) {
+            *maker = Some(loaded);
+        }
         Ok(())
     }
 
@@ -113,5 +117,25 @@ pub(super) async fn until(at_ms: Option<i64>) {
         // Others have the thread, and the log, in between.
         Some(0) => yield_now().await,
         Some(ms) => sleep(Duration::from_millis(ms).min(LONGEST_SLEEP)).await,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use store::disk::memory::MemoryDisk;
+
+    use super::*;
+    use crate::test_broker;
+
+    #[test]
+    fn progress_that_finishes_loading_after_the_term_has_ended_is_dropped() {
+        let dir = tempfile::tempdir().unwrap();
+        let broker = test_broker::open(dir.path(), Arc::new(MemoryDisk::new(64 << 20)), &[]);
+        let ended = broker.store.term();
+        broker.store.end_term();
+        for (term, is_installed) in [(ended, false), (broker.store.term(), true)] {
+            broker.delays.begin_term(&broker, term).unwrap();
+            assert_eq!(broker.delays.maker.lock().is_some(), is_installed);
+        }
     }
 }

@@ -67,6 +67,8 @@ pub enum Verdict {
 pub struct Transactions {
     /// There while this broker leads.
     halves: Mutex<Option<Halves>>,
+    /// Held while `halves` is loaded. It is a separate lock because sends of half messages must not wait for the load.
+    loading: Mutex<()>,
     /// Halves that were committed since the start,
     pub committed: AtomicU64,
     /// rolled back,
@@ -117,10 +119,19 @@ impl Transactions {
         Duration::from_millis(oldest.map_or(0, |(_, half)| (now_ms - half.stored_at).max(0) as u64))
     }
 
-    /// Finds out from the log which halves are open. Waits for the device.
+    /// Loads the open transactions from the log, once per term and only on a master. Waits for the device.
     pub fn begin_term(&self, broker: &Broker, term: Term) -> io::Result<()> {
-        let halves = Halves::go_on(broker, term)?;
-        *self.halves.lock() = Some(halves);
+        let _loading = self.loading.lock();
+        let is_loaded = self.halves.lock().as_ref().is_some_and(|halves| halves.term == term);
+        if is_loaded || !broker.leads_in(term) {
+            return Ok(());
+        }
+        let loaded = Halves::go_on(broker, term)?;
+        let mut halves = self.halves.lock();
+        // Checked under the lock, so that nothing is installed after `end_term`.
+        if broker.leads_in(term) {
+            *halves = Some(loaded);
+        }
         Ok(())
     }
 
@@ -226,6 +237,8 @@ impl Transactions {
         broker: &Broker,
         act: impl FnOnce(&mut Open) -> T,
     ) -> Result<T, Refusal> {
+        // A new master serves requests before its check task has started.
+        self.begin_term(broker, broker.store.term()).map_err(Refusal::failed)?;
         let mut halves = self.halves.lock();
         let halves = halves.as_mut().ok_or_else(Refusal::master_no_more)?;
         halves.catch_up(broker).map_err(Refusal::failed)?;
@@ -487,6 +500,12 @@ pub(super) mod tests {
         taken
     }
 
+    /// Drops the state in memory, as a kill does, and loads it from the log.
+    fn reload(broker: &Broker) {
+        *broker.transactions.halves.lock() = None;
+        broker.transactions.begin_term(broker, broker.store.term()).unwrap();
+    }
+
     fn records(broker: &Broker, topic: &str) -> Vec<(store::Entry, String)> {
         let Some(queue) = broker.store.queue(topic, 0) else { return Vec::new() };
         let mut entries = Vec::new();
@@ -583,8 +602,33 @@ pub(super) mod tests {
             assert_eq!(append(&broker, &mut batch, Instant::now()).stored, 1);
             halves.note(&broker, 1).unwrap();
         }
-        broker.transactions.begin_term(&broker, term).unwrap();
+        reload(&broker);
         assert_eq!(broker.transactions.open(), 1, "as after a kill");
+    }
+
+    #[test]
+    fn a_commit_is_accepted_before_the_check_task_has_loaded_the_transactions() {
+        let dir = tempfile::tempdir().unwrap();
+        let broker = open(dir.path());
+        ["paid", "open"].iter().for_each(|body| put_half(&broker, body));
+        assert_eq!(end_all(&broker, |number| [COMMIT, 0][number]), 2);
+        assert_eq!(bodies(&broker, "T"), ["paid"]);
+        // The task starts while the second transaction is being ended. Loading again would reopen it.
+        let physical = records(&broker, HALF_TOPIC)[1].0.physical;
+        broker.transactions.with_open(&broker, |open| open.take(physical, 0)).unwrap().unwrap();
+        broker.transactions.begin_term(&broker, broker.store.term()).unwrap();
+        assert_eq!(end_all(&broker, |_| COMMIT), 0);
+    }
+
+    #[test]
+    fn transactions_that_finish_loading_after_the_term_has_ended_are_dropped() {
+        let dir = tempfile::tempdir().unwrap();
+        let broker = open(dir.path());
+        let term = broker.store.term();
+        put_half(&broker, "x");
+        broker.store.end_term();
+        broker.transactions.begin_term(&broker, term).unwrap();
+        assert_eq!(broker.transactions.open(), 0);
     }
 
     #[test]
@@ -639,7 +683,7 @@ pub(super) mod tests {
                 .unwrap();
             put_half(&broker, "new");
             if is_restarted {
-                transactions.begin_term(&broker, term).unwrap();
+                reload(&broker);
             }
             transactions.look(&broker, NOW).unwrap().unwrap();
             let plan = |after| transactions.plan_round(NOW + after, patience);
