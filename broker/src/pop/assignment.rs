@@ -44,8 +44,9 @@ impl Waits for Query {
     }
 
     fn park(&mut self, broker: &Broker, ticket: Ticket) -> bool {
-        let (connections, servers) =
-            (broker.pop.name_servers.clone(), broker.live.load().name_servers.clone());
+        let connections =
+            broker.pop.name_servers.get_or_init(|| Connections::new(broker.client_options())).clone();
+        let servers = broker.live.load().name_servers.clone();
         let (topic, queues) = (self.request.topic.clone(), self.queues.clone());
         self.lookup.spawn(async move {
             let _ = queues.set(readable_queues(&connections, &servers, &topic).await);
@@ -142,6 +143,57 @@ fn decide(
 mod tests {
     use super::*;
     use MessageRequestMode::{Pop, Pull};
+    use protocol::bodies::route::{QueueData, TopicRouteData};
+    use protocol::json::JsonBody;
+    use remoting::handler::{Handler, HandlerService, Reply, Request};
+    use store::disk::memory::MemoryDisk;
+    use tls::{Authorities, Identity, MemberSides, Mode, Policy, Port, Tls};
+
+    /// A name server on which every topic has two queues.
+    struct TwoQueues;
+
+    impl Handler for TwoQueues {
+        fn handle(&self, _: &remoting::Peer, _: &Request<'_>, reply: &mut Reply) {
+            let queues = QueueData { read_queue_nums: 2, perm: 6, ..QueueData::default() };
+            reply.body = TopicRouteData { queue_datas: vec![queues], ..TopicRouteData::default() }.encode();
+        }
+    }
+
+    #[tokio::test]
+    async fn queues_are_looked_up_on_a_name_server_that_requires_tls() {
+        let authority = tls::testing::Authority::new("cluster");
+        let issued = authority.issue(&[tls::MEMBER_NAME]);
+        let identity = Identity::from_pem(issued.certificate.as_bytes(), issued.key.as_bytes()).unwrap();
+        let trusted = Authorities::from_pem(authority.pem().as_bytes()).unwrap();
+        let members = Some(MemberSides::new(&identity, &trusted));
+        let tls = Tls::new(Policy {
+            mode: Mode::Enforcing,
+            internal: Mode::Enforcing,
+            members,
+            ..Policy::default()
+        });
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let addr = listener.local_addr().unwrap().to_string();
+        let (_stop, stopped) = tokio::sync::watch::channel(false);
+        let (acceptor, service) = (tls.acceptor(Port::Main), Arc::new(HandlerService(Arc::new(TwoQueues))));
+        tokio::spawn(remoting::serve_tls(
+            listener,
+            acceptor,
+            service,
+            Default::default(),
+            Arc::default(),
+            stopped,
+        ));
+
+        let dir = tempfile::tempdir().unwrap();
+        let disk = Arc::new(MemoryDisk::new(64 << 20));
+        let mut broker = crate::test_broker::open(dir.path(), disk, &[("namesrvAddr", &addr)]);
+        Arc::get_mut(&mut broker).unwrap().tls = tls;
+        let mut query = Query { request: Default::default(), queues: Arc::default(), lookup: JoinSet::new() };
+        query.park(&broker, Ticket::of_task(Arc::default()));
+        query.lookup.join_all().await;
+        assert_eq!(query.queues.get().unwrap().as_ref().map(Vec::len), Some(2));
+    }
 
     #[test]
     fn five_queues_are_divided_as_java_divides_them() {

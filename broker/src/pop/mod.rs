@@ -29,8 +29,8 @@ pub mod take;
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::RwLock;
@@ -56,7 +56,8 @@ pub struct Pop {
     /// The pops that wait.
     pub polling: Polling,
     pub(crate) counters: Counters,
-    name_servers: client::Connections,
+    /// Created on first use, because the TLS settings are attached to the broker after it is built.
+    name_servers: OnceLock<client::Connections>,
 }
 
 /// Messages since the start that were not acknowledged in time, and that retention took while they were in flight.
