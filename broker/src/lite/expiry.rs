@@ -72,6 +72,10 @@ fn measure(broker: &Broker) -> Result<(), Refusal> {
             lags.insert(name, lag::total(&lag::of(broker, &config, None)?));
         }
     }
-    *broker.lite.lags.lock() = lags;
+    let mut published = broker.lite.lags.lock();
+    // Checked under the lock, so that nothing is published after `end_term`.
+    if broker.terms.leads() {
+        *published = lags;
+    }
     Ok(())
 }

@@ -82,6 +82,10 @@ impl Pop {
         }
         blocking(|| {
             let mut shares = self.shares.write();
+            // Checked again under the lock, so that nothing is loaded after `end_term`.
+            if !broker.leads_in(term) {
+                return Err(only_on_masters());
+            }
             shares.take_if(|shares| shares.term < term);
             Ok(shares.get_or_insert_with(|| Arc::new(Shares::load(broker, term))).clone())
         })
