@@ -46,7 +46,7 @@ pub struct Cluster {
     name_servers: Vec<Server>,
     /// By broker name. While a group has no master its last one stays: it may come back, or forward.
     masters: RwLock<BTreeMap<String, Master>>,
-    /// Changes with the masters; true once a name server has answered.
+    /// Changes with the masters; true once a name server has listed all of them.
     pub changes: watch::Sender<bool>,
     doubted: Notify,
     pub topics: Cache<Topic>,
@@ -79,6 +79,12 @@ impl Cluster {
 
     pub fn masters(&self) -> Vec<(String, Arc<Server>)> {
         self.masters.read().iter().map(|(name, master)| (name.clone(), master.server.clone())).collect()
+    }
+
+    /// Returns the masters for a request that needs all of them. Right after the start it waits for the first list.
+    pub async fn all_masters(&self) -> Vec<(String, Arc<Server>)> {
+        let _ = timeout(PATIENCE, self.changes.subscribe().wait_for(|is_listed| *is_listed)).await;
+        self.masters()
     }
 
     /// Says whether a broker group is a good choice for whoever has one.
@@ -157,7 +163,7 @@ impl Cluster {
         }
         drop(masters);
         info!(broker = group.broker_name, addr, "master found");
-        self.changes.send_replace(true);
+        self.changes.send_modify(|_| ());
     }
 
     async fn ask_name_servers<T: JsonBody>(&self, request: Request<'_>) -> Result<T, Refusal> {
@@ -211,5 +217,40 @@ pub async fn first_success<T>(attempts: Vec<impl Future<Output = Result<T, Refus
             Err(_) if waiting.len() > 0 || failed.code == Code::ProxyTimeout => {}
             Ok(None) | Err(_) => return Err(failed),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt;
+
+    use super::*;
+
+    fn cluster() -> Cluster {
+        Cluster::new(&[], Caching { refresh: POLL, capacity: 1 }, ClientOptions::default())
+    }
+
+    fn group(name: &str) -> BrokerData {
+        let broker_addrs = [(MASTER_ID, "127.0.0.1:1".to_owned())].into();
+        BrokerData { broker_name: name.to_owned(), broker_addrs, ..BrokerData::default() }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_request_for_all_masters_waits_for_the_first_complete_list() {
+        let cluster = cluster();
+        let mut names = std::pin::pin!(cluster.broker_names());
+        // The route of one topic names only some of the masters.
+        cluster.on_listed(&group("a"));
+        assert_eq!(names.as_mut().now_or_never(), None);
+        cluster.on_listed(&group("b"));
+        cluster.changes.send_replace(true);
+        assert_eq!(names.await, ["a", "b"]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_wait_for_the_first_list_is_bounded() {
+        let started = Instant::now();
+        assert!(cluster().all_masters().await.is_empty());
+        assert_eq!(started.elapsed(), PATIENCE);
     }
 }

@@ -58,7 +58,7 @@ async fn fetch(
     name: String,
     old: Option<Arc<Stored>>,
 ) -> Result<Stored, Refusal> {
-    let (brokers, gate) = (cluster.broker_names(), &access.gate);
+    let (brokers, gate) = (cluster.broker_names().await, &access.gate);
     let stored =
         match first_success(brokers.iter().map(|broker| fetch_from(&cluster, broker, &name)).collect()).await
         {

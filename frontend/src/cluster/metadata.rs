@@ -98,10 +98,7 @@ impl Cluster {
         name: &str,
         topic: Option<&Topic>,
     ) -> Result<Arc<SubscriptionGroupConfig>, Refusal> {
-        let brokers = || match topic {
-            Some(topic) => topic.brokers.iter().map(|broker| broker.broker_name.clone()).collect(),
-            None => self.broker_names(),
-        };
+        let brokers = || topic.map(|topic| topic.brokers.iter().map(|b| b.broker_name.clone()).collect());
         self.groups.get(name, |_| Box::pin(self.clone().fetch_group(name.to_owned(), brokers()))).await
     }
 
@@ -111,8 +108,8 @@ impl Cluster {
     }
 
     /// Returns all broker groups, the healthy ones first.
-    pub fn broker_names(&self) -> Vec<String> {
-        let mut masters = self.masters();
+    pub async fn broker_names(&self) -> Vec<String> {
+        let mut masters = self.all_masters().await;
         masters.sort_by_cached_key(|(_, server)| server.is_avoided());
         masters.into_iter().map(|(name, _)| name).collect()
     }
@@ -154,8 +151,12 @@ impl Cluster {
     async fn fetch_group(
         self: Arc<Self>,
         name: String,
-        brokers: Vec<String>,
+        brokers: Option<Vec<String>>,
     ) -> Result<SubscriptionGroupConfig, Refusal> {
+        let brokers = match brokers {
+            Some(brokers) => brokers,
+            None => self.broker_names().await,
+        };
         let fields = Fields(&[("group", &name)]);
         match self.ask_any(&brokers, Request::new(RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, &fields)).await {
             // Older Java brokers say it only in words.

@@ -246,7 +246,7 @@ impl<'a> Group<'a> {
 
     /// Asks masters once, and returns the answers that came.
     async fn try_each(&self, request: Request<'_>, is_meant: impl Fn(&str) -> bool) -> Vec<Response> {
-        let (masters, mut calls) = (self.gateway.cluster.masters(), Vec::new());
+        let (masters, mut calls) = (self.gateway.cluster.all_masters().await, Vec::new());
         for (_, master) in masters.iter().filter(|(broker, _)| is_meant(broker)) {
             calls.push(master.call(request, Instant::now() + PATIENCE));
         }
