@@ -1,6 +1,7 @@
 //! Synchronous double write: what a producer is told, and when, with slaves that the test plays itself.
 
 use protocol::codes::{RequestCode, ResponseCode};
+use testkit::wait::asynchronous::until_within;
 
 use crate::support::follower::Follower;
 use crate::support::*;
@@ -193,6 +194,9 @@ async fn a_send_that_waits_hears_of_its_copies_after_somebody_else_has_asked_for
     let (_dir, broker) = start(&[]).await;
     let (mut wire, mut admin) = (broker.connect().await, broker.connect().await);
     let mut slaves = [Follower::connect(broker.ha, 0).await, Follower::connect(broker.ha, 0).await];
+    for slave in &mut slaves {
+        slave.acknowledge(&broker.broker, 0).await;
+    }
     let first = send(&broker, &mut wire).await;
     for slave in &mut slaves {
         slave.acknowledge_all(&broker).await;
@@ -272,6 +276,8 @@ async fn metrics_tell_how_far_slaves_are() {
     broker::metrics::register(&metrics, &broker.broker, &Default::default());
     let mut wire = broker.connect().await;
     let mut slave = Follower::connect(broker.ha, 0).await;
+    // A slave is in sync only after the master has seen it at the end of the log.
+    slave.acknowledge(&broker.broker, 0).await;
     send(&broker, &mut wire).await;
     let end = broker.store.written();
     slave.receive(end).await;
@@ -300,6 +306,12 @@ async fn a_stopping_master_lets_its_slaves_have_the_last_of_the_log() {
     let broker = Running::start(dir.path(), &[]).await;
     let mut wire = broker.connect().await;
     let mut slave = Follower::connect(broker.ha, 0).await;
+    // The master waits only for slaves that are in sync, so it must have seen this one before the first send.
+    let is_known = async || {
+        let status = wire.call(RequestCode::GET_BROKER_HA_STATUS, &[], b"").await;
+        String::from_utf8(status.body).unwrap().contains("\"inSync\":true")
+    };
+    until_within("the slave is in sync", DEADLINE, is_known).await;
     // More than sockets hold, so that the slave cannot have it before it reads.
     let body = "x".repeat(1 << 20);
     for _ in 0..24 {

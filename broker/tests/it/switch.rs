@@ -136,6 +136,10 @@ async fn a_master_becomes_a_slave_and_back_under_load_and_no_client_notices_but_
     hand_over(second, first).await;
     go_on().await;
     second.level_with(first).await;
+    // A slave may reconnect while the roles change, but not afterwards. The test's clients cannot reconnect at all.
+    let accepted = || members.each_ref().map(|member| member.stats.accepted.load(Ordering::Relaxed));
+    let after_the_change = accepted();
+    go_on().await;
     stop.store(true, Ordering::Relaxed);
 
     let mut sent = BTreeSet::new();
@@ -149,9 +153,7 @@ async fn a_master_becomes_a_slave_and_back_under_load_and_no_client_notices_but_
         assert!(lost.is_empty(), "{} of {} are lost: {lost:?}", lost.len(), sent.len());
     }
     assert_eq!(reader.pull("T", "0", "*", "0").await.code, ResponseCode::SUCCESS);
-    // Besides clients, each slave has one connection to its master: the second member twice, the first one once.
-    let accepted = |member: &Member| member.stats.accepted.load(Ordering::Relaxed) as usize;
-    assert_eq!([accepted(first), accepted(second)], [PRODUCERS + 1 + 2, PRODUCERS + 1], "nobody came again");
+    assert_eq!(accepted(), after_the_change, "the slave reconnected");
     let [first, second] = members;
     second.stop().await;
     first.stop().await;
