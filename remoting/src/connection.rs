@@ -264,7 +264,7 @@ impl Connection {
         loop {
             // Then it reads again before it rests.
             let mut has_read = false;
-            match self.next_event(&mut session.0, timer.as_mut()).await {
+            match self.next_event(&mut session.0, timer.as_mut()).await? {
                 Event::Readable => {
                     has_read = self.input.read(&mut self.stream)?;
                     if has_read {
@@ -321,17 +321,22 @@ impl Connection {
         }
     }
 
-    async fn next_event(&mut self, session: &mut impl Session, timer: Pin<&mut Sleep>) -> Event {
+    async fn next_event(
+        &mut self,
+        session: &mut impl Session,
+        timer: Pin<&mut Sleep>,
+    ) -> Result<Event, Ended> {
         let stopping = self.stopping.is_some();
         let may_read = (!stopping || self.going_away.is_some()) && session.may_read();
-        tokio::select! {
+        Ok(tokio::select! {
             biased;
-            _ = self.stream.readable(), if may_read => Event::Readable,
+            // Fails at once, and every time, after the runtime has shut down.
+            ready = self.stream.readable(), if may_read => ready.map(|()| Event::Readable)?,
             _ = self.mailbox.filled() => Event::Other,
             _ = session.progress() => Event::Other,
             _ = timer => Event::Timer,
             _ = self.shutdown.wait_for(|stop| *stop), if !stopping => Event::Stop,
-        }
+        })
     }
 
     async fn handle_frames(&mut self, session: &mut Closing<impl Session>) -> Result<(), Ended> {

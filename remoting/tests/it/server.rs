@@ -2,10 +2,15 @@
 
 mod encrypted;
 
+use std::io::{Read, Write};
 use std::sync::atomic::Ordering::SeqCst;
+use std::sync::{Arc, mpsc};
+use std::task::{Context, Waker};
 
 use remoting::Limits;
+use remoting::handler::{Handler, HandlerService, Reply, Request};
 use tokio::io::AsyncReadExt;
+use tokio::net::{TcpListener, UdpSocket};
 
 use crate::support::*;
 
@@ -168,4 +173,40 @@ async fn what_a_client_sent_before_it_left_is_handled_although_nobody_takes_the_
     mailbox.token(0);
     until("the connection has ended", || server.seen.closed.load(SeqCst) == 1).await;
     assert_eq!(server.seen.frames.load(SeqCst), 103);
+}
+
+/// Blocks in its request until the runtime has shut down, as a handler may that waits for the disk.
+struct OutlivesRuntime {
+    started: mpsc::Sender<()>,
+    /// Nothing is ever sent to it, so it becomes ready only when the runtime's I/O driver shuts down.
+    probe: UdpSocket,
+}
+
+impl Handler for OutlivesRuntime {
+    fn handle(&self, _: &remoting::Peer, _: &Request<'_>, _: &mut Reply) {
+        tokio::task::block_in_place(|| {
+            self.started.send(()).unwrap();
+            let mut context = Context::from_waker(Waker::noop());
+            testkit::wait::until("the runtime shuts down", || {
+                self.probe.poll_recv_ready(&mut context).is_ready()
+            });
+        });
+    }
+}
+
+#[test]
+fn a_connection_ends_when_the_runtime_shuts_down_during_a_request() {
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
+    let probe = runtime.block_on(UdpSocket::bind("127.0.0.1:0")).unwrap();
+    let mut client = std::net::TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+    let (started, has_started) = mpsc::channel();
+    let service = Arc::new(HandlerService(Arc::new(OutlivesRuntime { started, probe })));
+    let (_stop, stopped) = tokio::sync::watch::channel(false);
+    runtime.spawn(remoting::serve(listener, service, Limits::default(), Arc::default(), stopped));
+    client.write_all(&oneway(ECHO, 1)).unwrap();
+    has_started.recv_timeout(DEADLINE).unwrap();
+    runtime.shutdown_background();
+    client.set_read_timeout(Some(DEADLINE)).unwrap();
+    assert_eq!(client.read(&mut [0]).map_err(|e| e.kind()), Ok(0));
 }
