@@ -15,6 +15,7 @@ use protocol::frame::{self, CommandHead, Decoded};
 use protocol::json::JsonBody;
 use protocol::requests::{NoFields, RegisterBrokerReply};
 use remoting::handler::{Handler, HandlerService, Reply, Request};
+use testkit::wait::asynchronous::within;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, watch};
@@ -376,8 +377,10 @@ fn topic(name: &str) -> TopicConfig {
 
 /// Returns the next registration that names a topic.
 async fn next(registrations: &mut Registrations) -> (Vec<String>, Vec<String>) {
+    // Large registrations are slow in a debug build. The limit stays below the 60 s of the periodic registration.
+    let limit = Duration::from_secs(50);
     loop {
-        let (topics, deleted) = soon("a registration", registrations.recv()).await.unwrap();
+        let (topics, deleted) = within("a registration", limit, registrations.recv()).await.unwrap();
         if topics.len() + deleted.len() > 0 {
             return (topics, deleted);
         }

@@ -161,7 +161,8 @@ async fn a_held_pull_ends_when_its_time_is_over() {
     let (_dir, _broker, mut wire) = started(1).await;
     let nothing = wire.pull("T", "1", "*", "50").await;
     assert_eq!((nothing.code, nothing.field("nextBeginOffset")), (ResponseCode::PULL_NOT_FOUND, "1"));
-    let held = wire.send(RequestCode::PULL_MESSAGE, &pull_fields("T", "1", "wanted", "50"), b"").await;
+    // In one write with the send, or the pull could expire before the message is stored.
+    let held = wire.queue(RequestCode::PULL_MESSAGE, &pull_fields("T", "1", "wanted", "50"), b"", false);
     wire.oneway(RequestCode::SEND_MESSAGE_V2, &message_fields("T", "0", "TAGS\u{1}other\u{2}"), b"x").await;
     let passed = wire.answer().await;
     assert_eq!(passed.opaque, held);

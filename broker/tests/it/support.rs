@@ -183,13 +183,14 @@ pub struct Wire {
     /// Number of the last request that came.
     pub asked: i32,
     buffer: Vec<u8>,
+    queued: Vec<u8>,
     opaque: i32,
 }
 
 impl Wire {
     pub async fn connect(addr: SocketAddr, serialization: Serialization) -> Wire {
         let stream = soon("connect", TcpStream::connect(addr)).await.unwrap();
-        Wire { stream, serialization, asked: 0, buffer: Vec::new(), opaque: 0 }
+        Wire { stream, serialization, asked: 0, buffer: Vec::new(), queued: Vec::new(), opaque: 0 }
     }
 
     /// Sends a request; returns its opaque id.
@@ -203,12 +204,17 @@ impl Wire {
     }
 
     async fn write(&mut self, code: RequestCode, fields: &[(&str, &str)], body: &[u8], oneway: bool) -> i32 {
+        let opaque = self.queue(code, fields, body, oneway);
+        soon("write", self.stream.write_all(&std::mem::take(&mut self.queued))).await.unwrap();
+        opaque
+    }
+
+    /// Queues a request, so that the broker reads it together with the next one that is sent. Returns its opaque id.
+    pub fn queue(&mut self, code: RequestCode, fields: &[(&str, &str)], body: &[u8], oneway: bool) -> i32 {
         self.opaque += 1;
         let head = CommandHead::request(self.serialization, code.0, self.opaque);
         let head = if oneway { head.oneway() } else { head };
-        let mut out = Vec::new();
-        frame::encode(&mut out, &head, &Fields(fields), body);
-        soon("write", self.stream.write_all(&out)).await.unwrap();
+        frame::encode(&mut self.queued, &head, &Fields(fields), body);
         self.opaque
     }
 
