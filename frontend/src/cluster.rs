@@ -46,7 +46,7 @@ pub struct Cluster {
     name_servers: Vec<Server>,
     /// By broker name. While a group has no master its last one stays: it may come back, or forward.
     masters: RwLock<BTreeMap<String, Master>>,
-    /// Changes with the masters; true once a name server has listed all of them.
+    /// Changes with the masters; true once a name server has returned its broker list.
     pub changes: watch::Sender<bool>,
     doubted: Notify,
     pub topics: Cache<Topic>,
@@ -81,7 +81,7 @@ impl Cluster {
         self.masters.read().iter().map(|(name, master)| (name.clone(), master.server.clone())).collect()
     }
 
-    /// Returns the masters for a request that needs all of them. Right after the start it waits for the first list.
+    /// Returns the masters for a request that needs all of them. At startup it waits for the first list.
     pub async fn all_masters(&self) -> Vec<(String, Arc<Server>)> {
         let _ = timeout(PATIENCE, self.changes.subscribe().wait_for(|is_listed| *is_listed)).await;
         self.masters()

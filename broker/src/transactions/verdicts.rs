@@ -67,7 +67,7 @@ pub enum Verdict {
 pub struct Transactions {
     /// There while this broker leads.
     halves: Mutex<Option<Halves>>,
-    /// Held while `halves` is loaded. It is a separate lock because sends of half messages must not wait for the load.
+    /// Held while `halves` is loaded. A separate lock, so that only connections that need `halves` wait for the load.
     loading: Mutex<()>,
     /// Halves that were committed since the start,
     pub committed: AtomicU64,
@@ -621,7 +621,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn transactions_that_finish_loading_after_the_term_has_ended_are_dropped() {
+    fn transactions_are_not_loaded_for_a_term_that_has_ended() {
         let dir = tempfile::tempdir().unwrap();
         let broker = open(dir.path());
         let term = broker.store.term();

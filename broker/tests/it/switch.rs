@@ -139,6 +139,7 @@ async fn a_master_becomes_a_slave_and_back_under_load_and_no_client_notices_but_
     // A slave may reconnect while the roles change, but not afterwards. The test's clients cannot reconnect at all.
     let accepted = || members.each_ref().map(|member| member.stats.accepted.load(Ordering::Relaxed));
     let after_the_change = accepted();
+    assert!(after_the_change.iter().all(|count| *count as usize <= PRODUCERS + 20), "{after_the_change:?}");
     go_on().await;
     stop.store(true, Ordering::Relaxed);
 
