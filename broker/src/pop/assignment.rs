@@ -143,11 +143,11 @@ fn decide(
 mod tests {
     use super::*;
     use MessageRequestMode::{Pop, Pull};
+    use daemon::tls::{self, Authorities, Identity, MemberSides, Mode, Policy, Port, Tls};
     use protocol::bodies::route::{QueueData, TopicRouteData};
     use protocol::json::JsonBody;
     use remoting::handler::{Handler, HandlerService, Reply, Request};
     use store::disk::memory::MemoryDisk;
-    use tls::{Authorities, Identity, MemberSides, Mode, Policy, Port, Tls};
 
     /// A name server on which every topic has two queues.
     struct TwoQueues;
