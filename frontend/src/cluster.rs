@@ -32,7 +32,7 @@ use metadata::Topic;
 use server::{Failure, Request, Server};
 
 /// How long a server may take for what no client's deadline bounds.
-pub const PATIENCE: Duration = Duration::from_secs(5);
+pub const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often name servers are asked for the masters: usually, and while calls fail.
 const POLL: Duration = Duration::from_secs(1);
 const URGENT_POLL: Duration = Duration::from_millis(100);
@@ -83,7 +83,7 @@ impl Cluster {
 
     /// Returns the masters for a request that needs all of them. At startup it waits for the first list.
     pub async fn all_masters(&self) -> Vec<(String, Arc<Server>)> {
-        let _ = timeout(PATIENCE, self.changes.subscribe().wait_for(|is_listed| *is_listed)).await;
+        let _ = timeout(CALL_TIMEOUT, self.changes.subscribe().wait_for(|is_listed| *is_listed)).await;
         self.masters()
     }
 
@@ -167,7 +167,7 @@ impl Cluster {
     }
 
     async fn ask_name_servers<T: JsonBody>(&self, request: Request<'_>) -> Result<T, Refusal> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + CALL_TIMEOUT;
         let asks = self
             .name_servers
             .iter()
@@ -251,6 +251,6 @@ mod tests {
     async fn the_wait_for_the_first_list_is_bounded() {
         let started = Instant::now();
         assert!(cluster().all_masters().await.is_empty());
-        assert_eq!(started.elapsed(), PATIENCE);
+        assert_eq!(started.elapsed(), CALL_TIMEOUT);
     }
 }

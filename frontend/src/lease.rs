@@ -7,7 +7,7 @@ use remoting::Response;
 use tokio::time::Instant;
 
 use crate::cluster::server::Request;
-use crate::cluster::{Cluster, PATIENCE};
+use crate::cluster::{CALL_TIMEOUT, Cluster};
 use crate::receipt::{Receipt, record_at};
 use crate::refusal::{Code, Refusal, require};
 
@@ -56,7 +56,7 @@ impl Lease {
 
     /// Offers a message to the group again. If that fails, it comes again when its invisible time ends.
     pub async fn give_back(&self, cluster: &Cluster) {
-        let _ = self.change(cluster, 1, true, Instant::now() + PATIENCE).await;
+        let _ = self.change(cluster, 1, true, Instant::now() + CALL_TIMEOUT).await;
     }
 
     /// Acknowledges the message only once its dead letter is stored.

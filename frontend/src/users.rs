@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use crate::cluster::cache::{Cache, Caching};
 use crate::cluster::server::Request;
-use crate::cluster::{Cluster, PATIENCE, first_success};
+use crate::cluster::{CALL_TIMEOUT, Cluster, first_success};
 use crate::refusal::{Code, Refusal};
 
 pub const MAX_USER_NAME: usize = 256;
@@ -106,7 +106,9 @@ async fn ask<T: JsonBody>(
     code: RequestCode,
     field: (&str, &str),
 ) -> Result<Option<T>, Refusal> {
-    let body =
-        cluster.insist(broker, Request::new(code, &Fields(&[field])), Instant::now() + PATIENCE).await?.body;
+    let body = cluster
+        .insist(broker, Request::new(code, &Fields(&[field])), Instant::now() + CALL_TIMEOUT)
+        .await?
+        .body;
     (!body.is_empty()).then(|| T::decode(&body).map_err(Refusal::internal)).transpose()
 }

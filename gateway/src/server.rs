@@ -77,7 +77,7 @@ impl Peer {
 pub async fn serve(listeners: Vec<Listener>, gateway: Arc<Gateway>) {
     join_all(listeners.into_iter().map(|listener| listen(listener, &gateway))).await;
     gateway.stopping.wait().await;
-    let _ = timeout(frontend::cluster::PATIENCE, gateway.amqp.finished()).await;
+    let _ = timeout(frontend::cluster::CALL_TIMEOUT, gateway.amqp.finished()).await;
 }
 
 async fn listen(Listener { socket, protocol, requires_tls }: Listener, gateway: &Arc<Gateway>) {

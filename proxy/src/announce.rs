@@ -17,7 +17,7 @@ use remoting::Client;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
-use crate::cluster::PATIENCE;
+use crate::cluster::CALL_TIMEOUT;
 use crate::cluster::metadata::Topic;
 use crate::cluster::server::{Failure, Server};
 use crate::refusal::{Code, Refusal, success};
@@ -151,7 +151,7 @@ impl Link {
     }
 
     async fn call(&self, code: RequestCode, fields: &[(&str, &str)], body: &[u8]) -> Result<(), Refusal> {
-        success(self.client.call(code, &Fields(fields), body, PATIENCE).await.map_err(Failure::from)?)
+        success(self.client.call(code, &Fields(fields), body, CALL_TIMEOUT).await.map_err(Failure::from)?)
             .map(drop)
     }
 }

@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use crate::call::Call;
-use crate::cluster::PATIENCE;
+use crate::cluster::CALL_TIMEOUT;
 use crate::lease::Lease;
 use crate::refusal::Code;
 use crate::server::Connection;
@@ -137,7 +137,7 @@ pub async fn run(proxy: Arc<Proxy>) {
 async fn renew(proxy: Arc<Proxy>, first: Lease, mut current: OwnedMutexGuard<Current>) {
     let (invisible, begun) = (proxy.config.push_invisible, Instant::now());
     let lease = Lease { handle: current.handle.clone().unwrap_or(first.handle), ..first };
-    match lease.change(&proxy.cluster, invisible.as_millis() as i64, false, begun + PATIENCE).await {
+    match lease.change(&proxy.cluster, invisible.as_millis() as i64, false, begun + CALL_TIMEOUT).await {
         Ok(handle) => *current = Current { handle: Some(handle), expires: begun + invisible },
         // Acknowledged through another proxy, or handed out anew.
         Err(refusal) if refusal.code == Code::InvalidReceiptHandle => current.expires = begun,

@@ -14,7 +14,7 @@ use protocol::requests::{Fields, ROUTES_COME_IN};
 use tokio::time::Instant;
 
 use super::server::Request;
-use super::{Cluster, PATIENCE, first_success};
+use super::{CALL_TIMEOUT, Cluster, first_success};
 use crate::refusal::{Code, Refusal};
 
 pub struct Topic {
@@ -171,7 +171,7 @@ impl Cluster {
     }
 
     async fn ask_any<T: JsonBody>(&self, brokers: &[String], request: Request<'_>) -> Result<T, Refusal> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + CALL_TIMEOUT;
         let asks = brokers.iter().map(|broker| self.insist(broker, request, deadline)).collect();
         T::decode(&first_success(asks).await?.body).map_err(Refusal::internal)
     }

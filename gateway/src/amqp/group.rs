@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use frontend::cluster::metadata::Topic;
 use frontend::cluster::server::Request;
-use frontend::cluster::{PATIENCE, first_success};
+use frontend::cluster::{CALL_TIMEOUT, first_success};
 use frontend::refusal::{Code, Refusal, success};
 use futures::StreamExt;
 use futures::future::join_all;
@@ -74,7 +74,7 @@ impl<'a> Group<'a> {
 
     /// Gives a gateway whose consumer has just left the time to withdraw.
     pub async fn check_unused(&self) -> Result<(), Error> {
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + CALL_TIMEOUT;
         while self.is_used_elsewhere().await {
             ensure!(
                 Instant::now() < until,
@@ -248,7 +248,7 @@ impl<'a> Group<'a> {
     async fn try_each(&self, request: Request<'_>, is_meant: impl Fn(&str) -> bool) -> Vec<Response> {
         let (masters, mut calls) = (self.gateway.cluster.all_masters().await, Vec::new());
         for (_, master) in masters.iter().filter(|(broker, _)| is_meant(broker)) {
-            calls.push(master.call(request, Instant::now() + PATIENCE));
+            calls.push(master.call(request, Instant::now() + CALL_TIMEOUT));
         }
         join_all(calls).await.into_iter().flatten().collect()
     }

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use frontend::cluster::PATIENCE;
+use frontend::cluster::CALL_TIMEOUT;
 use frontend::cluster::server::Request;
 use frontend::lease::Lease;
 use frontend::now_ms;
@@ -165,7 +165,7 @@ impl Reader {
         let Some(master) = self.gateway.cluster.master(&self.broker) else {
             return Err(Refusal::new(Code::ProxyTimeout, "no master"));
         };
-        let (deadline, wait_ms) = (Instant::now() + wait + 2 * PATIENCE, wait.as_millis() as i64);
+        let (deadline, wait_ms) = (Instant::now() + wait + 2 * CALL_TIMEOUT, wait.as_millis() as i64);
         if let Some((queue_id, queue_offset)) = self.position {
             let pull = PullMessage {
                 consumer_group: PULL_GROUP.into(),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use frontend::cluster::PATIENCE;
+use frontend::cluster::CALL_TIMEOUT;
 use frontend::cluster::server::Request;
 use frontend::now_ms;
 use frontend::receipt::record_at;
@@ -132,7 +132,8 @@ impl Reader {
             (&self.audience.gateway.cluster, Request::new(RequestCode::PULL_MESSAGE, &fields));
         let mut backoff = cluster.backoff(Instant::now() + LONG_POLL);
         loop {
-            match cluster.attempt(&self.broker, request, Instant::now() + LONG_POLL + 2 * PATIENCE).await {
+            match cluster.attempt(&self.broker, request, Instant::now() + LONG_POLL + 2 * CALL_TIMEOUT).await
+            {
                 Ok(response) => return Ok(response),
                 Err(failure) => backoff.after(failure).await?,
             }
@@ -143,8 +144,12 @@ impl Reader {
         let id = self.queue_id.to_string();
         let fields = Fields(&[("topic", &self.audience.topic), ("queueId", &id)]);
         let request = Request { more, ..Request::new(code, &fields) };
-        let response =
-            self.audience.gateway.cluster.insist(&self.broker, request, Instant::now() + PATIENCE).await?;
+        let response = self
+            .audience
+            .gateway
+            .cluster
+            .insist(&self.broker, request, Instant::now() + CALL_TIMEOUT)
+            .await?;
         let offset = response.field("offset").and_then(|offset| offset.parse().ok());
         offset.ok_or_else(|| Refusal::internal("the broker sent no offset"))
     }

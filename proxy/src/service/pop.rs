@@ -17,7 +17,7 @@ use crate::budget::Permit;
 use crate::call::Call;
 use crate::cluster::metadata::Topic;
 use crate::cluster::server::{Failure, Request};
-use crate::cluster::{Cluster, PATIENCE};
+use crate::cluster::{CALL_TIMEOUT, Cluster};
 use crate::lease::Lease;
 use crate::message::outbound::Stored;
 use crate::names::Filter;
@@ -155,7 +155,7 @@ impl Pop {
             None => Request::new(RequestCode::POP_MESSAGE, &fields),
         };
         // Beyond the client's deadline, so that late messages can be given back.
-        call.cluster().attempt(broker, request, self.until + PATIENCE).await
+        call.cluster().attempt(broker, request, self.until + CALL_TIMEOUT).await
     }
 
     fn sort(
@@ -243,7 +243,7 @@ fn read_reply(response: &Response) -> Result<PopMessageReply, Refusal> {
 
 /// A message for which this fails comes again when its invisible time ends.
 async fn settle(cluster: &Cluster, messages: Vec<(Fate, Lease)>) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + CALL_TIMEOUT;
     let one = |(fate, lease): (Fate, Lease)| async move {
         match fate {
             Fate::Skip => _ = lease.ack(cluster, deadline).await,

@@ -14,7 +14,7 @@ use tokio::time::{sleep, timeout};
 use super::settings;
 use crate::budget::Budget;
 use crate::call::{Call, MAX_REQUEST};
-use crate::cluster::PATIENCE;
+use crate::cluster::CALL_TIMEOUT;
 use crate::grpc::{self, Body, Reader};
 use crate::metrics::Rpc;
 use crate::refusal::{Code, Refusal, ok};
@@ -115,9 +115,12 @@ impl Stream {
         self.asked.lock().insert(nonce.clone(), answer);
         self.send(command(nonce))?;
         let silent = || {
-            Refusal::new(Code::ProxyTimeout, format_args!("the client did not answer within {PATIENCE:?}"))
+            Refusal::new(
+                Code::ProxyTimeout,
+                format_args!("the client did not answer within {CALL_TIMEOUT:?}"),
+            )
         };
-        timeout(PATIENCE, answered).await.ok().and_then(Result::ok).ok_or_else(silent)
+        timeout(CALL_TIMEOUT, answered).await.ok().and_then(Result::ok).ok_or_else(silent)
     }
 
     fn on_answer(&self, answer: TelemetryCommand) {
