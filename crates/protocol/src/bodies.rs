@@ -1,12 +1,13 @@
 //! JSON bodies of requests and responses, one file per body, with Java's field names.
 //!
-//! Reading is generous: missing fields take the reference implementation's defaults, unknown ones are ignored.
-//! Writing is exact: fields in alphabetical order as fastjson has them, empty collections present because tools on
-//! the other side iterate over them, absent values left out. What a body means is the business of its users.
+//! Decoding is lenient: missing fields get Java's defaults and unknown ones are ignored. Encoding matches fastjson:
+//! fields are in alphabetical order, absent values are omitted, and empty collections are written because RocketMQ's
+//! tools iterate over them.
 
 // Fields carry the protocol's own names; the doc of each struct says where it travels, and a field has one of its own
 // where its name is not enough.
 #![allow(missing_docs)]
+// Fields use the protocol's names and are documented only where the name is not enough.
 
 pub mod acl;
 pub mod assignment;

@@ -1,4 +1,4 @@
-//! Request and response codes (P§1.7, P§2) by name. Knows numbers, not what they mean to a server.
+//! Named request and response codes. See "Requests" and "Response codes" in docs/protocol.md.
 
 use std::fmt;
 
@@ -39,7 +39,7 @@ macro_rules! codes {
 }
 
 codes! {
-    /// What a request asks for.
+    /// The operation of a request.
     RequestCode {
         SEND_MESSAGE = 10, PULL_MESSAGE = 11, QUERY_MESSAGE = 12, QUERY_CONSUMER_OFFSET = 14,
         UPDATE_CONSUMER_OFFSET = 15, UPDATE_AND_CREATE_TOPIC = 17, UPDATE_AND_CREATE_TOPIC_LIST = 18,
@@ -92,14 +92,14 @@ codes! {
 }
 
 impl RequestCode {
-    /// Says whether it travels only on connections to controllers.
+    /// Returns whether the request is used only on connections to controllers.
     pub const fn is_of_controllers(self) -> bool {
         matches!(self, RequestCode(1001..=1006 | 1008..=1013) | RequestCode::CONTROLLER_RAFT)
     }
 }
 
 codes! {
-    /// How a request ended.
+    /// The result of a request.
     ResponseCode {
         SUCCESS = 0, SYSTEM_ERROR = 1, SYSTEM_BUSY = 2, REQUEST_CODE_NOT_SUPPORTED = 3, TRANSACTION_FAILED = 4,
         FLUSH_DISK_TIMEOUT = 10, SLAVE_NOT_AVAILABLE = 11, FLUSH_SLAVE_TIMEOUT = 12, MESSAGE_ILLEGAL = 13,
@@ -120,8 +120,8 @@ codes! {
 }
 
 impl RequestCode {
-    /// Returns the code that a binary header's signed 16-bit field means (P§1.3): codes above 32,767 arrive as
-    /// their low 16 bits.
+    /// Maps a binary header's signed 16-bit code field to the request code. Codes above 32,767 arrive as their low 16
+    /// bits.
     pub const fn from_binary(word: i16) -> RequestCode {
         match word {
             3442 => RequestCode::POP_MESSAGE,

@@ -1,5 +1,5 @@
-//! The custom fields of a header in both encodings, not yet interpreted: visited in one pass, without a map and
-//! without looking at what nobody asks for.
+//! The raw custom fields of a header, in both encodings. They are visited in one pass, without building a map or
+//! decoding unused values.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -21,7 +21,7 @@ pub enum ExtFields<'a> {
     Binary(&'a [u8]),
 }
 
-/// The value of a field, as far as it has been looked at.
+/// The raw value of a field.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FieldValue<'a> {
     /// Text of a JSON header.
@@ -40,7 +40,7 @@ impl<'a> FieldValue<'a> {
         }
     }
 
-    /// Makes a value of text.
+    /// Creates a value that borrows `text`.
     pub fn of(text: &'a str) -> FieldValue<'a> {
         FieldValue::Text(Cow::Borrowed(text))
     }
@@ -53,11 +53,11 @@ impl<'a> FieldValue<'a> {
         }
     }
 
-    /// Returns the number it states in decimal digits; `None` if it does not, or if that is too large.
+    /// Parses the value as a decimal integer. Returns `None` if it is invalid or out of range.
     #[inline(always)]
     pub fn int(&self) -> Option<i64> {
         match self.bytes() {
-            // Most numbers of a send.
+            // Fast path: most numbers in a send have one digit.
             [digit @ b'0'..=b'9'] => Some(i64::from(digit - b'0')),
             bytes => Self::parse_int(bytes),
         }
@@ -84,19 +84,19 @@ impl<'a> FieldValue<'a> {
         if negative { 0i64.checked_sub_unsigned(number) } else { number.try_into().ok() }
     }
 
-    /// Says whether it is `true`, in any case of letters, as in Java; or `1`, as older clients for C++ write it. Java takes
-    /// that for false, and stores their batches as one message that nobody can read.
+    /// Returns whether the value is `true` in any letter case, as in Java, or `1`, as older C++ clients write it. Java
+    /// reads `1` as false and stores their batches as one unreadable message.
     #[inline]
     pub fn is_true(&self) -> bool {
         self.bytes() == b"1" || self.bytes().eq_ignore_ascii_case(b"true")
     }
 }
 
-/// Reads eight decimal digits in one register: every send has a timestamp.
+/// Parses eight decimal digits at once in a `u64` (SWAR). Speeds up the timestamp that every send has.
 fn eight_digits(digits: [u8; 8]) -> Option<u64> {
     const EACH: u64 = 0x0101_0101_0101_0101;
     let values = u64::from_le_bytes(digits) ^ (EACH * u64::from(b'0'));
-    // What is above 9 has its top bit set, or gets it by the addition.
+    // A byte above 9 has its top bit set, either already or after the addition.
     if (values | values.wrapping_add(EACH * (0x80 - 10))) & (EACH * 0x80) != 0 {
         return None;
     }
@@ -107,7 +107,7 @@ fn eight_digits(digits: [u8; 8]) -> Option<u64> {
 
 impl<'a> ExtFields<'a> {
     /// Calls `each` for every field in the order of the wire, names as bytes. Values that JSON writes as numbers or
-    /// booleans arrive as their text; nulls are passed over, as Java never writes them.
+    /// booleans arrive as their text; nulls are skipped, as Java never writes them.
     pub fn visit_raw(&self, mut each: impl FnMut(&[u8], FieldValue<'a>)) {
         match *self {
             ExtFields::None => {}
@@ -123,7 +123,7 @@ impl<'a> ExtFields<'a> {
         }
     }
 
-    /// Returns names and values of a binary header; of a JSON header none.
+    /// Returns the names and values of a binary header. Empty for a JSON header.
     pub fn binary_entries(&self) -> impl Iterator<Item = (&'a [u8], &'a [u8])> + use<'a> {
         let mut left = match *self {
             ExtFields::Binary(bytes) => bytes,
@@ -177,7 +177,7 @@ fn binary_entry(bytes: &[u8]) -> Option<(&[u8], &[u8], &[u8])> {
     Some((key, value, rest))
 }
 
-/// As [`binary_entry`], if the name is one letter, as all of a send are: everything is at a fixed place then.
+/// Fast path of [`binary_entry`] for one-letter names, which sends use. All offsets are then fixed.
 #[inline(always)]
 pub(crate) fn letter_entry(bytes: &[u8]) -> Option<(u8, &[u8], &[u8])> {
     let (head, rest) = bytes.split_first_chunk::<7>()?;
@@ -185,7 +185,7 @@ pub(crate) fn letter_entry(bytes: &[u8]) -> Option<(u8, &[u8], &[u8])> {
     if *key_len != 1u16.to_be_bytes() {
         return None;
     }
-    // Without its sign, a negative length is more than any header has.
+    // Read as unsigned, a negative length exceeds any header.
     let (value, rest) = rest.split_at_checked(u32::from_be_bytes(*value_len) as usize)?;
     Some((head[2], value, rest))
 }

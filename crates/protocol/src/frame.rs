@@ -1,5 +1,5 @@
-//! Frames (P§1.1): cutting them out of a byte stream and writing them. Limits are checked before anything is
-//! allocated. Knows lengths and headers, not sockets.
+//! Decodes frames from a byte stream and encodes them. Limits are checked before any allocation. See "Frame" in
+//! docs/protocol.md.
 
 use crate::header::{
     self, ExtFields, FLAG_ONEWAY, FLAG_RESPONSE, Header, HeaderDecodeError, LANGUAGE_JAVA, Serialization,
@@ -7,12 +7,12 @@ use crate::header::{
 };
 use crate::requests::EncodeExt;
 
-/// The largest frame Java accepts, and so do we: 16 MiB, the length word not counted.
+/// Maximum frame size, as in Java: 16 MiB, excluding the length word.
 pub const MAX_FRAME: usize = 16 * 1024 * 1024;
-/// A header this long is nobody's: 1 MiB. Java has no limit of its own here.
+/// Maximum header size: 1 MiB, far above any real header. Java has no such limit.
 pub const MAX_HEADER: usize = 1024 * 1024;
 
-/// What the front of a byte stream holds.
+/// Result of decoding the start of a byte stream.
 #[derive(Debug)]
 pub enum Decoded<'a> {
     /// A whole frame, and how many bytes it took.
@@ -35,7 +35,7 @@ pub struct FrameView<'a> {
 /// A request that outlives the read buffer.
 #[derive(Debug)]
 pub struct OwnedFrame {
-    /// Without its custom fields, which are in one of the next two.
+    /// The header without its custom fields, which are in `json` or `binary`.
     header: Header<'static>,
     json: Option<String>,
     binary: Vec<u8>,
@@ -43,7 +43,7 @@ pub struct OwnedFrame {
 }
 
 impl OwnedFrame {
-    /// Copies a request; its remark, which nobody reads, is left out.
+    /// Copies a request, except for its remark, which is never read.
     pub fn of(frame: &FrameView<'_>) -> OwnedFrame {
         let Header { serialization, code, language, version, opaque, flag, ext, .. } = frame.header;
         let (json, binary) = match ext {
@@ -56,13 +56,13 @@ impl OwnedFrame {
         OwnedFrame { header, json, binary, body: frame.body.to_vec() }
     }
 
-    /// Returns it as it was read.
+    /// Returns a borrowed view of the request.
     pub fn view(&self) -> FrameView<'_> {
         let ext = self.json.as_deref().map_or(ExtFields::Binary(&self.binary), ExtFields::Json);
         FrameView { header: Header { ext, ..self.header.clone() }, body: &self.body }
     }
 
-    /// Returns the bytes of its fields and body.
+    /// Returns the size of its fields and body in bytes.
     pub fn size(&self) -> usize {
         self.json.as_ref().map_or(self.binary.len(), String::len) + self.body.len()
     }
@@ -77,7 +77,7 @@ pub enum MalformedFrame {
     /// The header length does not fit the frame.
     #[error("header length {header} does not fit a frame of {frame} bytes")]
     HeaderLength {
-        /// What the frame says.
+        /// The declared header length.
         header: usize,
         /// The frame's own length.
         frame: usize,
@@ -124,7 +124,7 @@ pub struct CommandHead<'a> {
     pub serialization: Serialization,
     /// Request or response code.
     pub code: i32,
-    /// Language byte (P§1.5).
+    /// Language code of the sender.
     pub language: u8,
     /// Version ordinal of the sender.
     pub version: i32,
@@ -132,7 +132,7 @@ pub struct CommandHead<'a> {
     pub opaque: i32,
     /// Response and one-way bits.
     pub flag: i32,
-    /// Text for people.
+    /// Human-readable text, usually an error message.
     pub remark: Option<&'a str>,
 }
 
@@ -150,7 +150,7 @@ impl<'a> CommandHead<'a> {
         }
     }
 
-    /// Returns the head of a request of ours.
+    /// Returns the head of an outgoing request.
     pub fn request(serialization: Serialization, code: i32, opaque: i32) -> CommandHead<'static> {
         CommandHead {
             serialization,
@@ -226,7 +226,7 @@ fn encode_binary(out: &mut Vec<u8>, head: &CommandHead<'_>, ext: &(impl EncodeEx
     let remark = head.remark.unwrap_or("");
     // Length and header word come first and are filled in later; all fixed fields go out in one piece.
     let mut fixed = [0; 25];
-    // Codes above 32,767 lose their high bits, exactly as in Java (P§1.3).
+    // Codes above 32,767 lose their high bits, as in Java.
     fixed[8..10].copy_from_slice(&(head.code as i16).to_be_bytes());
     fixed[10] = head.language;
     fixed[11..13].copy_from_slice(&(head.version as i16).to_be_bytes());
@@ -244,8 +244,8 @@ fn encode_binary(out: &mut Vec<u8>, head: &CommandHead<'_>, ext: &(impl EncodeEx
     out[at..at + 4].copy_from_slice(&len.to_be_bytes());
 }
 
-/// Writes ext fields in the encoding of the frame. Its small functions are always inlined: their keys are literals,
-/// so what is left of them is a few stores.
+/// Writes ext fields in the frame's encoding. The small methods are always inlined, so that with literal keys they
+/// compile to a few stores.
 pub struct ExtWriter<'w> {
     out: &'w mut Vec<u8>,
     json: bool,
@@ -270,7 +270,7 @@ impl ExtWriter<'_> {
         }
     }
 
-    /// Writes fields that [`Prepared`] has put together.
+    /// Writes fields that are already encoded.
     #[inline]
     pub fn prepared(&mut self, fields: &Prepared) {
         if fields.json.is_empty() {
@@ -308,7 +308,7 @@ impl ExtWriter<'_> {
     #[inline(always)]
     fn binary_entry(&mut self, key: &str, value: &[u8]) {
         self.first = false;
-        // Put together first, so that room is looked for once.
+        // Assemble the prefix first, so that the buffer's capacity is checked once.
         let mut head = [0; 32];
         if let Some(head) = head.get_mut(..6 + key.len()) {
             head[..2].copy_from_slice(&(key.len() as u16).to_be_bytes());
@@ -321,7 +321,7 @@ impl ExtWriter<'_> {
             self.out.extend_from_slice(&(value.len() as u32).to_be_bytes());
         }
         match value {
-            // Most numbers; spares a call.
+            // Fast path for one-digit numbers: avoids a `memcpy` call.
             [one] => self.out.push(*one),
             _ => self.out.extend_from_slice(value),
         }
@@ -335,7 +335,7 @@ impl ExtWriter<'_> {
     }
 }
 
-/// Fields that are the same in every answer, in both encodings.
+/// Constant response fields, pre-encoded in both encodings.
 #[derive(Debug, Default, Clone)]
 pub struct Prepared {
     json: Vec<u8>,
@@ -343,7 +343,7 @@ pub struct Prepared {
 }
 
 impl Prepared {
-    /// Puts fields together.
+    /// Encodes the fields.
     pub fn new(fields: &[(&str, &str)]) -> Prepared {
         let mut p = Prepared::default();
         for (key, value) in fields {

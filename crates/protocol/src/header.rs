@@ -1,5 +1,5 @@
-//! The header of a frame in both encodings (P§1.2, P§1.3): decoding without building a map. Knows bytes, not what
-//! a code's fields mean (`requests/`) and not how frames are cut (`frame.rs`).
+//! Decodes frame headers in both encodings without building a map. `requests/` interprets the custom fields and
+//! `frame.rs` does the framing. See "JSON header" and "Binary header" in docs/protocol.md.
 
 use std::borrow::Cow;
 
@@ -11,17 +11,17 @@ use crate::codes::RequestCode;
 use crate::ext_fields::{CowStr, ExtSeed, check_binary_entries};
 pub use crate::ext_fields::{ExtFields, FieldValue};
 
-/// Bit 0 of `flag`: the frame answers a request.
+/// Bit 0 of `flag`: the frame is a response.
 pub const FLAG_RESPONSE: i32 = 1;
-/// Bit 1 of `flag`: nobody waits for an answer, so none may be sent.
+/// Bit 1 of `flag`: a one-way request, which must not get a response.
 pub const FLAG_ONEWAY: i32 = 2;
-/// Bit 8 of a request's `flag`, Gantry's own: the sender accepts responses in parts on this connection.
+/// Bit 8 of a request's `flag`, a Gantry extension: the sender accepts responses in parts on this connection.
 pub const FLAG_ACCEPTS_PARTS: i32 = 1 << 8;
-/// Bit 9 of a response's `flag`, Gantry's own: the body continues in the next frame.
+/// Bit 9 of a response's `flag`, a Gantry extension: the body continues in the next frame.
 pub const FLAG_PART: i32 = 1 << 9;
-/// The version our servers report: V5_3_3, odd for a release (P§1.6).
+/// The version ordinal that Gantry servers report: V5_3_3. Releases have odd ordinals.
 pub const VERSION: i32 = 479;
-/// The language every server answers with: a name that all clients know (P§1.5).
+/// The language code in all responses, because every client knows it.
 pub const LANGUAGE_JAVA: u8 = 0;
 
 /// How a header is written; the top byte of a frame's second word.
@@ -39,7 +39,7 @@ pub enum Serialization {
 pub struct Header<'a> {
     /// Request code, or response code when the response bit is set.
     pub code: i32,
-    /// Language byte of P§1.5.
+    /// Language code of the sender.
     pub language: u8,
     /// Version ordinal of the sender.
     pub version: i32,
@@ -47,21 +47,21 @@ pub struct Header<'a> {
     pub opaque: i32,
     /// Bits [`FLAG_RESPONSE`] and [`FLAG_ONEWAY`].
     pub flag: i32,
-    /// Text for people.
+    /// Human-readable text, usually an error message.
     pub remark: Option<Cow<'a, str>>,
     /// The request's own fields.
     pub ext: ExtFields<'a>,
-    /// The encoding this header came in, and its answer should go out in.
+    /// The encoding of this header, which its response should use too.
     pub serialization: Serialization,
 }
 
 impl Header<'_> {
-    /// Says whether this frame answers a request.
+    /// Returns whether the frame is a response.
     pub fn is_response(&self) -> bool {
         self.flag & FLAG_RESPONSE != 0
     }
 
-    /// Says whether the sender wants no answer.
+    /// Returns whether the frame is a one-way request.
     pub fn is_oneway(&self) -> bool {
         self.flag & FLAG_ONEWAY != 0
     }

@@ -1,9 +1,9 @@
-//! JSON as the Java side writes and reads it: fastjson's dialect. Bodies only; command headers are `header.rs`.
+//! fastjson's JSON dialect, which Java RocketMQ uses for bodies. Command headers are decoded in `header.rs`.
 //!
-//! | File | Holds |
+//! | File | Contents |
 //! |---|---|
-//! | `json/exact.rs` | strict JSON with our spelling of names -> typed body, at full speed |
-//! | `json/names.rs` | which field a name means that is spelt otherwise (`ClientId`, `client_id`) |
+//! | `json/exact.rs` | fast path: strict JSON with exact field names -> typed body |
+//! | `json/names.rs` | matches other spellings of field names (`ClientId`, `client_id`) |
 //! | `json/read.rs` | lenient text -> `serde_json::Value`, bounded in depth and size |
 //! | `json/refs.rs` | expands `{"$ref":"$.a.b"}`, which fastjson writes for an object it meets twice |
 //! | `json/loose.rs` | `Value` -> typed body, with fastjson's casts (`"8"` for a number, an ordinal for an enum) |
@@ -29,15 +29,15 @@ pub use write::Dialect;
 /// The deepest nesting of arrays, objects and object keys that is read.
 pub const MAX_DEPTH: usize = 64;
 
-/// The most values (scalars, arrays and objects together) that the lenient reader builds from one text. It bounds
-/// the memory a small hostile text can claim; the largest honest body (consume statistics of a broker with tens of
-/// thousands of queues) stays well below.
+/// Maximum number of values (scalars, arrays and objects) that the lenient parser builds from one text. Bounds the
+/// memory that a small malicious text can claim. The largest legitimate body, the consume statistics of a broker with
+/// tens of thousands of queues, stays well below it.
 pub const MAX_VALUES: usize = 500_000;
 
-/// Why a text is not the body it was taken for.
+/// Error while decoding a JSON body.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum JsonError {
-    /// Not the dialect's grammar.
+    /// The text violates the dialect's grammar.
     #[error("read json at byte {at}: expected {expected}")]
     Syntax {
         /// Offset in the text.
@@ -62,11 +62,11 @@ pub enum JsonError {
     Shape(String),
 }
 
-/// Reads a body: strict JSON at full speed, anything else through the lenient reader. Names count by their letters,
-/// as for fastjson: `ConsumerDataSet` and `consumer_data_set` are `consumerDataSet`.
+/// Decodes a body. Tries strict JSON first and falls back to the lenient parser. As in fastjson, `ConsumerDataSet` and
+/// `consumer_data_set` both match `consumerDataSet`.
 ///
 /// # Errors
-/// Every [`JsonError`]; the caller answers the request with a refusal, the connection stays usable.
+/// Any [`JsonError`]. The caller sends an error response, and the connection stays usable.
 pub fn from_slice<T: DeserializeOwned>(text: &[u8]) -> Result<T, JsonError> {
     // A reference is valid JSON, and a body whose fields all have defaults would silently swallow it.
     if !refs::mentions_reference(text)
@@ -114,8 +114,8 @@ fn quote_number_keys(text: &[u8]) -> Vec<u8> {
     quoted
 }
 
-/// Reads any text of the dialect into a tree. Object keys become their canonical JSON text (compact, names sorted),
-/// number keys their digits; references are expanded or, where they lead in circles or nowhere, null.
+/// Parses any text of the dialect into a tree. Object keys become their canonical JSON text (compact, names sorted) and
+/// number keys their digits. References are expanded. Cyclic or dangling ones become null.
 ///
 /// # Errors
 /// [`JsonError::Syntax`], [`JsonError::TooDeep`] or [`JsonError::TooLarge`].
@@ -132,14 +132,14 @@ pub fn to_vec<T: Serialize + ?Sized>(body: &T, dialect: Dialect) -> Vec<u8> {
     write::to_vec(body, dialect).expect("plain data always has a json text")
 }
 
-/// A body of a request or response that travels as JSON.
+/// Encodes and decodes a request or response body as JSON. Implemented for every serde type.
 pub trait JsonBody: Serialize + DeserializeOwned {
-    /// Returns the text the reference implementation sends in this place.
+    /// Encodes the body as Java RocketMQ does.
     fn encode(&self) -> Vec<u8> {
         to_vec(self, Dialect::Java)
     }
 
-    /// Reads what any peer sends in this place.
+    /// Decodes the body leniently, to accept all client implementations.
     ///
     /// # Errors
     /// Every [`JsonError`].

@@ -1,13 +1,13 @@
-//! The wire, pure: bytes to meaning and back. No sockets, no clock, no async here, and nothing that knows a server.
+//! Encoding and decoding of the RocketMQ wire protocol. Uses no sockets, clock, async or server code.
 //!
-//! - [`frame`]: cutting and writing frames; [`header`]: both header encodings, their custom fields in `ext_fields.rs`;
-//!   [`codes`]: their numbers by name
-//! - [`requests`]: the custom fields of each request and answer; [`bodies`]: their bodies; [`json`]: fastjson's dialect
-//! - [`message`]: a stored message, byte for byte; [`properties`]: its properties; [`timer`]: one that waits for a time
-//! - [`names`]: reserved topics and groups; [`listeners`]: the addresses of one broker
-//! - [`signature`]: how requests are signed
-//! - [`pop`]: receipt handles and retry topics of popped messages
-//! - [`proxy_header`]: what load balancers put before a connection's first frame
+//! - [`frame`]: framing; [`header`]: both header encodings, with custom fields in `ext_fields.rs`; [`codes`]: request
+//!   and response codes
+//! - [`requests`]: custom headers of requests and responses; [`bodies`]: their bodies; [`json`]: fastjson's dialect
+//! - [`message`]: the stored record format; [`properties`]: message properties; [`timer`]: timer messages
+//! - [`names`]: reserved topics and groups; [`listeners`]: the addresses of a broker
+//! - [`signature`]: request signing
+//! - [`pop`]: receipt handles and retry topics for POP
+//! - [`proxy_header`]: the PROXY protocol header of load balancers
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 #![warn(missing_docs)]
 

@@ -1,54 +1,55 @@
-//! Where the listeners of one broker are reached: `internal=10.0.0.1:10911,external=mq.example.com:20911`. A broker says
-//! it with its registration, and a name server answers each client with the addresses of the listener it came by.
+//! The addresses of a broker's listeners: `internal=10.0.0.1:10911,external=mq.example.com:20911`. A broker sends them
+//! with its registration, and a name server gives each client the addresses of the listener that the client connected
+//! through.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// The listener that brokers and clients inside use; its address is the one a broker registers with.
+/// The listener for brokers and in-cluster clients. A broker registers with its address.
 pub const INTERNAL: &str = "internal";
-/// Listeners of a broker at most.
+/// Maximum number of listeners per broker.
 pub const MAX_LISTENERS: usize = 8;
-/// Bytes of a listener's name at most.
+/// Maximum length of a listener name in bytes.
 const MAX_NAME: usize = 12;
-/// Bytes of an address at most: the longest host name, a colon and a port.
+/// Maximum length of an address in bytes: the longest host name, a colon and a port.
 const MAX_ADDRESS: usize = 253 + 6;
 
 /// Listener -> `host:port`. Its text, as `Display` writes it, has no more than [`MAX_LISTENERS`] entries.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ListenerAddresses(BTreeMap<String, String>);
 
-/// Text that says nothing about listeners.
+/// Error while parsing listener addresses.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BadListeners {
     /// Not `name=host:port`.
     #[error("`{0}` is not name=host:port")]
     Entry(String),
-    /// A name that no listener can have.
+    /// Invalid listener name.
     #[error(
         "`{0}` is no name of a listener: a small letter, then small letters and digits, {MAX_NAME} at most"
     )]
     Name(String),
-    /// An address that nobody can connect to.
+    /// Invalid address.
     #[error("`{address}` of listener {listener} is no host:port")]
     Address {
-        /// Whose.
+        /// The listener's name.
         listener: String,
-        /// What was given.
+        /// The invalid address.
         address: String,
     },
     /// Two addresses of one listener.
     #[error("listener {0} is there twice")]
     Twice(String),
-    /// Too many.
+    /// More than [`MAX_LISTENERS`] entries.
     #[error("more than {MAX_LISTENERS} listeners")]
     TooMany,
 }
 
 impl ListenerAddresses {
-    /// Reads `name=host:port`, several joined by commas; nothing at all is no listener.
+    /// Parses a comma-separated list of `name=host:port`, which may be empty.
     ///
     /// # Errors
-    /// [`BadListeners`], for the first entry that cannot be used.
+    /// [`ParseListenersError`], for the first entry that cannot be used.
     pub fn parse(text: &str) -> Result<Self, BadListeners> {
         let mut found = BTreeMap::new();
         for entry in text.split(',').map(str::trim).filter(|entry| !entry.is_empty()) {
@@ -75,14 +76,14 @@ impl ListenerAddresses {
         self.0.get(listener).map(String::as_str)
     }
 
-    /// Returns all but one.
+    /// Removes one listener.
     #[must_use]
     pub fn without(mut self, listener: &str) -> Self {
         self.0.remove(listener);
         self
     }
 
-    /// Says whether there is none.
+    /// Returns whether there are no listeners.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
@@ -99,7 +100,8 @@ impl fmt::Display for ListenerAddresses {
     }
 }
 
-/// Says whether a listener can have this name: a small letter, then small letters and digits, twelve at most.
+/// Returns whether `name` is a valid listener name: a lowercase letter followed by lowercase letters and digits, at
+/// most 12 in total.
 #[must_use]
 pub fn is_listener_name(name: &str) -> bool {
     let lower = |byte: u8| byte.is_ascii_lowercase();
@@ -125,7 +127,7 @@ fn is_address(address: &str) -> bool {
     host_is_good && port.bytes().all(|byte| byte.is_ascii_digit()) && port.parse::<u16>().is_ok_and(|p| p > 0)
 }
 
-/// Strangers' text, cut to what a log line bears.
+/// Truncates untrusted text for error messages and logs.
 fn shown(text: &str) -> String {
     text.chars().take(64).collect()
 }

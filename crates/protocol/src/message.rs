@@ -1,5 +1,6 @@
-//! A stored message (P§4.1): the bytes of the commit log, which are also what clients pull. Encoding leaves the
-//! three fields that only the log's tail knows to be filled in: queue offset, physical offset, store timestamp.
+//! The record format of a stored message, used both in the commit log and in pull responses. Encoding leaves three
+//! fields to be set at append time: queue offset, physical offset and store timestamp. See "Record" in
+//! docs/protocol.md.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
@@ -9,9 +10,9 @@ use crate::properties::{self, ENTRY_END, names};
 pub const MAGIC_V1: u32 = 0xDAA3_20A7;
 /// Magic of a record with a two-byte topic length.
 pub const MAGIC_V2: u32 = 0xDAA3_20AB;
-/// Magic of the filler at the end of a segment.
+/// Magic of the blank (padding) at the end of a segment.
 pub const MAGIC_BLANK: u32 = 0xCBD4_3194;
-/// Bytes of the filler that carry meaning: its size and its magic.
+/// Length of the header of an end-of-segment blank: its size and its magic.
 pub const BLANK_HEAD: usize = 8;
 /// Topics longer than this are written in V2 records.
 pub const MAX_TOPIC_V1: usize = i8::MAX as usize;
@@ -41,30 +42,30 @@ pub struct NewRecord<'a> {
     pub topic: &'a str,
     /// Queue.
     pub queue_id: i32,
-    /// The user's own number.
+    /// Application-defined flag.
     pub flag: i32,
-    /// Bits of P§4.3; the two address bits are set by the encoder.
+    /// `SYS_*` bits. The encoder sets the two IPv6 bits.
     pub sys_flag: i32,
-    /// When the producer made it, ms since 1970.
+    /// Creation time on the producer, in Unix ms.
     pub born_timestamp: i64,
-    /// Where it came from.
+    /// The producer's address.
     pub born_host: SocketAddr,
     /// The broker's address.
     pub store_host: SocketAddr,
-    /// How often it was consumed in vain.
+    /// Number of failed consumption attempts.
     pub reconsume_times: i32,
     /// Physical offset of the half message, 0 otherwise.
     pub prepared_transaction_offset: i64,
-    /// Body as it came.
+    /// The body as received.
     pub body: &'a [u8],
-    /// Properties as they came.
+    /// The properties as received.
     pub properties: &'a str,
     /// Entries the broker adds, each ending in 0x02.
     pub more_properties: &'a str,
 }
 
 impl<'a> NewRecord<'a> {
-    /// A record with nothing but what every record has, from nowhere; `..` of this is what the others add.
+    /// Creates a record with zero or empty values in all other fields, as a base for struct update syntax.
     pub fn of(topic: &'a str, queue_id: i32, body: &'a [u8]) -> NewRecord<'a> {
         const NOWHERE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
         NewRecord {
@@ -89,14 +90,15 @@ impl<'a> NewRecord<'a> {
             && self.properties.as_bytes().last() != Some(&ENTRY_END)
     }
 
-    /// Returns the bytes of properties the record will carry.
+    /// Returns the encoded length of the properties in bytes.
     pub fn properties_len(&self) -> usize {
         self.properties.len() + self.separator() as usize + self.more_properties.len()
     }
 
-    /// Appends the record to `out`; the fields of [`assign`] are zero. The caller has checked the limits of P§4.2.
+    /// Appends the record to `out`, with zeros in the fields that [`assign`] sets. The caller must have checked the
+    /// sizes (see "Limits" in docs/protocol.md).
     pub fn encode(&self, out: &mut Vec<u8>) {
-        // One copy of the code for each kind of address, in which every field has a fixed place.
+        // Monomorphize per address family, so that every field has a constant offset.
         match (self.born_host.ip(), self.store_host.ip()) {
             (IpAddr::V4(born), IpAddr::V4(store)) => self.encode_with(born.octets(), store.octets(), out),
             (IpAddr::V4(born), IpAddr::V6(store)) => self.encode_with(born.octets(), store.octets(), out),
@@ -116,7 +118,7 @@ impl<'a> NewRecord<'a> {
         let crc = body_crc(self.body);
         out.reserve(total);
         let start = out.len();
-        // A fixed length needs no call.
+        // Constant lengths avoid `memcpy` calls.
         out.extend_from_slice(&[0; HEAD_WITHOUT_IPS]);
         out.extend_from_slice(&[0; B]);
         out.extend_from_slice(&[0; S]);
@@ -155,7 +157,7 @@ impl<'a> NewRecord<'a> {
 /// Bytes before the body, less the two IP addresses.
 const HEAD_WITHOUT_IPS: usize = 80;
 
-/// What is left to be written of the fixed part of a record.
+/// The unwritten rest of a record's fixed-size part.
 struct Head<'a>(&'a mut [u8]);
 
 impl Head<'_> {
@@ -167,7 +169,7 @@ impl Head<'_> {
     }
 }
 
-/// Fills in what only the log's tail knows.
+/// Sets the fields of an encoded record that are known only at append time.
 #[inline]
 pub fn assign(record: &mut [u8], queue_offset: i64, physical_offset: i64, store_timestamp: i64) {
     record[QUEUE_OFFSET..QUEUE_OFFSET + 8].copy_from_slice(&queue_offset.to_be_bytes());
@@ -192,7 +194,7 @@ pub fn store_timestamp(prefix: &[u8]) -> Option<i64> {
     prefix.get(at..at + 8).map(|b| i64::from_be_bytes(b.try_into().unwrap_or_default()))
 }
 
-/// CRC-32 of a body with the sign bit cleared (P§4.5).
+/// Returns the CRC-32 of a body with the sign bit cleared.
 #[inline]
 pub fn body_crc(body: &[u8]) -> u32 {
     crc32fast::hash(body) & 0x7FFF_FFFF
@@ -202,7 +204,7 @@ fn int_at(bytes: &[u8], at: usize) -> u32 {
     u32::from_be_bytes([bytes[at], bytes[at + 1], bytes[at + 2], bytes[at + 3]])
 }
 
-/// A record read back.
+/// A decoded record.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Record<'a> {
     /// Bytes of the whole record.
@@ -211,23 +213,23 @@ pub struct Record<'a> {
     pub body_crc: u32,
     /// Queue.
     pub queue_id: i32,
-    /// The user's own number.
+    /// Application-defined flag.
     pub flag: i32,
     /// Position in its queue.
     pub queue_offset: i64,
     /// Position in the log.
     pub physical_offset: i64,
-    /// Bits of P§4.3.
+    /// `SYS_*` bits.
     pub sys_flag: i32,
-    /// When the producer made it, ms since 1970.
+    /// Creation time on the producer, in Unix ms.
     pub born_timestamp: i64,
-    /// Where it came from.
+    /// The producer's address.
     pub born_host: SocketAddr,
     /// When the broker stored it, ms since 1970.
     pub store_timestamp: i64,
     /// The broker's address.
     pub store_host: SocketAddr,
-    /// How often it was consumed in vain.
+    /// Number of failed consumption attempts.
     pub reconsume_times: i32,
     /// Physical offset of the half message.
     pub prepared_transaction_offset: i64,
@@ -235,27 +237,27 @@ pub struct Record<'a> {
     pub body: &'a [u8],
     /// Topic.
     pub topic: &'a str,
-    /// Properties as of P§4.4.
+    /// Encoded properties, see [`properties`].
     pub properties: &'a str,
 }
 
-/// What stands at a position of the log.
+/// Result of decoding at a position of the commit log.
 #[derive(Debug, PartialEq)]
 pub enum Decoded<'a> {
     /// A record.
     Record(Record<'a>),
-    /// The filler at the end of a segment, with its size.
+    /// The blank (padding) at the end of a segment, with its size.
     Blank(usize),
     /// Only a part of it is in the buffer; this many bytes are needed.
     NeedMore(usize),
-    /// Nothing: zeros, or bytes that are no record.
+    /// Zeros, or bytes that are not a record.
     Malformed(&'static str),
 }
 
 /// The smallest possible record: no body, no topic, no properties.
 pub const MIN_RECORD: usize = 91;
 
-/// Decodes what stands at the front of `bytes`. The body's CRC is not checked; see [`Record::intact`].
+/// Decodes the record at the start of `bytes`. Does not check the body's CRC, see [`Record::intact`].
 pub fn decode(bytes: &[u8], max_size: usize) -> Decoded<'_> {
     if bytes.len() < BLANK_HEAD {
         return Decoded::NeedMore(BLANK_HEAD);
@@ -325,18 +327,18 @@ fn fields(bytes: &[u8], long_topic: bool) -> Option<Record<'_>> {
 }
 
 impl Record<'_> {
-    /// Says whether the body has the CRC the record carries.
+    /// Returns whether the body matches the stored CRC.
     pub fn intact(&self) -> bool {
         body_crc(self.body) == self.body_crc
     }
 
-    /// Returns the id that names this record by address and position (P§4.5).
+    /// Returns the record's offset message id, which encodes its store host and physical offset.
     pub fn offset_msg_id(&self) -> String {
         offset_msg_id(self.store_host, self.physical_offset)
     }
 
-    /// Says whether a client that names one of these ids may mean this record; those that are empty name nothing. Clients know
-    /// a message by its unique key, by its offset id, or by the id of the first try.
+    /// Returns whether one of `ids` is this record's unique key, offset message id or origin message id. Also true if
+    /// all ids are absent or empty.
     pub fn is_meant(&self, ids: &[Option<&str>]) -> bool {
         let own = |id: &str| {
             let has = |name| properties::get(self.properties, name) == Some(id);
@@ -380,7 +382,7 @@ impl<'a> Cursor<'a> {
     }
 }
 
-/// Returns the id made of a broker's address and a physical offset: upper-case hex, 32 or 56 digits (P§4.5).
+/// Returns the offset message id for a broker address and a physical offset: 32 or 56 upper-case hex digits.
 pub fn offset_msg_id(store_host: SocketAddr, physical_offset: i64) -> String {
     let mut text = String::with_capacity(56);
     push_offset_msg_id(&mut text, store_host, physical_offset);
@@ -393,7 +395,7 @@ pub fn push_offset_msg_id(out: &mut String, store_host: SocketAddr, physical_off
     out.push_str(std::str::from_utf8(&text[..len]).unwrap_or_default());
 }
 
-/// Returns the digits of [`offset_msg_id`] and how many there are, without memory of their own.
+/// Returns the digits of [`offset_msg_id`] and their count, without allocating.
 #[inline]
 pub fn offset_msg_id_digits(store_host: SocketAddr, physical_offset: i64) -> ([u8; 56], usize) {
     let mut text = [0; 56];
@@ -406,7 +408,7 @@ pub fn offset_msg_id_digits(store_host: SocketAddr, physical_offset: i64) -> ([u
     (text, ip + 24)
 }
 
-/// Writes two digits for each byte; returns how many that are.
+/// Writes two hex digits per byte and returns the number of digits.
 #[inline(always)]
 fn put_hex<const N: usize>(text: &mut [u8], bytes: [u8; N]) -> usize {
     static PAIRS: [[u8; 2]; 256] = {
@@ -423,8 +425,8 @@ fn put_hex<const N: usize>(text: &mut [u8], bytes: [u8; N]) -> usize {
     2 * N
 }
 
-/// Reads [`offset_msg_id`]: the broker's address and the physical offset; `None` for any other text, and for most unique keys,
-/// which have the same form and where a port cannot be.
+/// Parses an [`offset_msg_id`] into the broker address and physical offset. Returns `None` for other text, including
+/// most unique keys, which have the same form but no valid port.
 pub fn read_offset_msg_id(id: &str) -> Option<(SocketAddr, i64)> {
     let (ip, rest) = match id.len() {
         32 => id.split_at_checked(8)?,
@@ -442,10 +444,10 @@ pub fn read_offset_msg_id(id: &str) -> Option<(SocketAddr, i64)> {
     Some((SocketAddr::new(ip, port), i64::from_str_radix(&rest[8..], 16).ok()?))
 }
 
-/// One message inside the body of a batch send (P§4.6).
+/// One message in the body of a batch send. See "Batches" in docs/protocol.md.
 #[derive(Debug, PartialEq, Eq, Clone, Copy)]
 pub struct BatchItem<'a> {
-    /// The user's own number.
+    /// Application-defined flag.
     pub flag: i32,
     /// Body.
     pub body: &'a [u8],

@@ -1,43 +1,43 @@
-//! Reserved topics and groups, and what their names say (P§8.1, P§8.9).
+//! Reserved topic and group names, and name validation. See "System topics and groups" in docs/protocol.md.
 
-/// Template for topics made by their first message; routable, so that producers can find a broker for such a topic.
+/// Template for auto-created topics. It has a route, so that producers can find a broker for a new topic.
 pub const AUTO_CREATE_TOPIC: &str = "TBW102";
 /// Queue of delayed messages, one queue per level.
 pub const SCHEDULE_TOPIC: &str = "SCHEDULE_TOPIC_XXXX";
-/// Written by client self tests; sends are refused.
+/// Topic for client self tests. Sends to it are rejected.
 pub const SELF_TEST_TOPIC: &str = "SELF_TEST_TOPIC";
 /// Default topic of Apache's benchmark programs.
 pub const BENCHMARK_TOPIC: &str = "BenchmarkTest";
-/// Offsets that were moved; sends are refused.
+/// Topic for offset-moved events. Sends to it are rejected.
 pub const OFFSET_MOVED_EVENT: &str = "OFFSET_MOVED_EVENT";
 /// Half messages.
 pub const HALF_TOPIC: &str = "RMQ_SYS_TRANS_HALF_TOPIC";
-/// Decisions about half messages.
+/// Commit and rollback records for half messages.
 pub const OP_HALF_TOPIC: &str = "RMQ_SYS_TRANS_OP_HALF_TOPIC";
 /// Half messages that were checked too often.
 pub const CHECK_MAX_TIME_TOPIC: &str = "TRANS_CHECK_MAX_TIME_TOPIC";
-/// The group whose offsets tell how far transactions are.
+/// The group whose offsets track the progress of transaction checks.
 pub const HALF_READER: &str = "CID_RMQ_SYS_TRANS";
 /// Trace records.
 pub const TRACE_TOPIC: &str = "RMQ_SYS_TRACE_TOPIC";
-/// Messages waiting for a time.
+/// Scheduled timer messages.
 pub const TIMER_TOPIC: &str = "rmq_sys_wheel_timer";
 /// Changes of a Gantry master's topics, groups and offsets, for its slaves; no client reads or writes it.
 pub const METADATA_TOPIC: &str = "rmq_sys_gantry_metadata";
-/// The group under which a Gantry slave notes how far it has taken them over.
+/// The group under which a Gantry slave records how far it has applied [`METADATA_TOPIC`].
 pub const METADATA_GROUP: &str = "CID_RMQ_SYS_GANTRY_METADATA";
-/// How far a Gantry master has come with what waits for its time; likewise.
+/// Checkpoint records of a Gantry master's progress with scheduled messages. Not accessible to clients.
 pub const PROGRESS_TOPIC: &str = "rmq_sys_gantry_progress";
-/// Pointers to the messages of lite topics, a queue for each; likewise.
+/// Pointers to the messages of lite topics, with one queue per lite topic. Not accessible to clients.
 pub const LITE_TOPIC: &str = "rmq_sys_gantry_lite";
-/// Topics that Gantry's brokers write for themselves: in no table, and no client sees them.
+/// Internal topics of Gantry brokers. They are not in the topic table and are invisible to clients.
 pub const HIDDEN_TOPICS: [&str; 3] = [METADATA_TOPIC, PROGRESS_TOPIC, LITE_TOPIC];
-/// Topics with this prefix hold what a group could not consume.
+/// Prefix of a consumer group's retry topic.
 pub const RETRY_PREFIX: &str = "%RETRY%";
-/// Topics with this prefix hold what a group gave up on.
+/// Prefix of a consumer group's dead-letter topic.
 pub const DLQ_PREFIX: &str = "%DLQ%";
 
-/// Groups every broker knows from its start.
+/// Built-in consumer groups of every broker.
 pub const SYSTEM_GROUPS: [&str; 8] = [
     "TOOLS_CONSUMER",
     "FILTERSRV_CONSUMER",
@@ -80,13 +80,13 @@ pub fn dlq_topic(group: &str) -> String {
     format!("{DLQ_PREFIX}{group}")
 }
 
-/// Returns how long the name of a topic like this one may be: those of groups are longer than a user's own.
+/// Returns the length limit for this topic name. Retry and dead-letter topics have a higher limit than user topics.
 pub fn longest_topic(name: &str) -> usize {
     let of_group = name.starts_with(RETRY_PREFIX) || name.starts_with(DLQ_PREFIX);
     if of_group { MAX_RETRY_TOPIC } else { MAX_TOPIC }
 }
 
-/// Says which character of a topic or group name is not allowed, if any.
+/// Returns the first character that is not allowed in a topic or group name.
 pub fn illegal_character(name: &str) -> Option<char> {
     name.chars().find(|c| !(c.is_ascii_alphanumeric() || matches!(c, '%' | '|' | '-' | '_')))
 }

@@ -1,4 +1,4 @@
-//! The receipt handle of a popped message, and the names of pop retry topics (P§8.10).
+//! Receipt handles of popped messages, and names of POP retry topics. See "POP" in docs/protocol.md.
 
 use std::fmt;
 
@@ -6,13 +6,13 @@ use crate::names::RETRY_PREFIX;
 
 /// The revive queue in the handles of orderly pops.
 pub const ORDERLY: i32 = 999;
-/// Most messages of one pop.
+/// Maximum number of messages per pop.
 pub const MAX_MESSAGES: i32 = 32;
 
-/// Which topic holds a popped message. The number is how handles and answers write it.
+/// The kind of topic that stores a popped message. The discriminant is its value in handles and responses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Source {
-    /// The one that was asked for.
+    /// The requested topic itself.
     Topic = 0,
     /// `%RETRY%group_topic`.
     RetryV1 = 1,
@@ -24,12 +24,12 @@ impl Source {
     /// Both kinds of retry topic.
     pub const RETRIES: [Source; 2] = [Source::RetryV1, Source::RetryV2];
 
-    /// Reads its number.
+    /// Parses the numeric form.
     pub fn parse(text: &str) -> Option<Source> {
         [Source::Topic, Source::RetryV1, Source::RetryV2].get(text.parse::<usize>().ok()?).copied()
     }
 
-    /// Tells it from a topic's name, as clients do.
+    /// Derives the kind from a topic name, as clients do.
     pub fn of(topic: &str) -> Source {
         match topic.strip_prefix(RETRY_PREFIX) {
             None => Source::Topic,
@@ -53,22 +53,23 @@ pub fn origin<'t>(retry_topic: &'t str, group: &str) -> Option<&'t str> {
     retry_topic.strip_prefix(RETRY_PREFIX)?.strip_prefix(group)?.strip_prefix(['_', '+'])
 }
 
-/// Returns each group and topic whose pop retry topic would have this name; both may contain `_`.
+/// Returns every (group, topic) pair that could have this POP retry topic name. There may be several, because both
+/// names may contain `_`.
 pub fn readings(name: &str) -> impl Iterator<Item = (&str, &str)> {
     let rest = name.strip_prefix(RETRY_PREFIX).unwrap_or("");
     rest.match_indices(['_', '+']).map(|(at, _)| (&rest[..at], &rest[at + 1..]))
 }
 
-/// Names one delivery of a message: these fields, separated by spaces.
+/// A receipt handle, which identifies one delivery of a message. Encoded as these fields separated by spaces.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Handle<'a> {
     /// First queue offset of the batch.
     pub start_offset: u64,
-    /// When it was handed out, ms since 1970.
+    /// Pop time in Unix ms.
     pub popped_ms: i64,
-    /// For how long.
+    /// Invisible time in ms.
     pub invisible_ms: i64,
-    /// [`ORDERLY`], or a number that means nothing here.
+    /// [`ORDERLY`], or a queue id that Gantry ignores.
     pub revive_queue: i32,
     /// The topic that holds it.
     pub source: Source,
@@ -76,12 +77,12 @@ pub struct Handle<'a> {
     pub broker_name: &'a str,
     /// Its queue.
     pub queue_id: u32,
-    /// Its place there.
+    /// The message's offset in the queue.
     pub queue_offset: u64,
 }
 
 impl<'a> Handle<'a> {
-    /// Reads one. The last field may be missing, and proxies add a ninth.
+    /// Parses a handle. The last field may be missing, and proxies add a ninth.
     pub fn parse(text: &'a str) -> Option<Handle<'a>> {
         let mut fields = text.split(' ');
         let start_offset = fields.next()?.parse().ok()?;
@@ -97,7 +98,7 @@ impl<'a> Handle<'a> {
         })
     }
 
-    /// Says whether its invisible time is over.
+    /// Returns whether the invisible time has elapsed.
     pub fn is_expired(&self, now_ms: i64) -> bool {
         self.popped_ms.saturating_add(self.invisible_ms) <= now_ms
     }

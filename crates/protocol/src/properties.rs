@@ -1,4 +1,5 @@
-//! Message properties (P§4.4): one string of `key 0x01 value 0x02` entries. Reads and edits it without a map.
+//! Reads and edits message properties, a string of `key 0x01 value 0x02` entries, without building a map. See
+//! "Properties" in docs/protocol.md.
 
 use memchr::memchr;
 
@@ -6,7 +7,7 @@ use memchr::memchr;
 pub const NAME_VALUE: u8 = 1;
 /// Ends an entry.
 pub const ENTRY_END: u8 = 2;
-/// Most bytes of properties a record can carry: a signed 16-bit length.
+/// Maximum size of a record's properties in bytes, because the length is a signed 16-bit field.
 pub const MAX_PROPERTIES: usize = i16::MAX as usize;
 
 #[allow(missing_docs)]
@@ -40,7 +41,8 @@ pub mod names {
     pub const TIMER_OUT_MS: &str = "TIMER_OUT_MS";
     pub const TIMER_ROLL_TIMES: &str = "TIMER_ROLL_TIMES";
     pub const TIMER_DEL_UNIQKEY: &str = "TIMER_DEL_UNIQKEY";
-    /// Gantry's own: `0` on what it parks, else which timer a record was made of.
+    /// Gantry extension: `0` on a pending timer record. Otherwise identifies the timer that the record was created
+    /// from.
     pub const TIMER_MARK: &str = "TIMER_MARK";
     pub const SHARDING_KEY: &str = "__SHARDINGKEY";
     pub const LITE_TOPIC: &str = "__LITE_TOPIC";
@@ -66,7 +68,7 @@ pub fn get<'p>(properties: &'p str, name: &str) -> Option<&'p str> {
     entries(properties).filter(|(k, _)| *k == name).map(|(_, v)| v).last()
 }
 
-/// What the append needs to know of a message's properties, found in one pass.
+/// The reserved properties that the write path needs, extracted in one pass.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub struct Reserved<'p> {
     /// `TAGS`.
@@ -75,7 +77,7 @@ pub struct Reserved<'p> {
     pub keys: Option<&'p str>,
     /// `UNIQ_KEY`.
     pub uniq_key: Option<&'p str>,
-    /// `REPLY_TO_CLIENT` is there.
+    /// `REPLY_TO_CLIENT` is present.
     pub names_requester: bool,
     /// `WAIT` is `false`: do not wait for flush or replicas.
     pub no_wait: bool,
@@ -83,9 +85,9 @@ pub struct Reserved<'p> {
     pub delay: Option<&'p str>,
     /// `TRAN_MSG` is `true`.
     pub transaction: bool,
-    /// `POP_CK` is there, which only a broker may give.
+    /// `POP_CK` is present, which only a broker may set.
     pub pop_handle: bool,
-    /// `_SYS_MSG_PRIORITY_` is there.
+    /// `_SYS_MSG_PRIORITY_` is present.
     pub priority: bool,
 }
 
@@ -96,7 +98,7 @@ pub fn reserved(properties: &str) -> Reserved<'_> {
     let mut rest = properties;
     while !rest.is_empty() {
         let end = memchr(ENTRY_END, rest.as_bytes()).unwrap_or(rest.len());
-        // Separators are ASCII, so everything is cut between whole characters.
+        // Separators are ASCII, so every split is at a character boundary.
         let (entry, behind) = rest.split_at(end);
         rest = behind.get(1..).unwrap_or("");
         r.set(entry);
@@ -105,7 +107,7 @@ pub fn reserved(properties: &str) -> Reserved<'_> {
 }
 
 impl<'p> Reserved<'p> {
-    /// Compares with name and separator at once, which spares the search for the separator.
+    /// Matches frequent names together with their separator, which avoids searching for it.
     #[inline(always)]
     fn set(&mut self, entry: &'p str) {
         if let Some(value) = entry.strip_prefix("UNIQ_KEY\u{1}") {
@@ -170,7 +172,7 @@ pub fn java_hash(text: &str) -> i32 {
     text.encode_utf16().fold(0i32, |h, u| h.wrapping_mul(31).wrapping_add(u as i32))
 }
 
-/// The consume index's code of a tag (P§4.5): its hash, sign-extended; 0 without one.
+/// Returns a tag's code in the consume queue: its sign-extended hash, or 0 without a tag.
 pub fn tags_code(tags: Option<&str>) -> i64 {
     match tags {
         Some(t) if !t.is_empty() => java_hash(t) as i64,

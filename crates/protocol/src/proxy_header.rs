@@ -1,31 +1,31 @@
-//! The header that load balancers put before the first byte of a connection to say for whom it is: PROXY protocol,
-//! version 1 (a line of text) and 2 (binary). Knows bytes, not who may be believed.
+//! Decodes the PROXY protocol header, version 1 (text) and 2 (binary), with which load balancers pass on the client's
+//! address. The caller decides whether to trust it.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::str::FromStr;
 
-/// How a header of version 1 begins.
+/// Signature of a version 1 header.
 const TEXT: &[u8] = b"PROXY ";
-/// How a header of version 2 begins.
+/// Signature of a version 2 header.
 const BINARY: &[u8] = b"\r\n\r\n\0\r\nQUIT\n";
-/// The longest line of version 1, its end included.
+/// Maximum length of a version 1 header, including CRLF.
 const LONGEST_TEXT: usize = 107;
 /// Version 2: signature, version and command, family, length of what follows.
 const FIXED: usize = 16;
 
-/// What the front of a byte stream holds.
+/// Result of decoding the start of a byte stream.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ProxyHeader {
     /// A whole header.
     Of {
-        /// The client's address; `None` when the proxy speaks for itself or does not say.
+        /// The client's address. `None` for the proxy's own connections and for unknown addresses.
         client: Option<SocketAddr>,
         /// How many bytes it took.
         used: usize,
     },
-    /// The beginning of one; this many bytes are needed at least.
+    /// An incomplete header. At least this many bytes are needed.
     NeedMore(usize),
-    /// Something else, or a header that breaks the rules.
+    /// No header, or an invalid one.
     None,
 }
 
@@ -67,7 +67,7 @@ fn decode_text(buf: &[u8]) -> ProxyHeader {
     client.map_or(ProxyHeader::None, |client| ProxyHeader::Of { client, used: end + 2 })
 }
 
-/// Returns the client's end; both must be of one family.
+/// Returns the client's address. Both addresses must be of family `A`.
 fn ends<A: FromStr + Into<IpAddr>>(
     from: &str,
     to: &str,
@@ -79,14 +79,14 @@ fn ends<A: FromStr + Into<IpAddr>>(
     Some(SocketAddr::new(client.into(), port))
 }
 
-/// `None` for a header that breaks the rules.
+/// Decodes a version 2 header. Returns `None` if it is invalid.
 fn decode_binary(buf: &[u8]) -> Option<ProxyHeader> {
     let Some(fixed) = buf.first_chunk::<FIXED>() else { return Some(ProxyHeader::NeedMore(FIXED)) };
     let [.., command, family, high, low] = *fixed;
     let used = FIXED + usize::from(u16::from_be_bytes([high, low]));
     let Some(content) = buf.get(FIXED..used) else { return Some(ProxyHeader::NeedMore(used)) };
     let client = match (command, family) {
-        // The proxy's own connection, to see whether we live.
+        // LOCAL command: the proxy's own connection, such as a health check.
         (0x20, _) => None,
         (0x21, 0x11) => {
             let ends = content.first_chunk::<12>()?;
@@ -98,7 +98,7 @@ fn decode_binary(buf: &[u8]) -> Option<ProxyHeader> {
             let ip: [u8; 16] = ends[..16].try_into().ok()?;
             Some(SocketAddr::new(ip.into(), u16::from_be_bytes([ends[32], ends[33]])))
         }
-        // Other families say nothing that we could use.
+        // Other address families have no usable client address.
         (0x21, _) => None,
         _ => return None,
     };

@@ -1,5 +1,5 @@
-//! The custom fields of each request and answer, one file per noun. A type is declared once, by its fields' names on
-//! the wire; reading is one pass over the header without a map, writing leaves nulls out (P§1.8).
+//! Typed custom headers of requests and responses, one file per area. Each type is declared once with its wire field
+//! names. Decoding is one pass without a map, and encoding omits null fields. See "Fields" in docs/protocol.md.
 
 use std::borrow::Cow;
 
@@ -32,14 +32,14 @@ pub use replication::*;
 pub use send_message::*;
 pub use transactions::*;
 
-/// A required field that a request does not carry, or carries unreadably. Servers answer SYSTEM_ERROR with this text.
+/// A required field is missing or invalid. Servers respond with `SYSTEM_ERROR` and this text.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 #[error("the custom field <{0}> is null")]
 pub struct MissingField(pub &'static str);
 
 /// Reads a type from the custom fields of a header.
 pub trait DecodeExt<'a>: Sized {
-    /// Reads all fields in one pass; unknown and unreadable ones are passed over.
+    /// Reads all fields in one pass; unknown and unreadable ones are skipped.
     ///
     /// # Errors
     /// The first required field that is missing.
@@ -51,7 +51,7 @@ pub trait EncodeExt {
     /// Writes every field that is not null.
     fn encode(&self, w: &mut ExtWriter<'_>);
 
-    /// Says whether `extFields` is written even when it is empty.
+    /// Returns whether `extFields` is written even when it is empty.
     fn always_present(&self) -> bool {
         false
     }
@@ -75,10 +75,10 @@ impl EncodeExt for Fields<'_> {
     }
 }
 
-/// Fields as they came, for whoever forwards them.
+/// Writes the fields unchanged, for forwarding a request.
 impl EncodeExt for ExtFields<'_> {
     fn encode(&self, w: &mut ExtWriter<'_>) {
-        // A binary header has 16 bits for the length of a name; no longer one means anything.
+        // A binary header stores a name's length in 16 bits. No known field has a longer name, so skip those.
         self.visit(|key, value| {
             if i16::try_from(key.len()).is_ok() {
                 w.text(key, &value);

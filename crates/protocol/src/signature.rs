@@ -1,5 +1,5 @@
-//! Signatures of requests (P§11.1): Base64 of HMAC-SHA1 over the values of all fields, sorted by name, and the body.
-//! Knows how to sign and to verify, not who may do what.
+//! Signs and verifies requests. A signature is the Base64 HMAC-SHA1 of all field values, sorted by name, and the body.
+//! Authorization is done elsewhere. See "Signature" in docs/protocol.md.
 
 use std::fmt;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -19,14 +19,14 @@ use crate::requests::EncodeExt;
 pub const ACCESS_KEY: &str = "AccessKey";
 /// The field that holds the signature.
 pub const SIGNATURE: &str = "Signature";
-/// The field by which the inner user has a request judged as another user's: `name@address`.
+/// The field with which the inner user has a request authorized as another user: `name@address`.
 pub const ON_BEHALF_OF: &str = "onBehalfOf";
 /// Clients up to 4.9.3 add this field to a query after they have signed it.
 const UNIQUE_KEY_QUERY: &str = "_UNIQUE_KEY_QUERY";
 
-/// Fields of a signed request at most; the longest known header has about 25.
+/// Maximum number of fields in a signed request. The largest known header has about 25.
 const MAX_FIELDS: usize = 128;
-/// A connection keeps no larger copy of a header.
+/// Maximum buffer capacity that a connection retains between requests.
 const MAX_KEPT: usize = 16 << 10;
 
 /// A password. It has no `Display`, and its `Debug` shows nothing.
@@ -52,7 +52,7 @@ impl fmt::Debug for Secret {
     }
 }
 
-/// Who signs, and with what.
+/// A user name and password for signing requests.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Credentials {
     /// The user's name.
@@ -61,13 +61,13 @@ pub struct Credentials {
     pub secret: Secret,
 }
 
-/// A line, counted from 1, that holds no credentials. Its text may be a password, so it is not repeated.
+/// An invalid line in a credentials file, counted from 1. The text is omitted because it may contain a password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("line {0} is not name:secret")]
 pub struct BadLine(pub usize);
 
 impl Credentials {
-    /// Makes credentials.
+    /// Creates credentials from a user name and a password.
     pub fn new(user: impl Into<String>, secret: impl Into<String>) -> Credentials {
         Credentials { user: user.into(), secret: Secret::new(secret) }
     }
@@ -93,7 +93,7 @@ impl Credentials {
 pub struct Signer(Arc<RwLock<Option<Arc<Credentials>>>>);
 
 impl Signer {
-    /// Begins with these credentials.
+    /// Creates a signer with initial credentials.
     pub fn new(credentials: Option<Credentials>) -> Signer {
         Signer(Arc::new(RwLock::new(credentials.map(Arc::new))))
     }
@@ -124,7 +124,7 @@ impl Key {
         self.0.clone().chain_update(content).finalize().into_bytes().into()
     }
 
-    /// Says, in constant time, whether `mac` is the HMAC of `content`.
+    /// Returns whether `mac` is the HMAC of `content`, in constant time.
     pub fn verifies(&self, content: &[u8], mac: &[u8]) -> bool {
         self.0.clone().chain_update(content).verify_slice(mac).is_ok()
     }
@@ -149,7 +149,7 @@ pub fn sign(ext: &(impl EncodeExt + ?Sized), body: &[u8], credentials: &Credenti
     let mut fields =
         SortedFields { bytes: Vec::with_capacity(written.len() + 128), fields: Vec::with_capacity(24) };
     let Decoded::Frame(unsigned, _) = frame::decode(&written) else {
-        // No server reads a header of this size. Without any field, the request is refused as well.
+        // No server accepts a header of this size. A request without fields is rejected too.
         return fields;
     };
     for (name, value) in unsigned.header.ext.binary_entries() {
@@ -181,7 +181,7 @@ struct Field {
     end: u32,
 }
 
-/// Two readers could take different values from these fields.
+/// The fields are ambiguous: the verifier and the request handler could read different values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a field has two values, or there are more than {MAX_FIELDS}")]
 pub struct AmbiguousFields;
@@ -190,7 +190,7 @@ impl SortedFields {
     /// Replaces its content with the fields of a header.
     ///
     /// # Errors
-    /// [`AmbiguousFields`]; refuse the request.
+    /// [`AmbiguousFields`]. The caller must reject the request.
     pub fn read(&mut self, ext: &ExtFields<'_>) -> Result<(), AmbiguousFields> {
         self.clear();
         ext.visit_raw(|name, value| {
@@ -202,7 +202,7 @@ impl SortedFields {
         if !self.sort() || !is_whole { Err(AmbiguousFields) } else { Ok(()) }
     }
 
-    /// Forgets the fields, and frees the memory of an unusually long header.
+    /// Removes all fields, and frees the memory of an unusually long header.
     pub fn clear(&mut self) {
         self.fields.clear();
         self.bytes.clear();
@@ -215,13 +215,13 @@ impl SortedFields {
         std::str::from_utf8(self.find(name)?.value(&self.bytes)).ok()
     }
 
-    /// Returns a form of header in which every server accepts their signature: `wanted`, if possible. Java reads an empty value
-    /// of a binary header as null, and expects the word "null" to be signed.
+    /// Returns a header encoding in which every server accepts the signature, preferring `wanted`. Java reads an empty
+    /// value in a binary header as null and expects the word "null" to be signed.
     pub fn form(&self, wanted: Serialization) -> Serialization {
         if self.fields.iter().any(|field| field.middle == field.end) { Serialization::Json } else { wanted }
     }
 
-    /// Says, in constant time, whether a request with these fields was signed with `key`.
+    /// Returns whether a request with these fields was signed with `key`, in constant time.
     pub fn is_signed_with(&self, key: &Key, code: RequestCode, body: &[u8]) -> bool {
         let mut given = [0; 24];
         let decoded =
@@ -256,7 +256,8 @@ impl SortedFields {
         self.fields.push(Field { prefix: prefix(name), start, middle, end });
     }
 
-    /// Says whether each name has one value. Java's clients write most fields of a signed binary header twice.
+    /// Sorts and deduplicates the fields, and returns whether each name has only one value. Java clients write most
+    /// fields of a signed binary header twice.
     fn sort(&mut self) -> bool {
         let bytes = &self.bytes;
         self.fields

@@ -1,4 +1,4 @@
-//! Timer messages (P§8.8): how their queue is indexed, and the handle by which one is recalled.
+//! Index codes and recall handles of timer messages. See "Delay levels and timers" in docs/protocol.md.
 
 use std::sync::LazyLock;
 
@@ -9,8 +9,8 @@ use crate::properties::{self, names};
 /// Base64 for URLs (RFC 4648, section 5).
 const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
-/// Returns what the index of the timer queue holds instead of the hash of a record's tags: twice its due time in ms, plus
-/// one for a recall. So timers are sorted without reading their records.
+/// Returns the value that the timer queue's index stores instead of a tag hash: twice the due time in ms, plus one for
+/// a recall. This allows sorting timers without reading their records.
 pub fn index_code(properties: &str) -> i64 {
     static DUE: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new(names::TIMER_OUT_MS));
     static RECALL: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new(names::TIMER_DEL_UNIQKEY));
@@ -18,7 +18,7 @@ pub fn index_code(properties: &str) -> i64 {
     due_ms.unwrap_or(0).clamp(0, i64::MAX / 4) * 2 + i64::from(find(properties, &RECALL).is_some())
 }
 
-/// As [`properties::get`], without taking the other entries apart: a start after a crash does this for millions of records.
+/// Faster [`properties::get`] that does not split the other entries. Crash recovery calls it for millions of records.
 fn find<'p>(text: &'p str, name: &Finder<'_>) -> Option<&'p str> {
     let begins_entry = |at: &usize| *at == 0 || text.as_bytes()[at - 1] == properties::ENTRY_END;
     let rest = |at: usize| text[at + name.needle().len()..].strip_prefix(char::from(properties::NAME_VALUE));
@@ -26,14 +26,14 @@ fn find<'p>(text: &'p str, name: &Finder<'_>) -> Option<&'p str> {
     rest.split(char::from(properties::ENTRY_END)).next()
 }
 
-/// Names a timer message to the broker that holds it. Clients read it to find that broker.
+/// Identifies a timer message for a recall. Clients decode it to find the broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RecallHandle {
     /// The topic that the message is for.
     pub topic: String,
     /// The group of the broker.
     pub broker_name: String,
-    /// Its `TIMER_OUT_MS`. The text has one more, as Java's does.
+    /// Its `TIMER_OUT_MS`. The encoded handle holds this value plus one, as in Java.
     pub due_ms: i64,
     /// Its unique key.
     pub id: String,
@@ -46,7 +46,7 @@ impl RecallHandle {
         to_base64(format!("v1 {topic} {broker_name} {} {id}", due_ms + 1).as_bytes())
     }
 
-    /// Reads that text; `None` when it is not a handle.
+    /// Parses the result of [`RecallHandle::encode`]; `None` if it is not a handle.
     pub fn decode(text: &str) -> Option<RecallHandle> {
         let text = String::from_utf8(from_base64(text)?).ok()?;
         let ["v1", topic, broker_name, time, id] = text.splitn(5, ' ').collect::<Vec<_>>()[..] else {
@@ -74,6 +74,7 @@ fn to_base64(bytes: &[u8]) -> String {
     text
 }
 
+/// Decodes URL-safe Base64. Unlike the `base64` crate, it accepts any padding and ignores an incomplete last byte.
 fn from_base64(text: &str) -> Option<Vec<u8>> {
     let mut bytes = Vec::new();
     for group in text.trim_end_matches('=').as_bytes().chunks(4) {

@@ -1,4 +1,5 @@
-//! Users and their rights (3001 to 3010). Words stay text here, because a broker refuses each wrong one with its own remark.
+//! Bodies of user and ACL requests (3001 to 3010). Enum-like values are strings, because a broker rejects each invalid
+//! one with a specific remark.
 
 use serde::{Deserialize, Serialize};
 
@@ -14,12 +15,12 @@ pub const DEFAULT: &str = "Default";
 pub const ALLOW: &str = "Allow";
 pub const DENY: &str = "Deny";
 
-/// Gantry's field in changes: a slave must not answer for its master.
+/// Gantry extension field in updates: a slave must not handle the request on behalf of its master.
 pub const MASTER_ONLY: &str = "gantryMasterOnly";
-/// Gantry's field in 3006 and 3007: these entries replace all others.
+/// Gantry's field in CREATE_ACL and UPDATE_ACL: these entries replace all others.
 pub const REPLACE: &str = "gantryReplace";
 
-/// Returns how rights name a user.
+/// Returns the ACL subject for a user name.
 pub fn subject(name: &str) -> String {
     format!("User:{name}")
 }
@@ -29,14 +30,14 @@ pub fn user_of(subject: &str) -> Option<&str> {
     subject.split_once(':').filter(|(kind, _)| kind.eq_ignore_ascii_case("User")).map(|(_, name)| name)
 }
 
-/// A user. In an update, what is absent stays as it is.
+/// A user. In an update, absent fields keep their value.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct UserInfo {
     pub password: Option<Secret>,
-    /// Gantry's own: a second password during a rotation. Default: the one that `password` replaces.
+    /// Gantry extension: a second password during a rotation. Defaults to the one that `password` replaces.
     pub previous_password: Option<Secret>,
-    /// Gantry's own: until when that one is accepted, ms since 1970.
+    /// Gantry extension: expiry of the previous password, in Unix ms.
     pub previous_until_ms: Option<i64>,
     /// [`ENABLE`] or [`DISABLE`].
     pub user_status: Option<String>,
@@ -48,7 +49,7 @@ pub struct UserInfo {
 impl JsonBody for UserInfo {}
 impl JsonBody for Vec<UserInfo> {}
 
-/// The rights of one user.
+/// The ACL of one user.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct AclInfo {

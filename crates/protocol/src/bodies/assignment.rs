@@ -1,4 +1,4 @@
-//! Which queues the broker gives a consumer (400), and how each group consumes a topic (401, 402).
+//! Bodies for broker-side queue assignment (400) and for a group's request mode, pull or POP (401, 402).
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ pub struct QueryAssignment {
 
 impl JsonBody for QueryAssignment {}
 
-/// The answer to 400.
+/// The response to QUERY_ASSIGNMENT.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct MessageQueueAssignments {
@@ -46,7 +46,7 @@ pub enum MessageRequestMode {
     Pop,
 }
 
-/// The body of 401.
+/// The body of SET_MESSAGE_REQUEST_MODE.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct SetMessageRequestMode {
@@ -58,7 +58,7 @@ pub struct SetMessageRequestMode {
 
 impl JsonBody for SetMessageRequestMode {}
 
-/// The answer to 402: topic -> group -> mode.
+/// The response to GET_ALL_MESSAGE_REQUEST_MODE: topic -> group -> mode.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct MessageRequestModes {

@@ -1,4 +1,4 @@
-//! Acknowledgements of many popped messages at once (200151).
+//! Acknowledgements of many popped messages at once (BATCH_ACK_MESSAGE).
 
 use serde::{Deserialize, Serialize};
 
@@ -40,7 +40,7 @@ pub struct BatchAck {
 }
 
 impl BatchAck {
-    /// Returns the queue offsets; `None` when they cannot be read, or are more than `most`.
+    /// Returns the queue offsets, or `None` if the bit set is invalid or has more than `limit` entries.
     pub fn offsets(&self, most: usize) -> Option<Vec<u64>> {
         const DIGITS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
         let (start, mut offsets) = (u64::try_from(self.start_offset).ok()?, Vec::new());

@@ -1,4 +1,4 @@
-//! The members of one broker group (901).
+//! The members of one broker group (GET_BROKER_MEMBER_GROUP).
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ pub struct BrokerMemberGroup {
     pub cluster: String,
 }
 
-/// The answer to 901.
+/// The response to GET_BROKER_MEMBER_GROUP.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct BrokerMemberGroupAnswer {

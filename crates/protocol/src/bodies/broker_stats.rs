@@ -1,4 +1,4 @@
-//! One named statistic of a broker over the last minute, hour and day (315).
+//! One named statistic of a broker over the last minute, hour and day (VIEW_BROKER_STATS_DATA).
 
 use serde::{Deserialize, Serialize};
 

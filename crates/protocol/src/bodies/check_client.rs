@@ -1,4 +1,4 @@
-//! A consumer asks at start whether its expression is acceptable (46).
+//! Body of the request with which a starting consumer validates its filter expression (CHECK_CLIENT_CONFIG).
 
 use serde::{Deserialize, Serialize};
 

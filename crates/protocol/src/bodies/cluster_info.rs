@@ -1,4 +1,4 @@
-//! Every broker a name server knows, by name and by cluster (106).
+//! Every broker a name server knows, by name and by cluster (GET_BROKER_CLUSTER_INFO).
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,5 @@
-//! Who is connected to a broker: consumers of a group (203), producers of a group (204), all producers (328).
+//! Bodies that list client connections: consumers of a group (GET_CONSUMER_CONNECTION_LIST), producers of a group
+//! (GET_PRODUCER_CONNECTION_LIST), all producers (GET_ALL_PRODUCER_INFO).
 
 use std::collections::BTreeMap;
 
@@ -18,7 +19,7 @@ pub struct Connection {
     pub version: i32,
 }
 
-/// The answer to 203.
+/// The response to GET_CONSUMER_CONNECTION_LIST.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ConsumerConnection {
@@ -32,7 +33,7 @@ pub struct ConsumerConnection {
 
 impl JsonBody for ConsumerConnection {}
 
-/// The answer to 345.
+/// The response to QUERY_SUBSCRIPTION_BY_CONSUMER.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct GroupSubscription {
@@ -43,7 +44,7 @@ pub struct GroupSubscription {
 
 impl JsonBody for GroupSubscription {}
 
-/// The answer to 204.
+/// The response to GET_PRODUCER_CONNECTION_LIST.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ProducerConnection {
@@ -52,7 +53,7 @@ pub struct ProducerConnection {
 
 impl JsonBody for ProducerConnection {}
 
-/// The answer to 328.
+/// The response to GET_ALL_PRODUCER_INFO.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ProducerTableInfo {

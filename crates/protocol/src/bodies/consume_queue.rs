@@ -1,4 +1,4 @@
-//! Entries of a queue's index (321).
+//! Entries of a consume queue (QUERY_CONSUME_QUEUE).
 
 use serde::{Deserialize, Serialize};
 
@@ -8,7 +8,7 @@ use crate::json::JsonBody;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct QueueEntries {
-    /// A note for people on the filter of the group that was named.
+    /// Human-readable description of the requested group's filter.
     pub filter_data: Option<String>,
     pub max_queue_index: i64,
     pub min_queue_index: i64,

@@ -1,4 +1,4 @@
-//! The client ids of a consumer group (38).
+//! The client ids of a consumer group (GET_CONSUMER_LIST_BY_GROUP).
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,5 @@
-//! The offsets that consumers hold in memory: of one client (221), of a group (223).
+//! The offsets that consumers hold in memory: of one client (GET_CONSUMER_STATUS_FROM_CLIENT), of a group
+//! (INVOKE_BROKER_TO_GET_CONSUMER_STATUS).
 
 use std::collections::BTreeMap;
 
@@ -10,9 +11,9 @@ use crate::json::{JsonBody, object_keys};
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ConsumerStatus {
-    /// By client id, in the answer to 223.
+    /// By client id, in the response to INVOKE_BROKER_TO_GET_CONSUMER_STATUS.
     pub consumer_table: BTreeMap<String, ClientOffsets>,
-    /// In the answer to 221.
+    /// In the response to GET_CONSUMER_STATUS_FROM_CLIENT.
     pub message_queue_table: ClientOffsets,
 }
 

@@ -1,11 +1,11 @@
-//! The admin port of a controller, in plain JSON.
+//! JSON types of a controller's admin API.
 //!
-//! | Request | Body | Answer |
+//! | Request | Body | Response |
 //! |---|---|---|
 //! | `GET /admin/v1/status` | | [`ControllerStatus`] |
-//! | `GET /admin/v1/groups?after=N` | | the same, when its `revision` is another than N, or after 8 s |
-//! | `PUT /admin/v1/config` | live settings | as of a broker |
-//! | `POST /admin/v1/orders` | [`Order`] | [`ControllerStatus`] when it is done; 409 with the reason in words |
+//! | `GET /admin/v1/groups?after=N` | | [`ControllerStatus`], once its `revision` differs from N, or after 8 s |
+//! | `PUT /admin/v1/config` | settings that apply without a restart | `{"revision": N}`, the revision in effect |
+//! | `POST /admin/v1/orders` | [`ControllerCommand`] | [`ControllerStatus`] when it is done; 409 with the reason as text |
 
 use std::collections::BTreeMap;
 
@@ -13,21 +13,22 @@ use serde::{Deserialize, Serialize};
 
 use super::failover::{GroupState, LogEnd, MemberId, Policy};
 
-/// How a controller is, and what it knows.
+/// The status of a controller and of the broker groups it manages.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ControllerStatus {
     pub version: String,
-    /// Its id in the Raft group, which belongs to its disk: hexadecimal.
+    /// Its Raft node id in hex, which is tied to its disk.
     pub node_id: String,
     /// The identity of the Raft group; none on an empty disk.
     pub identity: Option<String>,
-    /// It leads, and a majority has answered it lately. Only then `groups` is up to date.
+    /// Whether it is the leader and has recently heard from a majority. Only then is `groups` up to date.
     pub leads: bool,
     pub peers: Vec<Peer>,
     pub config_revision: u64,
-    /// Changes when `leads` does, or a group's state, or whether a member is alive or a master writable.
+    /// Changes with `leads`, a group's state, a member's liveness or a master's writability.
     pub revision: u64,
+    /// The failover settings in effect.
     pub policy: Policy,
     pub groups: BTreeMap<String, GroupStatus>,
 }
@@ -39,7 +40,7 @@ pub struct Peer {
     pub node_id: String,
     pub address: String,
     pub voter: bool,
-    /// It answers the leader and has its entries. Only the leader knows.
+    /// Whether it responds to the leader and has replicated its log. Only set by the leader.
     pub caught_up: bool,
 }
 
@@ -47,9 +48,9 @@ pub struct Peer {
 #[serde(rename_all = "camelCase", default)]
 pub struct GroupStatus {
     pub state: GroupState,
-    /// The elected master lives and says that it can acknowledge.
+    /// Whether the elected master is alive and reports that it can acknowledge writes.
     pub writable: bool,
-    /// Why nobody can be elected, in words.
+    /// Why no master can be elected, as text.
     pub waiting_for: Option<String>,
     pub members: Vec<MemberStatus>,
     pub last_failover: Option<Failover>,
@@ -60,6 +61,7 @@ pub struct GroupStatus {
 pub struct MemberStatus {
     pub member: MemberId,
     pub life: u64,
+    /// The random id of the member's data directory.
     pub store_id: String,
     pub address: String,
     pub alive: bool,
@@ -73,26 +75,39 @@ pub struct Failover {
     pub from: Option<MemberId>,
     pub to: MemberId,
     pub epoch: u64,
-    /// `MasterEnded`, `MasterSilent`, `MasterUnfit`, `MasterIsolated`, `Switchover`, `Unclean` or `Rebuilt`.
+    /// Why the master changed:
+    /// - `MasterEnded`: it disconnected or restarted
+    /// - `MasterSilent`: its heartbeats timed out
+    /// - `MasterUnfit`: it is stopping, or its disk is full, failing or damaged
+    /// - `MasterIsolated`: it reaches the controllers, but not enough of its slaves
+    /// - `Switchover`: it transferred its role to a slave
+    /// - `Unclean`: an administrator elected a member that may lack messages
+    /// - `Rebuilt`: the controllers lost their state and compared the logs of all members
     pub cause: String,
+    /// Whether the new master may lack acknowledged messages.
     pub possible_loss: bool,
+    /// When the old master's fault was detected; after a timeout, when its last heartbeat arrived.
     pub missed_ms: u64,
+    /// When the new master was elected.
     pub elected_ms: u64,
+    /// When the new master could first acknowledge writes.
     pub writable_ms: Option<u64>,
 }
 
-/// What the operator or a person asks of controllers. Each may be repeated. All but `Initialize` are for the leader.
+/// A command from the operator or an administrator to the controllers. All are idempotent. All except `Initialize` must
+/// go to the leader.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "order", rename_all = "camelCase", rename_all_fields = "camelCase")]
 pub enum Order {
-    /// Has an empty controller begin a Raft group, of itself. Its leader brings in the others of `controllerPeers`.
+    /// Makes an empty controller start a single-node Raft group. As leader it then adds the other `controllerPeers`.
     Initialize { identity: String },
-    /// Has the master hand over. With `from`, nothing is done unless that member leads.
+    /// Makes the master hand over its role. With `from`, does nothing unless that member is the master.
     Switchover { group: String, from: Option<MemberId>, to: Option<MemberId> },
     /// Elects a member that may lack acknowledged messages.
     ElectUnclean { group: String, member: MemberId },
-    /// Takes a member with this store out of the set and forgets it: it is gone, or comes back with another store.
+    /// Removes a member with this store id from the sync state set and the group, because it was deleted or will return
+    /// with another store.
     Forget { group: String, member: MemberId, store_id: String },
-    /// Forgets a group of which no member is alive.
+    /// Removes a group that has no live member.
     ForgetGroup { group: String },
 }

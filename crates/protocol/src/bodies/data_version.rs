@@ -1,4 +1,4 @@
-//! The version of a broker's tables: which of two copies is newer.
+//! The version of a broker's tables, used to decide which of two copies is newer.
 
 use std::cmp::Ordering;
 

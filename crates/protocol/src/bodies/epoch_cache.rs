@@ -1,4 +1,4 @@
-//! The epochs of a broker's log (1007).
+//! The epochs of a broker's log (GET_BROKER_EPOCH_CACHE).
 
 use serde::{Deserialize, Serialize};
 

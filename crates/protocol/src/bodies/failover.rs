@@ -1,15 +1,15 @@
-//! What brokers and controllers tell each other. The request codes are RocketMQ's (P§2.7); the bodies are ours, and
-//! the field `token` of each request carries the cluster's token.
+//! Messages between brokers and controllers. The request codes are RocketMQ's (see "To controllers" in
+//! docs/protocol.md) and the bodies are Gantry's. The `token` field of each request carries the cluster token.
 //!
-//! | Code | Body | Answer |
+//! | Code | Body | Response |
 //! |---|---|---|
 //! | 1003 | [`Register`] | [`Assignment`] |
 //! | 904 | [`Heartbeat`] | [`Assignment`] |
-//! | 1001 | [`AlterSet`] | [`Assignment`], whether or not the set was changed |
-//! | 1002 | [`HandOver`] | [`Assignment`], whether or not the other one was elected |
-//! | 1008, one-way, to a broker | none | something has changed, or its log end is wanted: it sends a heartbeat at once |
+//! | 1001 | [`AlterSyncStateSet`] | [`Assignment`], whether or not the set was changed |
+//! | 1002 | [`HandOver`] | [`Assignment`], whether or not the successor was elected |
+//! | 1008, one-way, to a broker | none | none; the broker sends a heartbeat at once, to get new state or report its log end |
 //!
-//! A controller that does not lead answers `CONTROLLER_NOT_LEADER`. A life that is not the member's latest is answered
+//! A controller that is not the leader responds with `CONTROLLER_NOT_LEADER`. A stale incarnation gets
 //! `CONTROLLER_BROKER_NEED_TO_BE_REGISTERED`.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,7 +21,7 @@ use crate::json::JsonBody;
 /// A member's number in its group: the ordinal of its pod, its `brokerId`.
 pub type MemberId = u32;
 
-/// Where a log ends. The larger one has more: later epochs first, then more bytes.
+/// The end of a commit log, ordered by epoch and then by physical offset.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct LogEnd {
@@ -30,7 +30,7 @@ pub struct LogEnd {
     pub physical: u64,
 }
 
-/// One process of a member.
+/// Identifies the broker process that sends a request.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Sender {
@@ -40,43 +40,46 @@ pub struct Sender {
     pub life: u64,
 }
 
-/// A broker has opened its store, and asks for a life. Asking again gives another one.
+/// Registers a broker after it has opened its store. Each registration gets a new incarnation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Register {
     pub cluster: String,
     pub group: String,
     pub member: MemberId,
+    /// The random id of the member's data directory.
     pub store_id: String,
-    /// Where other members reach its port for clients: the process itself, never an address that may be turned.
+    /// The client port address for other members. It must reach this process directly, not through a Service that may
+    /// be redirected.
     pub address: String,
     /// Whether its log may have lost its end.
     pub doubtful: bool,
     pub log: LogEnd,
-    /// The latest epoch that it has led or followed in. Every later master's must be larger.
+    /// The latest epoch in which it was master or slave. Every later master must have a larger epoch.
     pub promised: u64,
 }
 
-/// A broker lives. Sent every `heartbeat_interval_ms`, and at once when one of the fields but the offsets changes.
+/// A broker's heartbeat. Sent every `heartbeat_interval_ms`, and immediately when a field other than the offsets
+/// changes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Heartbeat {
     pub from: Sender,
     pub log: LogEnd,
     pub confirmed: u64,
-    /// The epoch whose master it should follow and has no stream from.
+    /// The current epoch, if the broker has no replication connection to that epoch's master.
     pub master_lost: Option<u64>,
-    /// The epoch in which it leads and can acknowledge.
+    /// The epoch in which it is master and can acknowledge writes.
     pub writable: Option<u64>,
-    /// For how many ms it had heard nothing of that master.
+    /// Time since the last data from the master in `master_lost`.
     pub master_silent_ms: u64,
-    /// It is about to stop, or cannot store: it is not to be elected.
+    /// The broker is stopping or cannot store messages, and must not be elected.
     pub unfit: bool,
-    /// It is unfit only because its disk is full, and can be elected when nobody else can.
+    /// The broker is unfit only because its disk is full. It may be elected if there is no other candidate.
     pub full: bool,
     /// It is unfit because its disk hangs or fails, and cannot hand over either.
     pub failing: bool,
-    /// Its process has neither led nor caught up with a master yet. Nothing proves that its disk has kept everything.
+    /// This process has not yet been master or caught up with one, so its disk may have lost data.
     pub restarted: bool,
     /// How far its log has ever been confirmed, also before its process started.
     pub ever_confirmed: LogEnd,
@@ -84,7 +87,7 @@ pub struct Heartbeat {
     pub begin: Option<u64>,
     /// A range of its log is damaged.
     pub damaged: bool,
-    /// Its queues or tables lack entries because of damage.
+    /// Its queues or tables lack entries because of corruption.
     pub has_gaps: bool,
     /// Its disk is below every threshold of retention.
     pub has_room: bool,
@@ -92,21 +95,22 @@ pub struct Heartbeat {
     pub wall_ms: u64,
 }
 
-/// A master asks for another sync state set. If it is granted the version grows, also for the same set.
+/// A master's request to change the sync state set. If it is granted, the version increases even if the set is
+/// unchanged.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct AlterSet {
     pub from: Sender,
     pub epoch: u64,
-    /// The version that it was decided on.
+    /// The group state version that the request is based on.
     pub version: u64,
     pub set: BTreeSet<MemberId>,
-    /// Members that are level, each with the life that it is so in: they are doubtful no more. Whoever is added to the
-    /// set is among them, and nothing is changed if it has another life by now.
+    /// Members that have caught up, each with its incarnation. Clears their unclean shutdown mark. Must include every
+    /// member added to the set, and nothing changes if such a member's incarnation is stale.
     pub level: Vec<(MemberId, u64)>,
 }
 
-/// A master has stopped writing, and asks that a member of the set which has all of its log be elected.
+/// Request from a master that has stopped writing, to elect a member of the sync state set that has its whole log.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct HandOver {
@@ -115,7 +119,7 @@ pub struct HandOver {
     pub to: MemberId,
 }
 
-/// What the controllers' leader answers a broker.
+/// The controller leader's response to a broker.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Assignment {
@@ -125,13 +129,13 @@ pub struct Assignment {
     pub policy: Policy,
     /// Whether a master has a lease, for `lease_ms` from when it sent its request.
     pub lease: bool,
-    /// For a master: to whom somebody wants it to hand over.
+    /// For a master: the target of a requested switchover.
     pub switchover: Option<MemberId>,
-    /// Members that say they are [`Heartbeat::unfit`]: the master has them leave the set.
+    /// Members that report [`Heartbeat::unfit`]. The master removes them from the sync state set.
     pub unfit: BTreeSet<MemberId>,
     /// For a master: the members that could take over, the best first.
     pub successors: Vec<MemberId>,
-    /// For a master: one of them has room on its disk, so the master deletes nothing before it expires.
+    /// For a master: a successor has free disk space, so the master does not delete messages before they expire.
     pub successor_has_room: bool,
     /// The addresses of the other members that are alive.
     pub peers: BTreeMap<MemberId, String>,
@@ -139,15 +143,15 @@ pub struct Assignment {
     pub group_time_ms: Option<u64>,
 }
 
-/// What controllers have agreed on about a group.
+/// The state of a broker group that the controllers replicate through Raft.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct GroupState {
     /// 0 before the first election.
     pub epoch: u64,
-    /// Who was elected for the epoch, whether or not it still runs.
+    /// The master elected for this epoch, even if it has since stopped.
     pub master: Option<Master>,
-    /// The sync state set: who must have a message before it is acknowledged, and who may be elected.
+    /// The sync state set: the members that must have a message before it is acknowledged, and that may be elected.
     pub set: BTreeSet<MemberId>,
     /// Grows with every change of this state.
     pub version: u64,
@@ -165,7 +169,7 @@ pub struct Master {
     pub address: String,
 }
 
-/// The controllers' live settings, as far as brokers act on them.
+/// The controllers' live settings that affect brokers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Policy {

@@ -1,4 +1,4 @@
-//! Names of consumer groups (300).
+//! Names of consumer groups (QUERY_TOPIC_CONSUME_BY_WHO).
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
-//! How far a group's members are: the master's view of its followers, or a slave's of its own link (907).
+//! Replication status (GET_BROKER_HA_STATUS): a master's view of its slaves, or a slave's view of its own connection.
 //!
-//! Fields marked "ours" do not exist in the reference implementation; it neither sends nor misses them.
+//! Java brokers neither send nor need the fields marked as Gantry extensions.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,9 +9,9 @@ use crate::json::JsonBody;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct HaRuntimeInfo {
-    /// A slave's own link; a Java master sends one that says nothing.
+    /// A slave's own connection. A Java master sends an empty one.
     pub ha_client_runtime_info: Option<HaClientRuntimeInfo>,
-    /// A master's followers.
+    /// A master's slave connections.
     pub ha_connection_info: Vec<HaConnectionRuntimeInfo>,
     /// How many of them are in sync; the master is not counted.
     pub in_sync_slave_nums: i32,
@@ -21,18 +21,18 @@ pub struct HaRuntimeInfo {
 
 impl JsonBody for HaRuntimeInfo {}
 
-/// A follower as its master sees it.
+/// A slave's connection, as seen by the master.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct HaConnectionRuntimeInfo {
-    /// The follower's end of the connection.
+    /// The slave's address on this connection.
     pub addr: String,
-    /// Whether what it was sent last had to be read from the disk. Ours.
+    /// Gantry extension: whether the last data sent to it had to be read from disk.
     pub catching_up: Option<bool>,
     /// Bytes of the log that it has not acknowledged.
     pub diff: i64,
     pub in_sync: bool,
-    /// For how long it has not had everything there was. Ours.
+    /// Gantry extension: how long the slave has been lagging.
     pub lag_millis: Option<i64>,
     pub slave_ack_offset: i64,
     pub transfer_from_where: i64,
@@ -44,11 +44,11 @@ pub struct HaConnectionRuntimeInfo {
 #[serde(rename_all = "camelCase", default)]
 pub struct HaClientRuntimeInfo {
     pub activated: bool,
-    /// When it last heard of its master, in ms since 1970.
+    /// When it last received data from its master, in Unix ms.
     pub last_read_timestamp: i64,
     /// When it last reported, in ms since 1970.
     pub last_write_timestamp: i64,
-    /// Its own end of the connection: the address the master knows it by. Ours.
+    /// Gantry extension: the local address of the connection, by which the master identifies it.
     pub local_addr: Option<String>,
     pub master_addr: Option<String>,
     /// The end of the master's flushed log as the slave knows it.

@@ -1,4 +1,4 @@
-//! What a client is and wants, every 30 seconds (34).
+//! The client heartbeat (HEART_BEAT), sent every 30 seconds with the client's groups and subscriptions.
 
 use std::collections::BTreeSet;
 
@@ -39,7 +39,7 @@ pub struct ConsumerData {
     pub unit_mode: bool,
 }
 
-/// What a consumer group wants of one topic.
+/// A consumer group's subscription to one topic.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct SubscriptionData {
@@ -72,7 +72,7 @@ impl Default for SubscriptionData {
 
 impl JsonBody for SubscriptionData {}
 
-// The variants below stand in Java's order: some clients send the ordinal.
+// The variants below are in Java's order, because some clients send the ordinal.
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]

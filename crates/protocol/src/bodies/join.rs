@@ -1,4 +1,5 @@
-//! What a Gantry master tells a Gantry slave that joins, beside the fields of its answer (906).
+//! Bodies exchanged between Gantry replicas: the response to a joining slave (EXCHANGE_BROKER_HA_INFO) and log range
+//! requests (GET_LOG_RANGE).
 
 use std::collections::BTreeMap;
 
@@ -9,17 +10,17 @@ use crate::json::JsonBody;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct JoinReply {
-    /// Deleted topics, and the physical offset below which messages of that name belong to nobody.
+    /// Deleted topics, each with the physical offset below which its messages count as deleted.
     pub dropped: BTreeMap<String, u64>,
-    /// Only of a master that was elected.
+    /// Set only by an elected master.
     pub elected: Option<ElectedLog>,
-    /// Its tables have lost entries, so what it lacks is not deleted.
+    /// The master's tables have lost entries, so the slave must not delete entries that the master lacks.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub tables_damaged: bool,
 }
 
-/// GET_LOG_RANGE (19020): a replica asks another for a range of the log. The response is as much of the range's front as that
-/// one has verified and shares with it.
+/// GET_LOG_RANGE (19020): requests a commit log range from another replica. The response is the longest prefix that the
+/// replica has verified and has in common with the requester.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct LogRange {
@@ -27,19 +28,19 @@ pub struct LogRange {
     pub broker_name: String,
     pub begin: u64,
     pub end: u64,
-    /// Those of the requester's log, as in [`ElectedLog::epochs`].
+    /// The epochs of the requester's log, as in [`ElectedLog::epochs`].
     pub epochs: Vec<(u64, u64)>,
 }
 
-/// An elected master's log. Its epochs do not change while it leads, so the stream need not carry them.
+/// An elected master's log. Its epochs do not change while it is master, so the replication stream does not carry them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ElectedLog {
-    /// The epoch that it leads.
+    /// The master's current epoch.
     pub epoch: u64,
     pub begin: u64,
     pub end: u64,
-    /// Each with where it begins, oldest first.
+    /// Each epoch with its start offset, oldest first.
     pub epochs: Vec<(u64, u64)>,
     /// Topic, queue and first offset of the queues that do not begin at 0.
     pub starts: Vec<(String, u32, u64)>,

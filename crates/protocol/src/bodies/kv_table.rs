@@ -1,4 +1,5 @@
-//! Text by name: a namespace of the name server's configuration (219, 103's answer), a broker's runtime facts (28).
+//! A string map: a namespace of the name server's configuration (GET_KVLIST_BY_NAMESPACE, response to REGISTER_BROKER),
+//! or a broker's runtime statistics (GET_BROKER_RUNTIME_INFO).
 
 use std::collections::BTreeMap;
 

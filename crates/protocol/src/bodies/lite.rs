@@ -1,4 +1,4 @@
-//! Lite topics: changes of subscriptions (200071), and what tools are told (200074 to 200078).
+//! Bodies for lite topics: subscription changes (200071) and admin queries (200074 to 200078).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use super::topic_config::TopicConfig;
 use crate::json::JsonBody;
 
 impl TopicConfig {
-    /// Says whether it is a parent of lite topics.
+    /// Returns whether it is a parent of lite topics.
     pub fn is_lite(&self) -> bool {
         self.attributes.get("message.type").is_some_and(|kind| kind == "LITE")
     }
@@ -28,7 +28,7 @@ impl SubscriptionGroupConfig {
     }
 }
 
-/// The body of 200071.
+/// The body of LITE_SUBSCRIPTION_CTL.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct LiteSubscriptionCtl {
@@ -44,7 +44,7 @@ pub struct LiteSubscription {
     pub client_id: String,
     pub group: String,
     pub lite_topic_set: BTreeSet<String>,
-    /// Counts only with `PARTIAL_ADD`.
+    /// Used only with `PARTIAL_ADD`.
     pub offset_option: Option<OffsetOption>,
     pub topic: String,
 }
@@ -59,7 +59,7 @@ pub enum LiteAction {
     CompleteRemove,
 }
 
-/// Where the group goes on in a lite topic.
+/// The group's start position in a lite topic.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct OffsetOption {
@@ -71,15 +71,15 @@ pub struct OffsetOption {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum OffsetKind {
-    /// 0: where it is; 1: at the first message; 2: at the end.
+    /// 0: the current offset; 1: the first message; 2: the end.
     Policy,
     Offset,
-    /// So many messages before where it is.
+    /// This many messages before the current offset.
     TailN,
     Timestamp,
 }
 
-/// The answer to 200074.
+/// The response to GET_BROKER_LITE_INFO.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct BrokerLiteInfo {
@@ -99,7 +99,7 @@ pub struct BrokerLiteInfo {
 
 impl JsonBody for BrokerLiteInfo {}
 
-/// The answer to 200075.
+/// The response to GET_PARENT_TOPIC_INFO.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ParentTopicInfo {
@@ -113,7 +113,7 @@ pub struct ParentTopicInfo {
 
 impl JsonBody for ParentTopicInfo {}
 
-/// The answer to 200076.
+/// The response to GET_LITE_TOPIC_INFO.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct LiteTopicInfo {
@@ -133,7 +133,7 @@ pub struct ClientGroup {
     pub group: String,
 }
 
-/// The answer to 200077.
+/// The response to GET_LITE_CLIENT_INFO.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct LiteClientInfo {
@@ -149,7 +149,7 @@ pub struct LiteClientInfo {
 
 impl JsonBody for LiteClientInfo {}
 
-/// The answer to 200078.
+/// The response to GET_LITE_GROUP_INFO.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct LiteGroupInfo {
@@ -162,7 +162,7 @@ pub struct LiteGroupInfo {
     pub parent_topic: String,
     /// In lite topics that the group subscribes to or has consumed from.
     pub total_lag_count: i64,
-    /// Gantry's own: the same in all lite topics of the parent.
+    /// Gantry extension: the lag in all lite topics of the parent.
     pub unread_count: i64,
 }
 

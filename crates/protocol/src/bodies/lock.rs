@@ -1,4 +1,4 @@
-//! Queues an orderly consumer wants for itself, and those it got (41, 42).
+//! Bodies for locking and unlocking queues for orderly consumption (LOCK_BATCH_MQ, UNLOCK_BATCH_MQ).
 
 use std::collections::BTreeSet;
 
@@ -7,20 +7,20 @@ use serde::{Deserialize, Serialize};
 use super::message_queue::MessageQueue;
 use crate::json::JsonBody;
 
-/// The body of both 41 (lock) and 42 (unlock).
+/// The body of both LOCK_BATCH_MQ (lock) and UNLOCK_BATCH_MQ (unlock).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct LockBatch {
     pub client_id: String,
     pub consumer_group: String,
     pub mq_set: BTreeSet<MessageQueue>,
-    /// Do not ask the other members of the broker group.
+    /// Do not forward the request to the other members of the broker group.
     pub only_this_broker: bool,
 }
 
 impl JsonBody for LockBatch {}
 
-/// The answer to 41.
+/// The response to LOCK_BATCH_MQ.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LockedQueues {

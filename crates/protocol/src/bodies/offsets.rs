@@ -1,4 +1,5 @@
-//! Every consumer offset of a broker (43) and the delay queues' (45).
+//! Bodies with all consumer offsets (GET_ALL_CONSUMER_OFFSET) and delay level offsets (GET_ALL_DELAY_OFFSET) of a
+//! broker.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +28,7 @@ pub struct DelayOffsetSerializeWrapper {
 
 impl JsonBody for DelayOffsetSerializeWrapper {}
 
-/// The answer to 308: an offset per queue.
+/// The response to QUERY_CORRECTION_OFFSET: an offset per queue.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct CorrectionOffsets {

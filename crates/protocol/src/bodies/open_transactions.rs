@@ -1,4 +1,4 @@
-//! Half messages without a verdict (19001, a request of Gantry's own).
+//! Lists of unresolved half messages (GET_OPEN_TRANSACTIONS, a Gantry extension).
 
 use std::collections::BTreeMap;
 
@@ -9,11 +9,11 @@ use crate::json::JsonBody;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct OpenTransactions {
-    /// Times a producer is asked about one before it is given up.
+    /// Maximum number of checks before a transaction is discarded.
     pub check_max: i64,
     /// By producer group.
     pub groups: BTreeMap<String, OpenTransactionsOfGroup>,
-    /// The oldest of those that were asked for, in the order in which they were stored.
+    /// The oldest matching transactions, in store order.
     pub halves: Vec<OpenTransaction>,
 }
 
@@ -22,9 +22,9 @@ impl JsonBody for OpenTransactions {}
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct OpenTransactionsOfGroup {
-    /// How often a producer was asked about the oldest.
+    /// Number of checks sent for the oldest transaction.
     pub asked: i64,
-    /// Milliseconds since 1970 when it is asked about next, if one is connected.
+    /// Time of its next check in Unix ms, provided that a producer is connected.
     pub next_check: i64,
     pub open: i64,
     /// Producers of the group that are connected.
@@ -36,6 +36,7 @@ pub struct OpenTransactionsOfGroup {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct OpenTransaction {
+    /// Number of checks sent to its producer.
     pub asked: i64,
     /// The unique key, which is the transaction's id as well; empty where the producer gave none.
     pub msg_id: String,

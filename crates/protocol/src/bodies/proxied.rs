@@ -1,4 +1,5 @@
-//! The gRPC clients behind a proxy (19003, Gantry only). A broker lists them until the proxy's connection ends.
+//! The gRPC clients behind a proxy (PROXIED_CLIENTS, Gantry only). A broker lists them until the proxy's connection
+//! ends.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,7 +7,7 @@ use super::connection::Connection;
 use super::heartbeat::ConsumerData;
 use crate::json::JsonBody;
 
-/// What changed since the last request on this connection. An empty one says that all are still there.
+/// Changes since the last request on this connection. An empty body confirms that all clients are still connected.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ProxiedClients {

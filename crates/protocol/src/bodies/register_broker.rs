@@ -1,4 +1,4 @@
-//! Everything a broker tells a name server about its topics (103), plain or compressed.
+//! Body of a broker's registration with a name server (REGISTER_BROKER), plain or compressed.
 //!
 //! Compressed, it is a zlib stream of counts and lengths (i32, big-endian) and text:
 //!
@@ -21,7 +21,7 @@ use super::topic_config::{TopicConfig, TopicConfigAndMappingSerializeWrapper, To
 use super::topic_queue_mapping::TopicQueueMappingInfo;
 use crate::json::{self, Dialect, JsonBody, JsonError};
 
-/// The most bytes a compressed body may unfold to: what a plain one may have as a frame.
+/// Maximum decompressed size of a body, equal to the frame limit for a plain one.
 pub const MAX_INFLATED: u64 = 16 * 1024 * 1024;
 
 /// The version from which senders append the static-topic mappings (V5_0_0).
@@ -31,20 +31,20 @@ pub const MAPPINGS_SINCE: i32 = 413;
 #[serde(rename_all = "camelCase", default)]
 pub struct RegisterBrokerBody {
     pub filter_server_list: Vec<String>,
-    /// Gantry's own, in the plain form only: the body has only some of the broker's topics.
+    /// Gantry extension, in the plain form only: set if the body lists only some of the broker's topics.
     pub gantry_part: Option<Part>,
     pub topic_config_serialize_wrapper: TopicConfigAndMappingSerializeWrapper,
 }
 
-/// What a partial registration says about the topics that it does not list. Nothing is implied about any other.
+/// The scope of a partial registration. Topics that it neither lists nor covers stay unchanged.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Part {
     /// Topics that were deleted since the previous registration.
     pub deleted: Vec<String>,
-    /// The list is complete for names from this one on,
+    /// Start of the name range for which the topic list is complete.
     pub from: Option<String>,
-    /// up to this one, exclusive, or else to the last.
+    /// Exclusive end of that range. `None` means unbounded.
     pub to: Option<String>,
 }
 
@@ -90,7 +90,7 @@ impl RegisterBrokerBody {
     /// Reads the compressed form of a sender of `sender_version`.
     ///
     /// # Errors
-    /// Every [`InflateError`]; no more than [`MAX_INFLATED`] bytes are unfolded to find out.
+    /// Every [`InflateError`]; no more than [`MAX_INFLATED`] bytes are decompressed.
     pub fn inflate(compressed: &[u8], sender_version: i32) -> Result<Self, InflateError> {
         let mut stream = Inflated { decoder: ZlibDecoder::new(compressed), left: MAX_INFLATED };
         let mut body = Self::default();
@@ -100,7 +100,7 @@ impl RegisterBrokerBody {
             let topic = decode_topic(&stream.text()?)?;
             topics.topic_config_table.insert(topic.topic_name.clone(), topic);
         }
-        // The reference implementation logs a bad list and goes on without it; so does this reader, silently.
+        // Java logs an invalid list and continues without it. This decoder ignores it too.
         body.filter_server_list = json::from_slice(&stream.text()?).unwrap_or_default();
         if sender_version >= MAPPINGS_SINCE {
             for _ in 0..stream.count()? {
@@ -142,7 +142,7 @@ impl Inflated<'_> {
         u32::try_from(count).map_err(|_| InflateError::Length(count))
     }
 
-    /// A length and that many bytes. The buffer grows with what really arrives, not with what was announced.
+    /// Reads a length and that many bytes. The buffer grows with the actual data, not with the declared length.
     fn text(&mut self) -> Result<Vec<u8>, InflateError> {
         let length = u64::from(self.count()?);
         self.spend(length)?;

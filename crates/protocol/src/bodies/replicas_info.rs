@@ -1,4 +1,4 @@
-//! The sync state sets of groups, as controllers show them to tools (P§2.7).
+//! Sync state sets of broker groups, as controllers report them to admin tools.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::json::JsonBody;
 
-/// The answer to 1004.
+/// The response to CONTROLLER_GET_REPLICA_INFO.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct SyncStateSet {
@@ -14,7 +14,7 @@ pub struct SyncStateSet {
     pub sync_state_set_epoch: i32,
 }
 
-/// The answer to 1006.
+/// The response to CONTROLLER_GET_SYNC_STATE_DATA.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct BrokerReplicasInfo {

@@ -1,4 +1,4 @@
-//! Offsets moved by an administrator (222 and 220) and those a client reports (221).
+//! Body of a consumer offset reset. The keys of its map are JSON objects, as fastjson writes them.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::message_queue::MessageQueue;
 use crate::json::{JsonBody, object_keys};
 
-/// The answer to 222 and the body of 220.
+/// The response to INVOKE_BROKER_TO_RESET_OFFSET and the body of RESET_CONSUMER_CLIENT_OFFSET.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ResetOffset {

@@ -1,4 +1,5 @@
-//! Where the queues of a topic are and who serves them (105, 217; parts of 106).
+//! Topic routes: the queues of a topic and the brokers that serve them (GET_ROUTEINFO_BY_TOPIC,
+//! REGISTER_TOPIC_IN_NAMESRV, parts of GET_BROKER_CLUSTER_INFO).
 
 use std::collections::BTreeMap;
 
@@ -42,7 +43,7 @@ pub struct BrokerData {
     pub broker_addrs: BTreeMap<i64, String>,
     pub broker_name: String,
     pub cluster: String,
-    /// Whether the lowest id may stand in for a missing master.
+    /// Whether the lowest id may be the acting master while the group has no master.
     pub enable_acting_master: bool,
     pub zone_name: Option<String>,
 }

@@ -1,4 +1,4 @@
-//! What a consumer says of itself (307), as far as we read it.
+//! The parts of a consumer's running info (GET_CONSUMER_RUNNING_INFO) that Gantry uses.
 
 use std::collections::BTreeMap;
 
@@ -11,10 +11,10 @@ use crate::json::{JsonBody, object_keys};
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ConsumerRunningInfo {
-    /// The queues that it pulls,
+    /// The queues that it pulls.
     #[serde(deserialize_with = "object_keys")]
     pub mq_table: BTreeMap<MessageQueue, ProcessQueueInfo>,
-    /// and those that it pops.
+    /// The queues that it pops.
     #[serde(deserialize_with = "object_keys")]
     pub mq_pop_table: BTreeMap<MessageQueue, ProcessQueueInfo>,
     pub subscription_set: Vec<SubscriptionData>,

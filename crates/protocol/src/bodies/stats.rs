@@ -1,4 +1,5 @@
-//! Positions per queue: how far consumers are (208, 317) and what a topic holds (202). Whole queues are the maps' keys.
+//! Per-queue offsets of consumer groups (GET_CONSUME_STATS, GET_BROKER_CONSUME_STATS) and topics
+//! (GET_TOPIC_STATS_INFO). The maps have JSON objects as keys.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::message_queue::MessageQueue;
 use crate::json::{JsonBody, object_keys};
 
-/// The answer to 208.
+/// The response to GET_CONSUME_STATS.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ConsumeStats {
@@ -28,7 +29,7 @@ pub struct OffsetWrapper {
     pub pull_offset: i64,
 }
 
-/// The answer to 202.
+/// The response to GET_TOPIC_STATS_INFO.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct TopicStatsTable {
@@ -48,7 +49,7 @@ pub struct TopicOffset {
     pub min_offset: i64,
 }
 
-/// The answer to 317: all groups of a broker, each `group -> statistics per topic`.
+/// The response to GET_BROKER_CONSUME_STATS: all groups of a broker, each `group -> statistics per topic`.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ConsumeStatsList {

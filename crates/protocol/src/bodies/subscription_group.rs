@@ -18,7 +18,8 @@ pub struct SubscriptionGroupConfig {
     pub consume_from_min_enable: bool,
     pub consume_message_orderly: bool,
     pub consume_timeout_minute: i32,
-    /// Gantry's own: topics that the group may not read (353). Java keeps them in a table beside the groups.
+    /// Gantry extension: topics that the group may not read (UPDATE_AND_GET_GROUP_FORBIDDEN). Java keeps them in a
+    /// table beside the groups.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub forbidden_topics: BTreeSet<String>,
     pub group_name: String,
@@ -75,7 +76,7 @@ pub enum GroupRetryPolicyType {
     Customized,
 }
 
-/// Waits in milliseconds, one per attempt; the first two are only used by delay levels.
+/// Delays in milliseconds, one per attempt; the first two are only used by delay levels.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CustomizedRetryPolicy {
@@ -116,7 +117,7 @@ pub struct SimpleSubscriptionData {
     pub version: i64,
 }
 
-/// Every consumer group of a broker (201).
+/// Every consumer group of a broker (GET_ALL_SUBSCRIPTIONGROUP_CONFIG).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct SubscriptionGroupWrapper {
@@ -149,7 +150,7 @@ impl SubscriptionGroupWrapper {
     }
 }
 
-/// The answer to 353.
+/// The response to UPDATE_AND_GET_GROUP_FORBIDDEN.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct GroupForbidden {
@@ -160,7 +161,7 @@ pub struct GroupForbidden {
 
 impl JsonBody for GroupForbidden {}
 
-/// Several groups to create at once (225).
+/// Several groups to create at once (UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct SubscriptionGroupList {

@@ -1,4 +1,4 @@
-//! Texts of the reference implementation, byte for byte, and what is tolerated beyond them.
+//! Golden tests of bodies against the bytes that Java RocketMQ sends, and tests of lenient decoding.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
@@ -34,7 +34,7 @@ use super::topic_list::*;
 use super::topic_queue_mapping::*;
 use crate::json::JsonBody;
 
-/// `text` is what the Java side sends and what `body` is written as.
+/// Asserts that `text`, as Java sends it, decodes to `body` and that `body` encodes to `text`.
 fn golden<T: JsonBody + Debug + PartialEq>(text: &str, body: T) {
     assert_eq!(T::decode(text.as_bytes()).as_ref(), Ok(&body), "{text}");
     assert_eq!(String::from_utf8(body.encode()).unwrap(), text);

@@ -1,4 +1,4 @@
-//! How old the messages of each queue are, and how old the next one to consume (303).
+//! Store times of each queue's first, last and next unconsumed message (QUERY_CONSUME_TIME_SPAN).
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,5 @@
-//! What slaves ask of a master's timer: how many messages wait (61, JSON) and how far it has come (60, P§5.8).
+//! Timer state that slaves fetch from their master: pending message counts (GET_TIMER_METRICS, JSON) and the checkpoint
+//! (GET_TIMER_CHECK_POINT). See "Timer checkpoint" in docs/protocol.md.
 
 use std::collections::BTreeMap;
 
@@ -12,20 +13,20 @@ use crate::json::JsonBody;
 #[serde(rename_all = "camelCase", default)]
 pub struct TimerMetrics {
     pub data_version: DataVersion,
-    /// Topic -> how many of its messages wait.
+    /// Topic -> number of pending timer messages.
     pub timing_count: BTreeMap<String, Value>,
 }
 
 impl JsonBody for TimerMetrics {}
 
 impl TimerMetrics {
-    /// Notes how many messages of a topic wait.
+    /// Sets the number of pending timer messages of a topic.
     pub fn set(&mut self, topic: &str, count: u64, now_ms: i64) {
         self.timing_count
             .insert(topic.to_owned(), serde_json::json!({ "count": count, "timeStamp": now_ms }));
     }
 
-    /// Returns how many messages wait in all.
+    /// Returns the total number of pending timer messages.
     #[must_use]
     pub fn total(&self) -> u64 {
         self.timing_count.values().filter_map(|metric| metric["count"].as_u64()).fold(0, u64::saturating_add)
@@ -35,7 +36,7 @@ impl TimerMetrics {
 /// Bytes of a timer checkpoint: seven big-endian i64.
 pub const CHECKPOINT_LEN: usize = 56;
 
-/// How far a timer has come. Its body is not JSON.
+/// Delivery progress of timer messages. Encoded in binary, not JSON.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct TimerCheckpoint {
     pub last_read_time_ms: i64,

@@ -1,4 +1,5 @@
-//! A topic's configuration on one broker and the tables brokers hand around (21, 351, 17's list form).
+//! A topic's configuration on one broker, and the topic tables that brokers exchange (GET_ALL_TOPIC_CONFIG,
+//! GET_TOPIC_CONFIG, UPDATE_AND_CREATE_TOPIC_LIST).
 
 use std::collections::BTreeMap;
 
@@ -50,7 +51,7 @@ pub enum TopicFilterType {
 }
 
 impl TopicFilterType {
-    /// The word on the wire.
+    /// Returns the name used on the wire.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -59,7 +60,7 @@ impl TopicFilterType {
         }
     }
 
-    /// Reads the word on the wire.
+    /// Parses the name used on the wire.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
         [Self::SingleTag, Self::MultiTag].into_iter().find(|kind| kind.name() == name)
@@ -99,7 +100,7 @@ impl Default for TopicConfig {
 
 impl JsonBody for TopicConfig {}
 
-/// Every topic of a broker (21).
+/// Every topic of a broker (GET_ALL_TOPIC_CONFIG).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct TopicConfigSerializeWrapper {
@@ -109,14 +110,15 @@ pub struct TopicConfigSerializeWrapper {
 
 impl JsonBody for TopicConfigSerializeWrapper {}
 
-/// Every topic of a broker with the static-topic mappings it hosts (21 and 103 since 5.0).
+/// Every topic of a broker with the static-topic mappings it hosts (GET_ALL_TOPIC_CONFIG and REGISTER_BROKER since
+/// 5.0).
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct TopicConfigAndMappingSerializeWrapper {
     pub data_version: DataVersion,
     pub mapping_data_version: DataVersion,
     pub topic_config_table: BTreeMap<String, TopicConfig>,
-    /// Handed on as it came: static topics are not hosted here.
+    /// Passed through unchanged, because Gantry does not host static topics.
     pub topic_queue_mapping_detail_map: BTreeMap<String, Value>,
     pub topic_queue_mapping_info_map: BTreeMap<String, TopicQueueMappingInfo>,
 }
@@ -133,7 +135,7 @@ impl From<TopicConfigSerializeWrapper> for TopicConfigAndMappingSerializeWrapper
     }
 }
 
-/// Several topics to create at once (18).
+/// Several topics to create at once (UPDATE_AND_CREATE_TOPIC_LIST).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct CreateTopicList {

@@ -9,7 +9,7 @@ use crate::json::JsonBody;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct TopicList {
-    /// Any broker's address; only 304 fills it.
+    /// Any broker's address; only GET_SYSTEM_TOPIC_LIST_FROM_NS fills it.
     pub broker_addr: Option<String>,
     pub topic_list: BTreeSet<String>,
 }

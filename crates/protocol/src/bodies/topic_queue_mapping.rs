@@ -1,4 +1,4 @@
-//! Which queues of a static topic a broker hosts. The name server passes it on inside routes.
+//! The queues of a static topic that a broker hosts. Name servers include it in routes.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
-//! Strict JSON at full speed, for bodies whose names are spelt as ours. It gives up as soon as a name is passed over
-//! that would be a field if it were spelt so; `loose.rs` reads such a body. Names that fit cost nothing, and one that
-//! means nothing here costs a look at the names of the fields.
+//! Fast path for strict JSON with exact field names. Fails as soon as an ignored key is another spelling of a field, so
+//! that `loose.rs` decodes the body instead. Known keys cost nothing extra, and an unknown key costs one scan of the
+//! field names.
 
 use std::fmt;
 
@@ -18,7 +18,7 @@ pub(super) fn from_slice<T: DeserializeOwned>(text: &[u8]) -> Result<T, serde_js
     Ok(body)
 }
 
-/// The entry of an object whose value is read, as long as it may mean nothing.
+/// The object entry being decoded, kept for the case that its value is ignored.
 #[derive(Clone, Copy, Default)]
 struct Entry<'de> {
     /// `None` where it has escapes.
@@ -26,13 +26,13 @@ struct Entry<'de> {
     fields: &'static [&'static str],
 }
 
-/// A deserializer that looks at what is passed over.
+/// A deserializer that checks the keys of ignored values.
 struct Exact<'de, D> {
     inner: D,
     entry: Entry<'de>,
 }
 
-/// Wraps whatever a visitor is given.
+/// A visitor that wraps nested deserializers in [`Exact`].
 struct Watched<V> {
     visitor: V,
     fields: &'static [&'static str],

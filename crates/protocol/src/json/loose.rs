@@ -1,6 +1,6 @@
-//! A tree read as a typed body, with the casts fastjson performs: text for a number or a flag, a number for text, an
-//! ordinal for an enum, a field's name in another spelling. Entries that are null count as missing, so a body's
-//! defaults apply to them.
+//! Converts a value tree to a typed body, with the casts fastjson performs: text for a number or a flag, a number for
+//! text, an ordinal for an enum, a field's name in another spelling. Entries that are null count as missing, so a
+//! body's defaults apply to them.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,7 +13,7 @@ use serde_json::{Number, Value};
 
 use super::JsonError;
 
-/// Reads `tree` as a `T`. The depth of the tree is the reader's business and already bounded.
+/// Decodes `tree` as a `T`. The parser has already bounded its depth.
 pub(super) fn from_value<T: DeserializeOwned>(tree: &Value) -> Result<T, JsonError> {
     T::deserialize(Loose(tree))
 }
@@ -22,7 +22,7 @@ pub(super) fn from_value<T: DeserializeOwned>(tree: &Value) -> Result<T, JsonErr
 /// each key into JSON text, which is read back here.
 ///
 /// # Errors
-/// The deserialiser's own, when a key is no `K` or an entry no `V`.
+/// The deserializer's error, if a key is not a `K` or a value is not a `V`.
 pub fn object_keys<'de, D, K, V>(deserializer: D) -> Result<BTreeMap<K, V>, D::Error>
 where
     D: Deserializer<'de>,
@@ -199,7 +199,7 @@ impl IntoDeserializer<'_, JsonError> for Loose<'_> {
     }
 }
 
-/// A name in an object; asked for a number, it is parsed as one (`{"0":..}`, `{0:..}`).
+/// An object key, parsed as a number if the target type is one (`{"0":..}`, `{0:..}`).
 #[derive(Clone, Copy)]
 struct Key<'a>(&'a str);
 

@@ -1,10 +1,10 @@
-//! Which field a name of an object means when it is no field's exactly. fastjson compares letters and digits only:
-//! case, `_` and `-` do not count, nor does a leading `is` before the name of a flag. Clients in languages with other
-//! habits (`ConsumerDataSet`, `consumer_data_set`) rely on it.
+//! Matches object keys to fields that are spelled differently. fastjson ignores case, `_` and `-`, and a leading `is`
+//! on a boolean. Clients with other naming conventions (`ConsumerDataSet`, `consumer_data_set`) rely on this.
 
 use serde_json::{Map, Value};
 
-/// Returns the field that `name` spells otherwise; `is` tells whether it holds only for a flag.
+/// Returns the field that `name` matches, and whether the match needs a boolean value because an `is` prefix was
+/// stripped.
 pub(super) fn spelt_otherwise(name: &str, fields: &[&'static str]) -> Option<(&'static str, bool)> {
     let find = |name: &str| fields.iter().copied().find(|field| letters(name).eq(letters(field)));
     find(name)
@@ -16,8 +16,8 @@ fn letters(name: &str) -> impl Iterator<Item = u8> {
     name.bytes().filter(|byte| !matches!(byte, b'_' | b'-')).map(|byte| byte.to_ascii_lowercase())
 }
 
-/// Returns the entries that mean one of `fields`, under the field's own name and each once: a name that fits exactly
-/// beats others. Entries that are null count as missing.
+/// Returns the entries that match one of `fields`, at most one per field and under the field's name. An exact match
+/// takes precedence. Null entries count as missing.
 pub(super) fn fitted<'a>(
     entries: &'a Map<String, Value>,
     fields: &[&'static str],

@@ -1,10 +1,10 @@
-//! The lenient reader: text to tree. It knows the dialect's grammar and its limits, not what a body means.
+//! Lenient parser from fastjson's dialect to a value tree, with depth and size limits.
 
 use serde_json::{Map, Number, Value};
 
 use super::{JsonError, MAX_DEPTH, MAX_VALUES};
 
-/// Reads one value and nothing but blanks after it.
+/// Parses one value, followed only by whitespace or comments.
 pub(super) fn read(text: &[u8]) -> Result<Value, JsonError> {
     let text = String::from_utf8_lossy(text);
     let mut reader = Reader { text: &text, at: 0, depth: 0, values: 0, in_key: false };
@@ -136,7 +136,7 @@ impl Reader<'_> {
         }
     }
 
-    /// The character an escape stands for; the backslash is already behind us.
+    /// Parses an escape sequence whose backslash has already been consumed.
     fn escape(&mut self) -> Result<char, JsonError> {
         let Some(letter) = self.text[self.at..].chars().next() else {
             return Err(self.expected("an escaped character"));
@@ -152,7 +152,7 @@ impl Reader<'_> {
             '0' => '\0',
             'x' => char::from_u32(self.hex(2)?).unwrap_or(char::REPLACEMENT_CHARACTER),
             'u' => self.utf16_escape()?,
-            // Quotes, slashes and whatever else a peer thought worth escaping stand for themselves.
+            // Any other escaped character, such as a quote or slash, stands for itself.
             other => other,
         })
     }

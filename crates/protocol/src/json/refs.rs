@@ -6,13 +6,13 @@ use super::{MAX_DEPTH, MAX_VALUES};
 
 const REFERENCE: &str = "$ref";
 
-/// Whether `text` could hold a reference at all: a cheap test that spares honest bodies the second walk.
+/// Returns whether `text` may contain a reference. This cheap check saves most bodies a second traversal.
 pub(super) fn mentions_reference(text: &[u8]) -> bool {
     text.windows(REFERENCE.len()).any(|window| window == REFERENCE.as_bytes())
 }
 
-/// Returns `root` with every reference replaced by a copy of what it names. References to an enclosing object
-/// (`$`, `@`, `..`) and to nothing become null: a tree cannot hold a circle. Copies count against [`MAX_VALUES`].
+/// Returns `root` with every reference replaced by a copy of its target. References to an enclosing object (`$`, `@`,
+/// `..`) and dangling ones become null, because a tree cannot hold a cycle. Copies count against [`MAX_VALUES`].
 pub(super) fn expand(root: &Value) -> Value {
     Expansion { root, left: MAX_VALUES }.copy(root, 0)
 }
@@ -50,7 +50,7 @@ fn reference(entries: &Map<String, Value>) -> Option<&str> {
     if entries.len() == 1 { entries.get(REFERENCE)?.as_str() } else { None }
 }
 
-/// Walks `$.name[0].name`; a backslash protects the character after it.
+/// Walks `$.name[0].name`; a backslash escapes the character after it.
 fn follow<'a>(root: &'a Value, path: &str) -> Option<&'a Value> {
     let mut rest = path.strip_prefix('$')?;
     if rest.is_empty() {

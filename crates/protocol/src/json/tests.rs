@@ -118,7 +118,7 @@ fn references_may_name_protected_and_quoted_names() {
 
 #[test]
 fn references_that_multiply_stop_at_the_limit() {
-    // Each level names the one below ten times: 10^30 values if nobody counted.
+    // Each level references the previous one ten times: 10^30 values without the limit.
     let mut text = String::from(r#"{"l0":[1]"#);
     for level in 1..30 {
         let one = format!(r#"{{"$ref":"$.l{}"}}"#, level - 1);

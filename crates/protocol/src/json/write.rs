@@ -6,7 +6,7 @@ use serde::ser::{self, Serialize};
 
 use super::JsonError;
 
-/// Which of the two texts of the reference implementation is written.
+/// The two JSON formats that Java RocketMQ writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Dialect {
     /// What fastjson writes by default: number keys bare (`{0:"a"}`), UTF-8 as it is. Not always JSON.
@@ -157,7 +157,7 @@ impl<'a> ser::Serializer for &'a mut Writer {
         self.serialize_f64(f64::from(value))
     }
 
-    /// Digits in full, never an exponent: not every reader on the other side knows exponents.
+    /// Writes all digits without an exponent, because some clients cannot parse exponents.
     fn serialize_f64(self, value: f64) -> Result<(), JsonError> {
         if !value.is_finite() {
             return self.serialize_unit();
@@ -274,7 +274,7 @@ struct Container<'a> {
     writer: &'a mut Writer,
     first: bool,
     closing: &'static [u8],
-    /// Where the map entry whose key was just written began, so that a null value can take it back.
+    /// Start of the current map entry in the output, so that it can be removed if its value is null.
     entry_from: usize,
 }
 

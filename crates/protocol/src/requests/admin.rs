@@ -1,4 +1,5 @@
-//! Administration of a broker: topics, subscription groups, single records (P§2.4).
+//! Headers of broker admin requests: topics, subscription groups and message lookup. See "Administration of brokers" in
+//! docs/protocol.md.
 
 use std::borrow::Cow;
 
@@ -11,11 +12,11 @@ headers! {
         topic: Cow<'a, str> = "topic",
         /// Topic the settings come from; unused by brokers.
         default_topic: Option<Cow<'a, str>> = "defaultTopic",
-        /// Queues consumers see.
+        /// Number of queues that consumers read.
         read_queue_nums: i32 = "readQueueNums",
-        /// Queues producers see.
+        /// Number of queues that producers write to.
         write_queue_nums: i32 = "writeQueueNums",
-        /// Bits of P§8.1.
+        /// Permission bits, see [`crate::bodies::topic_config::perm`].
         perm: i32 = "perm",
         /// `SINGLE_TAG` or `MULTI_TAG`.
         topic_filter_type: Option<Cow<'a, str>> = "topicFilterType",
@@ -53,7 +54,7 @@ headers! {
     DeleteSubscriptionGroup<'a> {
         /// Consumer group.
         group_name: Cow<'a, str> = "groupName",
-        /// Whether its offsets go too.
+        /// Whether to delete its offsets too.
         clean_offset: bool = "cleanOffset" or false,
     }
 
@@ -95,7 +96,7 @@ headers! {
     ConsumeDirectly<'a> {
         /// Consumer group.
         consumer_group: Cow<'a, str> = "consumerGroup",
-        /// Which member.
+        /// Client id of the consumer.
         client_id: Cow<'a, str> = "clientId",
         /// Offset id of the message.
         msg_id: Cow<'a, str> = "msgId",
@@ -133,9 +134,9 @@ headers! {
         queue_id: i32 = "queueId",
         /// First queue offset.
         index: i64 = "index",
-        /// Most entries wanted.
+        /// Maximum number of entries to return.
         count: i32 = "count",
-        /// Whose filter is applied to them.
+        /// The group whose filter is applied to the entries.
         consumer_group: Option<Cow<'a, str>> = "consumerGroup",
     }
 
@@ -145,15 +146,15 @@ headers! {
         consumer_group: Cow<'a, str> = "consumerGroup",
         /// Only this topic.
         topic: Option<Cow<'a, str>> = "topic",
-        /// Only these topics, separated by `;`; `topic` does not count then.
+        /// Only these topics, separated by `;`. Overrides `topic`.
         topic_list: Option<Cow<'a, str>> = "topicList",
     }
 
     /// VIEW_BROKER_STATS_DATA (315).
     ViewBrokerStats<'a> {
-        /// What is counted, as `TOPIC_PUT_NUMS`.
+        /// Name of the statistic, such as `TOPIC_PUT_NUMS`.
         stats_name: Cow<'a, str> = "statsName",
-        /// Whose: a topic, `topic@group`, or the cluster.
+        /// A topic, `topic@group`, or the cluster name.
         stats_key: Cow<'a, str> = "statsKey",
     }
 
@@ -163,7 +164,7 @@ headers! {
         topic: Cow<'a, str> = "topic",
         /// Key or unique key.
         key: Cow<'a, str> = "key",
-        /// Most records wanted.
+        /// Maximum number of records to return.
         max_num: i32 = "maxNum",
         /// Earliest store time, ms since 1970.
         begin_timestamp: i64 = "beginTimestamp",
@@ -175,7 +176,7 @@ headers! {
         index_type: Option<Cow<'a, str>> = "indexType",
     }
 
-    /// The answer to QUERY_MESSAGE.
+    /// The response to QUERY_MESSAGE.
     QueryMessageReply {
         /// Store time of the newest indexed record.
         index_last_update_timestamp: i64 = "indexLastUpdateTimestamp",
@@ -183,7 +184,7 @@ headers! {
         index_last_update_phyoffset: i64 = "indexLastUpdatePhyoffset",
     }
 
-    /// The answer to GET_BROKER_CONFIG (26).
+    /// The response to GET_BROKER_CONFIG (26).
     BrokerConfigReply<'a> {
         /// JSON of the settings' `DataVersion`.
         version: Cow<'a, str> = "version",

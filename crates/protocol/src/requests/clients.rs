@@ -1,5 +1,5 @@
-//! Clients of a broker: heartbeat, leaving, who is in a group, what one of them does (codes 34, 35, 38, 40,
-//! 307): P§2.2, P§8.3.
+//! Headers for client management: heartbeat, unregistration, group membership and running info (codes 34, 35, 38, 40,
+//! 307). See "Heartbeats" in docs/protocol.md.
 
 use std::borrow::Cow;
 
@@ -10,7 +10,7 @@ use crate::header::ExtFields;
 use crate::json;
 
 headers! {
-    /// The answer to HEART_BEAT (34); 5.x clients then send only fingerprints of unchanged subscriptions.
+    /// The response to HEART_BEAT (34); 5.x clients then send only fingerprints of unchanged subscriptions.
     HeartbeatReply {
         /// Whether fingerprints are understood.
         heartbeat_v2: bool = "IS_SUPPORT_HEART_BEAT_V2",
@@ -44,9 +44,9 @@ headers! {
     GetConsumerRunningInfo<'a> {
         /// Consumer group.
         consumer_group: Cow<'a, str> = "consumerGroup",
-        /// Whom of it.
+        /// Client id of the consumer.
         client_id: Cow<'a, str> = "clientId",
-        /// Whether the client is to tell what its threads do.
+        /// Whether the client should include a thread dump.
         jstack_enable: bool = "jstackEnable" or false,
     }
 }
@@ -62,8 +62,8 @@ struct UnregisterBody {
 }
 
 impl<'a> UnregisterClient<'a> {
-    /// Reads it from the header; from the body where the header has no fields at all, for which Java's brokers do not
-    /// refuse it either.
+    /// Decodes the request from the header, or from the body if the header has no fields. Java brokers accept such a
+    /// request too.
     ///
     /// # Errors
     /// The header has fields, but not the client's id.

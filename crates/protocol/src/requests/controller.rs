@@ -1,51 +1,51 @@
-//! What tools ask of controllers (P§2.7).
+//! Headers of admin requests to controllers. See "To controllers" in docs/protocol.md.
 
 use std::borrow::Cow;
 
 use super::headers;
 
 headers! {
-    /// CONTROLLER_ELECT_MASTER (1002), as Java sends it.
+    /// CONTROLLER_ELECT_MASTER (1002), from `mqadmin` or a Java broker.
     ElectMaster<'a> {
         /// The cluster.
         cluster_name: Cow<'a, str> = "clusterName",
-        /// The group.
+        /// The broker group.
         broker_name: Cow<'a, str> = "brokerName",
-        /// Who is to lead; -1 for anyone.
+        /// The broker to elect, or -1 for any.
         broker_id: i64 = "brokerId" or -1,
-        /// A person asks, not a broker.
+        /// Whether the request comes from an administrator instead of a broker.
         designate_elect: bool = "designateElect" or false,
     }
 
     /// CONTROLLER_GET_REPLICA_INFO (1004).
     GetReplicaInfo<'a> {
-        /// The group.
+        /// The broker group.
         broker_name: Cow<'a, str> = "brokerName",
     }
 
-    /// The answer to 1002 and 1004.
+    /// The response to 1002 and 1004.
     MasterInfo<'a> {
-        /// Who leads.
+        /// Broker id of the master.
         master_broker_id: Option<i64> = "masterBrokerId",
-        /// Where.
+        /// Address of the master.
         master_address: Option<Cow<'a, str>> = "masterAddress",
         /// Its epoch.
         master_epoch: i32 = "masterEpoch",
-        /// The version of the sync state set.
+        /// The epoch of the sync state set, which increases with every change.
         sync_state_set_epoch: i32 = "syncStateSetEpoch" or 0,
     }
 
-    /// The answer to CONTROLLER_GET_METADATA_INFO (1005).
+    /// The response to CONTROLLER_GET_METADATA_INFO (1005).
     ControllerMetadata<'a> {
         /// The name of the Raft group.
         group: Cow<'a, str> = "group",
-        /// Who leads it.
+        /// Id of the Raft leader.
         leader_id: Option<Cow<'a, str>> = "controllerLeaderId",
-        /// Where.
+        /// Address of the Raft leader.
         leader_address: Option<Cow<'a, str>> = "controllerLeaderAddress",
-        /// Whether that is the one who answers.
+        /// Whether the responding controller is the leader.
         is_leader: bool = "isLeader",
-        /// `id:address;` for each member.
+        /// `id:address;` for each controller.
         peers: Cow<'a, str> = "peers",
     }
 
@@ -53,9 +53,9 @@ headers! {
     CleanBrokerData<'a> {
         /// The cluster.
         cluster_name: Option<Cow<'a, str>> = "clusterName",
-        /// The group.
+        /// The broker group.
         broker_name: Cow<'a, str> = "brokerName",
-        /// Members, separated by `;`; without any the whole group is meant.
+        /// Broker ids, separated by `;`. If empty, the whole broker group is removed.
         broker_ids: Option<Cow<'a, str>> = "brokerControllerIdsToClean",
     }
 }

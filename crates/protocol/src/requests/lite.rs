@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use super::headers;
 
 headers! {
-    /// POP_LITE_MESSAGE: asks for messages of all lite topics that a client subscribes to.
+    /// POP_LITE_MESSAGE: requests messages of all lite topics that a client subscribes to.
     PopLiteMessage {
         /// The subscriber.
         client_id: String = "clientId",
@@ -13,11 +13,11 @@ headers! {
         consumer_group: String = "consumerGroup",
         /// Parent topic.
         topic: String = "topic",
-        /// Most messages wanted.
+        /// Maximum number of messages to return.
         max_msg_num: i32 = "maxMsgNum",
         /// How long they stay invisible, ms.
         invisible_time: i64 = "invisibleTime",
-        /// How long the broker may hold the request, ms.
+        /// Long polling timeout in ms.
         poll_time: i64 = "pollTime",
         /// Stays the same when a client repeats the request.
         attempt_id: Option<String> = "attemptId",
@@ -49,7 +49,7 @@ headers! {
         group: String = "group",
         /// The subscriber.
         client_id: String = "clientId",
-        /// Most lite topics to list.
+        /// Maximum number of lite topics to list.
         max_count: i32 = "maxCount" or 1000,
     }
 

@@ -1,11 +1,11 @@
-//! Requests of the name server (P§2.1).
+//! Headers of name server requests. See "To the name server" in docs/protocol.md.
 
 use std::borrow::Cow;
 
 use super::headers;
 
-/// Part of the words with which a name server of ours refuses a route (105) while brokers may still register after its
-/// start: whoever asks should ask again before believing that there is no such topic.
+/// Part of the remark with which a Gantry name server rejects a route request (105) shortly after its start, while
+/// brokers may still register. The caller should retry before concluding that the topic does not exist.
 pub const ROUTES_COME_IN: &str = "brokers register still";
 
 headers! {
@@ -23,7 +23,7 @@ headers! {
 
     /// REGISTER_BROKER (103).
     RegisterBroker<'a> {
-        /// Group of master and slaves.
+        /// Name of the broker group.
         broker_name: Cow<'a, str> = "brokerName",
         /// `host:port` clients use.
         broker_addr: Cow<'a, str> = "brokerAddr",
@@ -33,9 +33,9 @@ headers! {
         ha_server_addr: Cow<'a, str> = "haServerAddr",
         /// 0 for the master.
         broker_id: i64 = "brokerId",
-        /// After how long silence means death; absent: 120 s.
+        /// Time without a heartbeat after which the broker counts as dead. Defaults to 120 s.
         heartbeat_timeout_millis: Option<i64> = "heartbeatTimeoutMillis",
-        /// Whether the lowest id may stand in for the master.
+        /// Whether the lowest id may be the acting master.
         enable_acting_master: Option<bool> = "enableActingMaster",
         /// Whether the body is deflated.
         compressed: bool = "compressed" or false,
@@ -43,26 +43,26 @@ headers! {
         body_crc32: i32 = "bodyCrc32" or 0,
         /// Zone of the broker.
         zone_name: Option<Cow<'a, str>> = "__ZONE_NAME",
-        /// Its addresses at other listeners, as [`crate::listeners::ListenerAddresses`] writes them. Of Gantry only:
-        /// other name servers pass it over.
+        /// Gantry extension: the addresses of its other listeners, formatted by
+        /// [`crate::listeners::ListenerAddresses`]. Other name servers ignore it.
         listeners: Option<Cow<'a, str>> = "gantryListeners",
-        /// Gantry's own, from masters: the users who may administer name servers, sealed.
+        /// Gantry extension, from masters: the users who may administer name servers, encrypted.
         administrators: Option<Cow<'a, str>> = "gantryAdministrators",
     }
 
-    /// The answer to REGISTER_BROKER.
+    /// The response to REGISTER_BROKER.
     RegisterBrokerReply<'a> {
         /// HA address of the master.
         ha_server_addr: Option<Cow<'a, str>> = "haServerAddr",
         /// Address of the master.
         master_addr: Option<Cow<'a, str>> = "masterAddr",
-        /// Gantry's own, from name servers that understand partial registrations: whether the broker was registered already.
+        /// Gantry extension, from name servers that understand partial registrations: whether the broker was registered already.
         was_registered: Option<bool> = "gantryWasRegistered",
     }
 
     /// UNREGISTER_BROKER (104) and QUERY_DATA_VERSION (322).
     BrokerIdentity<'a> {
-        /// Group of master and slaves.
+        /// Name of the broker group.
         broker_name: Cow<'a, str> = "brokerName",
         /// `host:port` clients use.
         broker_addr: Cow<'a, str> = "brokerAddr",
@@ -72,7 +72,7 @@ headers! {
         broker_id: i64 = "brokerId",
     }
 
-    /// The answer to QUERY_DATA_VERSION.
+    /// The response to QUERY_DATA_VERSION.
     QueryDataVersionReply {
         /// Whether the broker must register in full.
         changed: bool = "changed",
@@ -84,7 +84,7 @@ headers! {
         cluster_name: Cow<'a, str> = "clusterName",
         /// `host:port` clients use.
         broker_addr: Cow<'a, str> = "brokerAddr",
-        /// Group of master and slaves.
+        /// Name of the broker group.
         broker_name: Cow<'a, str> = "brokerName",
         /// Id within the group.
         broker_id: Option<i64> = "brokerId",
@@ -92,9 +92,9 @@ headers! {
         epoch: Option<i32> = "epoch",
         /// End of its log.
         max_offset: Option<i64> = "maxOffset",
-        /// What is confirmed.
+        /// Its confirm offset.
         confirm_offset: Option<i64> = "confirmOffset",
-        /// After how long silence means death.
+        /// Time without a heartbeat after which the broker counts as dead.
         heartbeat_timeout_mills: Option<i64> = "heartbeatTimeoutMills",
         /// Lower is preferred.
         election_priority: Option<i32> = "electionPriority",
@@ -118,7 +118,7 @@ headers! {
         key: Cow<'a, str> = "key",
     }
 
-    /// The answer to GET_KV_CONFIG.
+    /// The response to GET_KV_CONFIG.
     KvConfigReply<'a> {
         /// Value.
         value: Option<Cow<'a, str>> = "value",
@@ -128,14 +128,14 @@ headers! {
     KvNamespace<'a> {
         /// Namespace.
         namespace: Cow<'a, str> = "namespace",
-        /// Gantry's own: a name server of ours asks for all namespaces, and for what was deleted. Others answer with the
-        /// one namespace.
+        /// Gantry extension: requests all namespaces, including deleted entries. Other name servers return only
+        /// `namespace`.
         whole: Option<bool> = "gantryWhole",
     }
 
-    /// The answer to GET_KVLIST_BY_NAMESPACE.
+    /// The response to GET_KVLIST_BY_NAMESPACE.
     KvNamespaceReply {
-        /// Gantry's own: the body is all there is, not one namespace.
+        /// Gantry extension: the body contains all namespaces.
         whole: Option<bool> = "gantryWhole",
     }
 
@@ -147,19 +147,19 @@ headers! {
 
     /// WIPE_WRITE_PERM_OF_BROKER (205) and ADD_WRITE_PERM_OF_BROKER (327).
     BrokerName<'a> {
-        /// Group of master and slaves.
+        /// Name of the broker group.
         broker_name: Cow<'a, str> = "brokerName",
     }
 
-    /// The answer to WIPE_WRITE_PERM_OF_BROKER.
+    /// The response to WIPE_WRITE_PERM_OF_BROKER.
     WipeWritePermReply {
-        /// Topics changed.
+        /// Number of changed topics.
         wipe_topic_count: i32 = "wipeTopicCount",
     }
 
-    /// The answer to ADD_WRITE_PERM_OF_BROKER.
+    /// The response to ADD_WRITE_PERM_OF_BROKER.
     AddWritePermReply {
-        /// Topics changed.
+        /// Number of changed topics.
         add_topic_count: i32 = "addTopicCount",
     }
 
@@ -175,7 +175,7 @@ headers! {
     GetBrokerMemberGroup<'a> {
         /// Cluster.
         cluster_name: Cow<'a, str> = "clusterName",
-        /// Group of master and slaves.
+        /// Name of the broker group.
         broker_name: Cow<'a, str> = "brokerName",
     }
 
@@ -183,7 +183,7 @@ headers! {
     NotifyMinBrokerIdChange<'a> {
         /// Lowest live id.
         min_broker_id: Option<i64> = "minBrokerId",
-        /// Group of master and slaves.
+        /// Name of the broker group.
         broker_name: Option<Cow<'a, str>> = "brokerName",
         /// Address of the lowest live id.
         min_broker_addr: Option<Cow<'a, str>> = "minBrokerAddr",

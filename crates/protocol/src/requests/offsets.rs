@@ -1,4 +1,4 @@
-//! Queue offsets and consumer offsets: codes 14, 15, 29-32 (P§2.2), 222 and 314 (P§2.4).
+//! Headers for queue offsets and consumer offsets (codes 14, 15, 29 to 32, 222 and 314).
 
 use std::borrow::Cow;
 
@@ -43,7 +43,7 @@ headers! {
         topic: Cow<'a, str> = "topic",
         /// Queue.
         queue_id: i32 = "queueId",
-        /// Store time looked for, ms since 1970.
+        /// Store time to search for, ms since 1970.
         timestamp: i64 = "timestamp",
         /// `LOWER` (also when absent) or `UPPER`.
         boundary_type: Option<Cow<'a, str>> = "boundaryType",
@@ -57,11 +57,11 @@ headers! {
         topic: Cow<'a, str> = "topic",
         /// Queue; negative for all.
         queue_id: i32 = "queueId" or -1,
-        /// The offset of that queue to go on from; absent or -1: the time counts.
+        /// The new offset in that queue. If absent or -1, `timestamp` is used.
         offset: Option<i64> = "offset",
-        /// The time to go on from, ms since 1970; negative for the end.
+        /// The time to reset to, in Unix ms. Negative for the end of the queue.
         timestamp: i64 = "timestamp",
-        /// Whether offsets may grow, too. Brokers since 5.0 do not look at it.
+        /// Whether offsets may also move forward. Ignored by brokers since 5.0.
         is_force: bool = "isForce" or true,
     }
 
@@ -73,17 +73,17 @@ headers! {
         dest_group: Cow<'a, str> = "destGroup",
         /// Only those on this topic.
         topic: Option<Cow<'a, str>> = "topic",
-        /// Whether topics count that the connected members of the first group do not subscribe to.
+        /// Whether to include topics that the source group's connected members do not subscribe to.
         offline: bool = "offline" or false,
     }
 
-    /// An answer that is one offset.
+    /// A response that contains one offset.
     OffsetReply {
         /// The offset.
         offset: i64 = "offset",
     }
 
-    /// The answer to GET_EARLIEST_MSG_STORETIME.
+    /// The response to GET_EARLIEST_MSG_STORETIME.
     TimestampReply {
         /// Store time, ms since 1970; -1 if the queue is empty.
         timestamp: i64 = "timestamp",

@@ -1,4 +1,4 @@
-//! POP_MESSAGE (200050) and the requests that belong to it: P§8.10.
+//! Headers of POP_MESSAGE (200050) and related requests. See "POP" in docs/protocol.md.
 
 use std::borrow::Cow;
 
@@ -8,7 +8,7 @@ use super::headers;
 pub const POP_FROM_FIRST: i32 = 0;
 
 headers! {
-    /// Asks for messages, which the rest of the group does not see for a while.
+    /// Pops messages, which become invisible to the rest of the group for `invisible_time`.
     PopMessage<'a> {
         /// Consumer group.
         consumer_group: Cow<'a, str> = "consumerGroup",
@@ -16,11 +16,11 @@ headers! {
         topic: Cow<'a, str> = "topic",
         /// Queue; negative for any.
         queue_id: i32 = "queueId",
-        /// Most messages wanted.
+        /// Maximum number of messages to return.
         max_msg_nums: i32 = "maxMsgNums",
         /// How long they stay invisible, ms.
         invisible_time: i64 = "invisibleTime",
-        /// How long the broker may hold the request, ms.
+        /// Long polling timeout in ms.
         poll_time: i64 = "pollTime",
         /// When the client made the request, by its own clock.
         born_time: i64 = "bornTime" or 0,
@@ -36,10 +36,10 @@ headers! {
         attempt_id: Option<Cow<'a, str>> = "attemptId",
     }
 
-    /// The answer to a pop or a peek; clients need the numbers even when it has no messages.
+    /// The response to a pop or peek. Clients need the numeric fields even if there are no messages.
     #[derive(Default)]
     PopMessageReply {
-        /// When the messages were handed out, ms since 1970.
+        /// When the messages were delivered, ms since 1970.
         pop_time: i64 = "popTime",
         /// How long they stay invisible, ms.
         invisible_time: i64 = "invisibleTime",
@@ -79,18 +79,19 @@ headers! {
         suspend: bool = "suspend" or false,
     }
 
-    /// What the client makes the new handle of.
+    /// The response to CHANGE_MESSAGE_INVISIBLETIME, from which the client builds the new handle.
     #[derive(Default)]
     ChangeInvisibleTimeReply {
-        /// Ms since 1970.
+        /// Start of the new invisible time, in Unix ms.
         pop_time: i64 = "popTime",
-        /// Ms from `pop_time`.
+        /// The new invisible time in ms, counted from `pop_time`.
         invisible_time: i64 = "invisibleTime",
         /// As in the old handle.
         revive_qid: i32 = "reviveQid",
     }
 
-    /// Asks what a pop would get, and takes nothing: PEEK_MESSAGE, NOTIFICATION; the first three fields are POLLING_INFO.
+    /// PEEK_MESSAGE and NOTIFICATION: query what a pop would return, without popping. POLLING_INFO uses the first three
+    /// fields.
     PeekMessage<'a> {
         /// Consumer group.
         consumer_group: Cow<'a, str> = "consumerGroup",
@@ -98,9 +99,9 @@ headers! {
         topic: Cow<'a, str> = "topic",
         /// Queue; negative for any.
         queue_id: i32 = "queueId",
-        /// Most messages wanted.
+        /// Maximum number of messages to return.
         max_msg_nums: i32 = "maxMsgNums" or 1,
-        /// How long the broker may hold a notification, ms.
+        /// Long polling timeout in ms.
         poll_time: i64 = "pollTime" or 0,
         /// As in [`PopMessage`].
         exp_type: Option<Cow<'a, str>> = "expType",
@@ -112,17 +113,17 @@ headers! {
         attempt_id: Option<Cow<'a, str>> = "attemptId",
     }
 
-    /// The answer to NOTIFICATION.
+    /// The response to NOTIFICATION.
     NotificationReply {
         /// Whether a pop would get something.
         has_msg: bool = "hasMsg",
-        /// Whether the request was not held because too many are.
+        /// Whether the request was not suspended because the long polling limit was reached.
         polling_full: bool = "pollingFull" or false,
     }
 
-    /// The answer to POLLING_INFO.
+    /// The response to POLLING_INFO.
     PollingInfoReply {
-        /// Requests that are held.
+        /// Number of suspended requests.
         polling_num: i32 = "pollingNum",
     }
 }

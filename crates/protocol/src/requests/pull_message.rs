@@ -1,4 +1,4 @@
-//! PULL_MESSAGE (11) and LITE_PULL_MESSAGE (361): P§2.2, P§8.4.
+//! Headers of PULL_MESSAGE (11) and LITE_PULL_MESSAGE (361). See "Pulls" in docs/protocol.md.
 
 use std::borrow::Cow;
 
@@ -6,7 +6,7 @@ use super::headers;
 
 /// Bit of `sys_flag`: `commit_offset` is to be stored.
 pub const PULL_COMMIT_OFFSET: i32 = 1;
-/// Bit of `sys_flag`: the broker may hold the request until a message comes.
+/// Bit of `sys_flag`: the broker may suspend the request until a message arrives.
 pub const PULL_SUSPEND: i32 = 2;
 /// Bit of `sys_flag`: the header carries the subscription.
 pub const PULL_SUBSCRIPTION: i32 = 4;
@@ -26,13 +26,13 @@ headers! {
         queue_id: i32 = "queueId",
         /// First queue offset wanted.
         queue_offset: i64 = "queueOffset",
-        /// Most messages wanted.
+        /// Maximum number of messages to return.
         max_msg_nums: i32 = "maxMsgNums",
         /// Bits `PULL_*`.
         sys_flag: i32 = "sysFlag",
         /// Offset to store for the group, with [`PULL_COMMIT_OFFSET`].
         commit_offset: i64 = "commitOffset",
-        /// How long the broker may hold the request, ms.
+        /// Long polling timeout in ms.
         suspend_timeout_millis: i64 = "suspendTimeoutMillis",
         /// Filter expression, with [`PULL_SUBSCRIPTION`].
         subscription: Option<Cow<'a, str>> = "subscription",
@@ -40,17 +40,17 @@ headers! {
         sub_version: i64 = "subVersion",
         /// `TAG` or `SQL92`; absent means `TAG`.
         expression_type: Option<Cow<'a, str>> = "expressionType",
-        /// Most bytes wanted.
+        /// Maximum number of bytes to return.
         max_msg_bytes: Option<i32> = "maxMsgBytes",
         /// A lite topic of `topic`, to be read instead of it.
         lite_topic: Option<Cow<'a, str>> = "liteTopic",
     }
 
-    /// The answer to a pull; all four are needed by every client whatever the code is.
+    /// The response to a pull. Clients need all four fields, whatever the response code.
     PullMessageReply {
         /// Broker id the next pull should go to.
         suggest_which_broker_id: i64 = "suggestWhichBrokerId",
-        /// Where to go on.
+        /// Offset for the next pull.
         next_begin_offset: i64 = "nextBeginOffset",
         /// First offset of the queue.
         min_offset: i64 = "minOffset",

@@ -1,19 +1,19 @@
-//! RECALL_MESSAGE (370). P§8.8.
+//! Headers of RECALL_MESSAGE (370). See "Delay levels and timers" in docs/protocol.md.
 
 use std::borrow::Cow;
 
 use super::headers;
 
 headers! {
-    /// RECALL_MESSAGE (370): a timer message is not to be delivered.
+    /// RECALL_MESSAGE (370): cancels the delivery of a timer message.
     RecallMessage<'a> {
         /// The topic that it is for.
         topic: Cow<'a, str> = "topic",
-        /// From the answer to its send; see [`crate::timer::RecallHandle`].
+        /// The handle from the send response, see [`crate::timer::RecallHandle`].
         recall_handle: Cow<'a, str> = "recallHandle",
     }
 
-    /// The answer to it.
+    /// The response to RECALL_MESSAGE.
     RecallMessageReply<'a> {
         /// The unique key of the message.
         msg_id: Cow<'a, str> = "msgId",

@@ -1,20 +1,20 @@
-//! Between the brokers of a group (P§2.6).
+//! Headers of requests between the brokers of a group. See "Between brokers" in docs/protocol.md.
 
 use std::borrow::Cow;
 
 use super::headers;
 
 headers! {
-    /// EXCHANGE_BROKER_HA_INFO (906), the request. Java's slaves send nothing to ask; its masters send their addresses to
-    /// tell. A Gantry slave says who it is.
+    /// EXCHANGE_BROKER_HA_INFO (906). A Java slave sends no fields to query the master, a Java master sends its
+    /// addresses as an update, and a Gantry slave sends its identity.
     ExchangeHaInfo<'a> {
-        /// Where the master sends its log from, when it tells so.
+        /// The master's replication (HA) address, in an update from a master.
         master_ha_address: Option<Cow<'a, str>> = "masterHaAddress",
         /// The end of the master's log when it started.
         master_flush_offset: Option<i64> = "masterFlushOffset",
         /// Where the master serves clients.
         master_address: Option<Cow<'a, str>> = "masterAddress",
-        /// Cluster of the slave; Gantry only, as everything below.
+        /// Cluster of the slave. This and the following fields are Gantry extensions.
         cluster_name: Option<Cow<'a, str>> = "clusterName",
         /// Group of the slave.
         broker_name: Option<Cow<'a, str>> = "brokerName",
@@ -24,15 +24,15 @@ headers! {
         store_id: Option<Cow<'a, str>> = "storeId",
     }
 
-    /// The answer to EXCHANGE_BROKER_HA_INFO of a master; of a slave it has no fields.
+    /// A master's response to EXCHANGE_BROKER_HA_INFO. A slave's response has no fields.
     ExchangeHaInfoReply<'a> {
-        /// Where the master sends its log from.
+        /// The master's replication (HA) address.
         master_ha_address: Option<Cow<'a, str>> = "masterHaAddress",
         /// The end of its log when it started.
         master_flush_offset: Option<i64> = "masterFlushOffset",
         /// Where it serves clients.
         master_address: Option<Cow<'a, str>> = "masterAddress",
-        /// Its cluster; Gantry only, as the next.
+        /// Its cluster. This and the next field are Gantry extensions.
         cluster_name: Option<Cow<'a, str>> = "clusterName",
         /// Its group.
         broker_name: Option<Cow<'a, str>> = "brokerName",
@@ -42,7 +42,7 @@ headers! {
     ForwardedFor<'a> {
         /// The address of the client whose requests follow.
         client: Cow<'a, str> = "client",
-        /// The address that its rights go by.
+        /// The source address for ACL checks.
         source: Option<Cow<'a, str>> = "source",
         /// The epoch whose master they are meant for.
         epoch: i64 = "epoch",
@@ -50,7 +50,7 @@ headers! {
 
     /// RESET_MASTER_FLUSH_OFFSET (908).
     ResetMasterFlushOffset {
-        /// What slaves are to take for the master's flushed offset.
+        /// The value that slaves should use as the master's flushed offset.
         master_flush_offset: i64 = "masterFlushOffset",
     }
 }

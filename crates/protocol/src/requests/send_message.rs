@@ -1,4 +1,5 @@
-//! SEND_MESSAGE (10), its V2 form (310) and its batch form (320): P§2.2, P§3.1.
+//! Headers of SEND_MESSAGE (10), its V2 form (310) and its batch form (320). See "A send's fields by letter" in
+//! docs/protocol.md.
 
 use std::borrow::Cow;
 
@@ -8,28 +9,28 @@ use crate::ext_fields::letter_entry;
 use crate::frame::ExtWriter;
 use crate::header::{ExtFields, FieldValue};
 
-/// A send, whichever spelling of the keys it came in.
+/// The header of a send, with either V1 or V2 keys.
 #[derive(Debug, Clone, PartialEq)]
 pub struct SendMessage<'a> {
-    /// Producer group. Read by nobody on the way of a message, so not yet looked at.
+    /// Producer group. Not checked for UTF-8, because the send path does not read it.
     pub producer_group: FieldValue<'a>,
     /// Topic.
     pub topic: Cow<'a, str>,
-    /// Topic whose settings a new topic takes over, `TBW102`; likewise.
+    /// Template for an auto-created topic, usually `TBW102`. Not checked for UTF-8 either.
     pub default_topic: FieldValue<'a>,
     /// Queues a new topic should get.
     pub default_topic_queue_nums: i32,
     /// Queue; negative lets the broker choose.
     pub queue_id: i32,
-    /// Bits of P§4.3.
+    /// `SYS_*` bits, see [`crate::message`].
     pub sys_flag: i32,
-    /// When the producer made the message, ms since 1970.
+    /// Creation time on the producer, in Unix ms.
     pub born_timestamp: i64,
-    /// The user's own number.
+    /// Application-defined flag.
     pub flag: i32,
-    /// Properties as of P§4.4.
+    /// Encoded properties, see [`crate::properties`].
     pub properties: Cow<'a, str>,
-    /// How often the message was consumed in vain.
+    /// Number of failed consumption attempts.
     pub reconsume_times: i32,
     /// Unit mode.
     pub unit_mode: bool,
@@ -70,7 +71,7 @@ impl<'a> SendMessage<'a> {
         Self::of_fields(code, |letter| slots[slot_of(&[letter])].take())
     }
 
-    /// `field` gives the value of a V2 letter, and is asked in alphabetical order.
+    /// Builds the header from `field`, which returns the value of a V2 letter and is called in alphabetical order.
     #[inline(always)]
     fn of_fields(
         code: RequestCode,
@@ -155,7 +156,8 @@ fn letter_of(name: &[u8]) -> u8 {
 }
 
 headers! {
-    /// PUSH_REPLY_MESSAGE_TO_CLIENT (326): a broker gives a client the reply to its request (P§8.11).
+    /// PUSH_REPLY_MESSAGE_TO_CLIENT (326): the broker delivers a reply to the requesting client. See "Request and
+    /// reply" in docs/protocol.md.
     PushReply<'a> {
         /// Producer group of the reply's sender.
         producer_group: Cow<'a, str> = "producerGroup",
@@ -167,11 +169,11 @@ headers! {
         default_topic_queue_nums: i32 = "defaultTopicQueueNums",
         /// As in the send.
         queue_id: i32 = "queueId",
-        /// Bits of P§4.3; they say whether the body is compressed.
+        /// `SYS_*` bits, which include the body's compression.
         sys_flag: i32 = "sysFlag",
-        /// When it was made, ms since 1970.
+        /// Creation time in Unix ms.
         born_timestamp: i64 = "bornTimestamp",
-        /// The user's own number.
+        /// Application-defined flag.
         flag: i32 = "flag",
         /// Properties; the client finds its request by `CORRELATION_ID`.
         properties: Cow<'a, str> = "properties",
@@ -187,7 +189,7 @@ headers! {
         store_timestamp: i64 = "storeTimestamp",
     }
 
-    /// The answer to a send.
+    /// The response to a send.
     SendMessageReply<'a> {
         /// Offset id, a comma list for a batch.
         msg_id: Cow<'a, str> = "msgId",
@@ -223,7 +225,7 @@ headers! {
 }
 
 impl<'a> SendMessageReply<'a> {
-    /// Reads the answer to a send, as a client does.
+    /// Decodes the response to a send.
     pub fn read(ext: &ExtFields<'a>) -> Result<Self, MissingField> {
         <Self as DecodeExt>::decode(ext)
     }

@@ -1,11 +1,12 @@
-//! Transactions: a producer's verdict (37), a broker's question (39), and what administrators ask (323, 19001). P§8.7.
+//! Headers for transactions: commit or rollback (37), transaction checks (39) and admin requests (323, 19001). See
+//! "Transactions" in docs/protocol.md.
 
 use std::borrow::Cow;
 
 use super::headers;
 
 headers! {
-    /// END_TRANSACTION (37): what has become of a half message.
+    /// END_TRANSACTION (37): commits or rolls back a half message.
     EndTransaction<'a> {
         /// The producer group.
         producer_group: Cow<'a, str> = "producerGroup",
@@ -13,15 +14,16 @@ headers! {
         tran_state_table_offset: i64 = "tranStateTableOffset",
         /// Its position in the log.
         commit_log_offset: i64 = "commitLogOffset",
-        /// Bits of P§4.3: 8 commit, 12 roll back, else not decided.
+        /// 8 commits, 12 rolls back, and any other value leaves the transaction unresolved.
         commit_or_rollback: i32 = "commitOrRollback",
-        /// Its unique key, or its offset id,
+        /// Its unique key or its offset message id.
         msg_id: Option<Cow<'a, str>> = "msgId",
-        /// and the transaction's id as the answer to the half message had it.
+        /// The transaction id from the response to the half message.
         transaction_id: Option<Cow<'a, str>> = "transactionId",
     }
 
-    /// CHECK_TRANSACTION_STATE (39): the broker asks for a verdict. The body is the half message.
+    /// CHECK_TRANSACTION_STATE (39): the broker requests a transaction's state from its producer. The body is the half
+    /// message.
     CheckTransactionState<'a> {
         /// The topic that the message is for.
         topic: Cow<'a, str> = "topic",
@@ -29,9 +31,9 @@ headers! {
         tran_state_table_offset: i64 = "tranStateTableOffset",
         /// Its position in the log.
         commit_log_offset: i64 = "commitLogOffset",
-        /// Its unique key,
+        /// Its unique key.
         msg_id: Option<Cow<'a, str>> = "msgId",
-        /// which is the transaction's id as well.
+        /// The transaction id, which equals the unique key.
         transaction_id: Option<Cow<'a, str>> = "transactionId",
         /// Its offset id.
         offset_msg_id: Cow<'a, str> = "offsetMsgId",
@@ -39,31 +41,31 @@ headers! {
         broker_name: Cow<'a, str> = "bname",
     }
 
-    /// RESUME_CHECK_HALF_MESSAGE (323): the producer of a half message is asked anew.
+    /// RESUME_CHECK_HALF_MESSAGE (323): makes the broker check a half message with its producer again.
     ResumeCheckHalfMessage<'a> {
-        /// The offset id of the half message, or of what is kept of one that was given up.
+        /// The offset message id of the half message, or of the record of a discarded transaction.
         msg_id: Cow<'a, str> = "msgId",
     }
 
-    /// GET_OPEN_TRANSACTIONS (19001), a request of Gantry's own.
+    /// GET_OPEN_TRANSACTIONS (19001), a Gantry extension.
     GetOpenTransactions<'a> {
-        /// Only those of this producer group are listed one by one.
+        /// Lists only this producer group's transactions individually.
         producer_group: Option<Cow<'a, str>> = "producerGroup",
-        /// Only those whose half message is at this position of the log or behind it.
+        /// Lists only transactions whose half message is at or after this physical offset.
         from: i64 = "from" or 0,
-        /// Listed one by one at most.
+        /// Maximum number of transactions to list individually.
         max_num: i32 = "maxNum" or 0,
     }
 }
 
 impl ResumeCheckHalfMessage<'_> {
-    /// Returns where in the log the record is that the id names; `None` when it is no offset id (P§4.5).
+    /// Returns the physical offset in `msg_id`, or `None` if it is not an offset message id.
     pub fn physical_offset(&self) -> Option<i64> {
         physical_offset(&self.msg_id)
     }
 }
 
-/// Returns the position in the log that an offset id ends with; `None` when it is none (P§4.5).
+/// Returns the physical offset that an offset message id ends with, or `None` for any other id.
 pub fn physical_offset(offset_msg_id: &str) -> Option<i64> {
     let is_one =
         [32, 56].contains(&offset_msg_id.len()) && offset_msg_id.bytes().all(|b| b.is_ascii_hexdigit());
