@@ -1,5 +1,5 @@
-//! The text form of settings, as `java.util.Properties` reads it: `key=value` lines, `#` and `!`
-//! comments, `\` escapes and continued lines. Knows no key.
+//! Parser and writer for the `java.util.Properties` text format: `key=value` lines, `#` and `!` comments, `\` escapes
+//! and continuation lines.
 
 use std::fmt::Write;
 
@@ -7,17 +7,17 @@ use std::fmt::Write;
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {problem}")]
 pub struct SyntaxError {
-    /// Counted from 1; of a continued line, its first.
+    /// The line number, starting at 1. For a continued line, the number of its first line.
     pub line: usize,
-    /// What is wrong with it.
+    /// A description of the error.
     pub problem: &'static str,
 }
 
-/// Reads settings in the order of the text. Unlike Java, blanks at the end of a value are dropped and a
-/// line without a separator is refused: both are mistakes that are hard to see. A byte-order mark is none of the first key.
+/// Parses settings in the order of the text. Unlike Java, it trims trailing whitespace from values and rejects a line
+/// without a separator, because both are mistakes that are hard to see. A byte-order mark is ignored.
 ///
 /// # Errors
-/// The first line that is no setting.
+/// The first invalid line.
 pub fn parse(text: &str) -> Result<Vec<(String, String)>, SyntaxError> {
     let mut pairs = Vec::new();
     let mut lines = text.strip_prefix('\u{feff}').unwrap_or(text).lines().enumerate();
@@ -39,7 +39,7 @@ pub fn parse(text: &str) -> Result<Vec<(String, String)>, SyntaxError> {
     Ok(pairs)
 }
 
-/// Writes settings so that [`parse`], and Java, read the same ones back.
+/// Formats settings so that both [`parse`] and Java read them back unchanged.
 pub fn write(pairs: &[(String, String)]) -> String {
     let mut text = String::new();
     for (key, value) in pairs {
@@ -71,7 +71,7 @@ fn parse_line(line: &str) -> Result<(String, String), &'static str> {
     Ok((key, unescape(trim_end(value))?))
 }
 
-// The first separator that no backslash precedes.
+// Returns the position of the first unescaped separator.
 fn end_of_key(line: &str) -> Option<usize> {
     let mut escaped = false;
     for (at, c) in line.char_indices() {
@@ -86,7 +86,7 @@ fn end_of_key(line: &str) -> Option<usize> {
     None
 }
 
-// Trims blanks, but keeps one that is escaped.
+// Trims trailing whitespace, but keeps an escaped whitespace character, which may have several bytes.
 fn trim_end(value: &str) -> &str {
     let trimmed = value.trim_end();
     if trimmed.len() < value.len() && ends_with_continuation(trimmed) {
@@ -149,7 +149,7 @@ fn escape(out: &mut String, plain: &str, special: impl Fn(char) -> bool) {
                 out.push('\\');
                 out.push(c);
             }
-            // Java reads properties as Latin-1 unless told otherwise, so everything else is escaped.
+            // Java reads properties as Latin-1 by default, so everything else is escaped.
             c if !c.is_ascii() || c.is_ascii_control() => {
                 for unit in c.encode_utf16(&mut [0; 2]) {
                     let _ = write!(out, "\\u{unit:04X}");

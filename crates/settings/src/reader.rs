@@ -1,4 +1,4 @@
-//! Settings into typed values. Collects every mistake, so that a user corrects them in one round.
+//! Parses settings into typed values. Collects all errors, so that a user can fix them in one pass.
 
 use std::collections::BTreeSet;
 use std::fmt::{self, Display};
@@ -8,16 +8,16 @@ use std::time::Duration;
 
 use super::sources::{ENV_PREFIX, env_name, means};
 
-/// One setting that cannot be used.
+/// An invalid or missing setting.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
     /// The setting's key.
     pub key: String,
-    /// What was given; `None` when it is missing.
+    /// The given value; `None` if the setting is missing.
     pub value: Option<String>,
-    /// What would be allowed, in words.
+    /// A description of the allowed values.
     pub allowed: String,
-    /// What the user can do.
+    /// How the user can fix it.
     pub remedy: String,
 }
 
@@ -31,7 +31,7 @@ impl Display for Problem {
     }
 }
 
-/// All settings that cannot be used, at least one.
+/// All invalid settings. Never empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigErrors(pub Vec<Problem>);
 
@@ -49,12 +49,12 @@ impl Display for ConfigErrors {
 
 impl std::error::Error for ConfigErrors {}
 
-/// A key that nobody asked for: a typing error, or an option of the Java broker that has no meaning here.
+/// A key that the server does not read: a typo, or a Java broker option that has no meaning in Gantry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnknownKey {
     /// The key as given.
     pub key: String,
-    /// A known key that is spelt almost the same.
+    /// A known key with a similar spelling.
     pub similar: Option<String>,
 }
 
@@ -96,9 +96,8 @@ impl Unit {
     }
 }
 
-/// Turns pairs into typed values. Each method takes a key and its default and returns a value that is
-/// always usable; what was wrong is remembered, and [`Reader::finish`] says so. Of several pairs with one
-/// key the last wins.
+/// Parses key-value pairs into typed values. Each method takes a key and its default, and always returns a usable
+/// value. Errors are collected and returned by [`Reader::finish`]. If a key is repeated, the last value wins.
 pub struct Reader<'a> {
     pairs: &'a [(String, String)],
     known: BTreeSet<&'static str>,
@@ -106,17 +105,17 @@ pub struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    /// Starts reading what [`super::load`] or [`super::parse`] returned.
+    /// Starts reading what `daemon::config::load` or [`crate::parse`] returned.
     pub fn new(pairs: &'a [(String, String)]) -> Self {
         Self { pairs, known: BTreeSet::new(), problems: Vec::new() }
     }
 
-    /// Reads a text; an empty one counts as absent.
+    /// Reads a string. An empty value counts as absent.
     pub fn text(&mut self, key: &'static str, default: &str) -> String {
         self.optional(key).unwrap_or_else(|| default.to_owned())
     }
 
-    /// Reads a text that has no default.
+    /// Reads a string that has no default.
     pub fn optional(&mut self, key: &'static str) -> Option<String> {
         self.given(key).map(|(_, value)| value.to_owned())
     }
@@ -137,7 +136,7 @@ impl<'a> Reader<'a> {
         self.parsed(key, default, "true or false", |text| text.to_ascii_lowercase().parse().ok())
     }
 
-    /// Reads a number, whole or not, within bounds.
+    /// Reads an integer or floating-point number within bounds.
     pub fn number<T>(&mut self, key: &'static str, default: T, allowed: RangeInclusive<T>) -> T
     where
         T: FromStr + PartialOrd + Display,
@@ -172,7 +171,7 @@ impl<'a> Reader<'a> {
         )
     }
 
-    /// Reads one of several words, in any case.
+    /// Reads one of several keywords, ignoring case.
     pub fn choice<T: Clone>(&mut self, key: &'static str, default: T, words: &[(&str, T)]) -> T {
         let allowed = words.iter().map(|(word, _)| *word).collect::<Vec<_>>().join(" or ");
         self.parsed(key, default, &allowed, |text| {
@@ -180,7 +179,8 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// Reads anything else; `parse` returns `None` for a value that is not `allowed`.
+    /// Reads a value with a custom parser. `parse` returns `None` for an invalid value, and `allowed` describes the
+    /// valid ones.
     pub fn parsed<T>(
         &mut self,
         key: &'static str,
@@ -200,8 +200,8 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Remembers that what was given for `key` cannot be used, for instance because it clashes with
-    /// another setting; `allowed` then names that one and its value.
+    /// Records that the value of `key` is invalid. If it conflicts with another setting, `allowed` should name that
+    /// setting and its value.
     pub fn refuse(&mut self, key: &'static str, allowed: &str) {
         let (given_as, value) = match self.given(key) {
             Some((name, value)) => (name, Some(value.to_owned())),
@@ -215,12 +215,12 @@ impl<'a> Reader<'a> {
         self.problems.push(Problem { key: key.to_owned(), value, allowed: allowed.to_owned(), remedy });
     }
 
-    /// Ends reading and returns the keys that nobody asked for; whether those are worth a warning or a
-    /// refusal is the server's choice. Environment variables are never among them: Kubernetes sets
-    /// `GANTRY_..._SERVICE_HOST` for a service of that name.
+    /// Finishes reading and returns the keys that were never read. The server decides whether they are a warning or an
+    /// error. Environment variables are never included, because Kubernetes sets `GANTRY_..._SERVICE_HOST` for a Service
+    /// of that name.
     ///
     /// # Errors
-    /// All settings that cannot be used; the process should not start.
+    /// All invalid settings. The process should not start.
     pub fn finish(self) -> Result<Vec<UnknownKey>, ConfigErrors> {
         if !self.problems.is_empty() {
             return Err(ConfigErrors(self.problems));
