@@ -1,4 +1,4 @@
-//! A user as the gate knows it: keys instead of passwords, a rank, rights.
+//! A user in the form that the authorizer uses: signing keys, a rank and ACL entries.
 
 use std::fmt;
 
@@ -11,24 +11,21 @@ use crate::rights::{Rights, either};
 /// What a user may do without any entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Rank {
-    /// Nothing.
     Normal,
-    /// Everything but act as a member of the cluster.
+    /// May send any request except those reserved for cluster members.
     Super,
-    /// Everything.
+    /// The inner user, which cluster members use among themselves. May send any request.
     Inner,
 }
 
 /// A user who can be authenticated.
 #[derive(Clone)]
 pub struct Account {
-    /// The user's name.
     pub name: String,
-    /// The user's rank.
     pub rank: Rank,
     pub(crate) disabled: bool,
     pub(crate) rights: Rights,
-    /// Each with its end, ms since 1970, if it has one.
+    /// The accepted signing keys, each with an optional expiry in ms since the Unix epoch.
     keys: Vec<(Key, Option<i64>)>,
 }
 
@@ -59,7 +56,7 @@ impl Account {
         self.keys.extend(secret.map(|secret| (Key::new(secret), until_ms)));
     }
 
-    /// Asks the clock only for a password that has an end.
+    /// Returns whether an unexpired key satisfies `verifies`. Reads the clock only for keys that have an expiry.
     pub(crate) fn has_key(&self, fits: impl Fn(&Key) -> bool, now_ms: impl Fn() -> i64) -> bool {
         self.keys.iter().any(|(key, until_ms)| until_ms.is_none_or(|until| now_ms() < until) && fits(key))
     }

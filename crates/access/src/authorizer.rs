@@ -1,5 +1,5 @@
-//! The gate: who sends a request, and whether they may. It only judges; what a refusal means in mode `Report`, and who
-//! hears of it, is up to its caller.
+//! Authenticates the sender of a request and checks its permissions. The caller decides whether to enforce the result
+//! (see mode `Report`) and logs it.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -18,39 +18,41 @@ use crate::refused::{Reason, Refused};
 use crate::resource::{Actions, Kind};
 use crate::rights::Decision;
 
-/// These hold messages of all topics, so a right on `Topic:*` alone would get around every `Deny`.
+/// System topics that hold messages of all topics. Access also requires `Get` on the cluster, because a permission on
+/// `Topic:*` alone would bypass every `Deny`.
 const SHARED_TOPICS: [&str; 4] = [SCHEDULE_TOPIC, TIMER_TOPIC, HALF_TOPIC, CHECK_MAX_TIME_TOPIC];
 
-/// What becomes of requests without the right.
+/// The handling of requests that lack a required permission.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Mode {
-    /// Nobody looks.
+    /// Requests are not checked.
     #[default]
     Off,
-    /// They are counted, logged and served.
+    /// Unauthorized requests are counted and logged, but served.
     Report,
-    /// They are refused.
+    /// Unauthorized requests are rejected.
     Enforce,
 }
 
-/// What a server's settings and files say.
+/// A server's access control configuration, from its settings and credential files.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Policy {
-    /// Whether requests are judged.
+    /// Whether requests are checked, and whether the result is enforced.
     pub mode: Mode,
-    /// What holds for topics and groups that no entry matches.
+    /// The decision for topics and groups that no ACL entry matches.
     pub default: Decision,
-    /// As whom members speak to each other; a name may have several secrets.
+    /// The credentials that members use among themselves. A name may have several secrets.
     pub inner_users: Vec<Credentials>,
-    /// Super users that no request can change; likewise.
+    /// Super users that no request can change. A name may have several secrets.
     pub super_users: Vec<Credentials>,
 }
 
-/// Judges the requests of one server. A change holds for every request that is judged after it returns.
+/// Authenticates and authorizes the requests of one server. A change of policy or users applies to every request that
+/// is checked after the changing call returns.
 pub struct Gate {
     server: Server,
     mode: AtomicU8,
-    /// Grows after each change of the directory.
+    /// Incremented after each change of `directory`, to invalidate the connections' cached accounts.
     generation: AtomicU64,
     directory: ArcSwap<Directory>,
 }
@@ -59,25 +61,24 @@ pub struct Gate {
 #[derive(Clone, Default)]
 struct Directory {
     default: Decision,
-    /// They hide stored users of the same name.
+    /// The users from the policy. They shadow stored users of the same name.
     configured: HashMap<String, Arc<Account>>,
     stored: HashMap<Arc<str>, Arc<Account>>,
 }
 
-/// What one connection keeps, so that a request like the last one takes no lookup and no allocation.
+/// Per-connection cache, so that consecutive requests of one user need no lookup and no allocation.
 #[derive(Default)]
 pub struct Visitor {
     fields: SortedFields,
-    /// The user that the last request named, and the generation in which it was looked up.
+    /// The directory generation at the last lookup, and the account that it found.
     last: Option<(u64, Arc<Account>)>,
 }
 
 /// An authenticated caller.
 #[derive(Debug, Clone)]
 pub struct Who {
-    /// The user.
     pub account: Arc<Account>,
-    /// The address that rights go by.
+    /// The source address that ACL entries are matched against.
     pub from: IpAddr,
 }
 
@@ -87,27 +88,26 @@ impl Gate {
         Gate { server, mode: AtomicU8::new(0), generation: AtomicU64::new(0), directory: ArcSwap::default() }
     }
 
-    /// Says whether requests are to be judged. One load, which is all that `Off` costs.
+    /// Returns whether requests must be checked. This atomic load is the only cost of mode `Off`.
     #[inline]
     pub fn is_on(&self) -> bool {
         self.mode.load(Ordering::Acquire) != Mode::Off as u8
     }
 
-    /// Returns the mode.
     pub fn mode(&self) -> Mode {
         [Mode::Off, Mode::Report, Mode::Enforce][usize::from(self.mode.load(Ordering::Acquire))]
     }
 
-    /// Returns whose requests it judges.
+    /// Returns the kind of server whose requests are checked.
     pub fn server(&self) -> &Server {
         &self.server
     }
 
-    /// Judges a request, whatever the mode. Every request's signature is checked: a connection that is trusted after its
-    /// first would be open to whoever repeats a recorded one.
+    /// Authenticates and authorizes a request, regardless of the mode. Every request's signature is verified: if a
+    /// connection were trusted after its first request, replaying one recorded request would give full access.
     ///
     /// # Errors
-    /// The first reason to refuse. No body is decoded before the signature is known to be right.
+    /// The first reason to reject the request. The body is not decoded until the signature is verified.
     pub fn admit(
         &self,
         visitor: &mut Visitor,
@@ -144,10 +144,10 @@ impl Gate {
         self.as_caller(&mut Visitor::default(), from, frame, || now_ms, who)
     }
 
-    /// Returns the user who has made `mac` of `content`, as gRPC clients do.
+    /// Returns the account `name` if `mac` is its signature of `content`. Used by the proxy and the gateway.
     ///
     /// # Errors
-    /// The user is unknown or disabled, or has another password.
+    /// The user is unknown or disabled, or the signature is wrong.
     pub fn authenticate(
         &self,
         name: &str,
@@ -182,7 +182,7 @@ impl Gate {
             Need::Cluster(actions) => (Kind::Cluster, cluster, actions),
             Need::On(kind, name, actions) => (kind, Some(name), actions),
         };
-        // Never for the cluster: whoever may change it can remove any `Deny`.
+        // The default never applies to the cluster: a user who may update the cluster can remove any `Deny`.
         let by_default = || kind != Kind::Cluster && self.directory.load().default == Decision::Allow;
         match account.rights.decide(kind, name, actions, from) {
             Some(Decision::Deny) => refuse(Reason::Denied, kind, name, "the decision is deny"),
@@ -200,10 +200,10 @@ impl Gate {
         directory.configured.get(name).or_else(|| directory.stored.get(name)).cloned()
     }
 
-    /// Returns a user who may be let in.
+    /// Returns the account `name` if it exists and is enabled.
     ///
     /// # Errors
-    /// The user is unknown or disabled.
+    /// The name is empty, or the user is unknown or disabled.
     pub fn enabled(&self, name: &str) -> Result<Arc<Account>, Refused> {
         match self.account(name) {
             _ if name.is_empty() => Err(Refused::unsigned()),
@@ -218,7 +218,7 @@ impl Gate {
         self.directory.load().configured.keys().cloned().collect()
     }
 
-    /// Puts a policy in force. A name that is an inner user's is no super user's.
+    /// Applies a policy. If an inner user and a super user have the same name, the super user is ignored.
     pub fn set_policy(&self, policy: &Policy) {
         let mut configured: HashMap<String, Arc<Account>> = HashMap::new();
         for (rank, all) in [(Rank::Inner, &policy.inner_users), (Rank::Super, &policy.super_users)] {
@@ -249,7 +249,7 @@ impl Gate {
         }
     }
 
-    /// Replaces all stored users; of two with one name the later counts.
+    /// Replaces all stored users. If a name occurs twice, the later account wins.
     pub fn set_accounts(&self, accounts: impl Iterator<Item = Account>) {
         let stored: HashMap<_, _> =
             accounts.map(|account| (account.name.as_str().into(), Arc::new(account))).collect();
@@ -265,7 +265,8 @@ impl Gate {
         self.generation.fetch_add(1, Ordering::Release);
     }
 
-    /// Authenticates a request, and calls `then` with the user and the address that it is judged by.
+    /// Authenticates a request and calls `then` with the effective user and source address. The inner user may
+    /// substitute both with the `onBehalfOf` field.
     fn as_caller<T>(
         &self,
         Visitor { fields, last }: &mut Visitor,
@@ -301,7 +302,7 @@ impl Gate {
         last: &'v mut Option<(u64, Arc<Account>)>,
         name: &str,
     ) -> Result<&'v Arc<Account>, Refused> {
-        // Before the directory is read, so that a change in between is noticed the next time.
+        // Load the generation before the directory, so that the next request detects a change in between.
         let generation = self.generation.load(Ordering::Acquire);
         let account = match last.take() {
             Some((of, account)) if of == generation && account.name == name => account,

@@ -1,13 +1,14 @@
-//! Why a request is refused. Where Java has a remark, it is Java's: tools and applications match them.
+//! Errors of access control. Remarks equal Java RocketMQ's where it has one, because tools and applications match on
+//! them.
 
 use std::net::IpAddr;
 
 use protocol::codes::ResponseCode;
 
-/// Characters of a name that are repeated: anybody can send any.
+/// Maximum number of characters of a name that errors and logs repeat. Names are untrusted input.
 const MAX_NAME: usize = 300;
 
-/// Why the gate refuses.
+/// The reason why the authorizer rejects a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Reason {
     /// The request names no user.
@@ -18,11 +19,11 @@ pub enum Reason {
     Disabled,
     /// The signature is wrong.
     Signature,
-    /// No entry matches.
+    /// No ACL entry grants the permission, or the user's rank is too low.
     NoRight,
     /// The deciding entry is a `Deny`.
     Denied,
-    /// What the request needs cannot be told.
+    /// The request is too malformed to determine what it requires.
     Malformed,
 }
 
@@ -31,7 +32,7 @@ impl Reason {
     pub const LABELS: [&str; 7] =
         ["unsigned", "unknown_user", "disabled", "signature", "no_right", "denied", "malformed"];
 
-    /// Returns its label.
+    /// Returns the label for metrics and logs.
     pub fn label(self) -> &'static str {
         Self::LABELS[self as usize]
     }
@@ -42,19 +43,18 @@ impl Reason {
     }
 }
 
-/// A refusal of the gate; its code is always NO_PERMISSION (16).
+/// A rejection by the authorizer. Its response code is always NO_PERMISSION (16).
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{remark}")]
 pub struct Refused {
-    /// Why.
     pub reason: Reason,
-    /// The user that the request names, fit for a log; empty if it names none.
+    /// The user that the request names, escaped and truncated for logging. Empty if it names none.
     pub user: String,
     remark: String,
 }
 
 impl Refused {
-    /// Refuses a request without credentials.
+    /// Creates the error for a request without credentials.
     pub fn unsigned() -> Refused {
         Refused::new(Reason::Unsigned, "", |_| "username cannot be null.".to_owned())
     }
@@ -93,13 +93,13 @@ pub(crate) fn printable(name: &str) -> String {
     name.escape_debug().take(MAX_NAME).collect()
 }
 
-/// Why a change of users or rights is refused.
+/// The error for an invalid change of a user or an ACL.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{remark}")]
 pub struct Invalid {
-    /// The code of the answer.
+    /// The response code.
     pub code: ResponseCode,
-    /// Its remark.
+    /// The remark of the response.
     pub remark: String,
 }
 

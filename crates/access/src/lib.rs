@@ -1,14 +1,15 @@
-//! Users and rights: who may do what. Pure: files, clock, log and metrics are in `daemon::access`.
+//! Authentication and authorization of requests (RocketMQ's ACL 2.0). This crate does no I/O: files, the clock, logging
+//! and metrics are in `daemon::access`.
 //!
-//! | File | Holds |
+//! | File | Contents |
 //! |---|---|
-//! | `gate.rs` | judges each request once, before anything else looks at it |
-//! | `needs.rs` | what each request needs, at each kind of server |
-//! | `rights.rs`, `resource.rs` | a user's entries, and which of them decides |
-//! | `account.rs` | a user as the gate knows it |
-//! | `user.rs` | a user as brokers store it, and the changes that requests make |
-//! | `sealed.rs` | passwords as they stand in logs and files |
-//! | `refused.rs` | the remarks of refusals, which are Java's |
+//! | `authorizer.rs` | checks each request once, before its handler runs |
+//! | `requirements.rs` | the permissions that each request requires, per kind of server |
+//! | `permissions.rs`, `resource.rs` | a user's ACL entries and their precedence |
+//! | `account.rs` | a user in the form that the authorizer uses |
+//! | `user.rs` | a user as brokers store it, and the requests that change it |
+//! | `sealed.rs` | encryption of passwords in the commit log and in files |
+//! | `error.rs` | the errors, with Java RocketMQ's remarks |
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 #![warn(missing_docs)]
 

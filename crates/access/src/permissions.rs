@@ -1,4 +1,4 @@
-//! The rights of one user: one entry per policy type and resource, sorted so that the first match decides.
+//! The ACL of one user: one entry per policy type and resource, sorted so that the first match decides.
 
 use std::net::IpAddr;
 
@@ -8,39 +8,39 @@ use serde::{Deserialize, Serialize};
 use crate::refused::Invalid;
 use crate::resource::{Actions, Kind, Network, Pattern};
 
-/// What an entry says.
+/// The effect of an ACL entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Decision {
-    /// No.
+    /// The request is rejected.
     #[default]
     Deny,
-    /// Yes.
+    /// The request is permitted.
     Allow,
 }
 
-/// All entries of a user. Stored as they travel.
+/// All ACL entries of a user. Serialized in their wire format.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "Vec<PolicyInfo>", into = "Vec<PolicyInfo>")]
 pub struct Rights(Vec<Entry>);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Entry {
-    /// Counts only where no `Custom` entry matches.
+    /// A `Default` entry applies only if no `Custom` entry matches.
     is_default: bool,
     pattern: Pattern,
     actions: Actions,
-    /// Empty for any.
+    /// The source networks. Empty matches any address.
     sources: Vec<Network>,
     decision: Decision,
-    /// As it is answered.
+    /// The entry in the form that responses contain.
     wire: EntryInfo,
 }
 
 impl Rights {
-    /// Reads policies; of two entries for one resource the later counts.
+    /// Parses policies. If two entries have the same policy type and resource, the later one wins.
     ///
     /// # Errors
-    /// The first entry that cannot be used.
+    /// The first invalid entry.
     pub fn parse(policies: &[PolicyInfo]) -> Result<Rights, Invalid> {
         let mut entries = Vec::new();
         for policy in policies {
@@ -52,7 +52,7 @@ impl Rights {
         Ok(Rights::sorted(entries))
     }
 
-    /// Returns the entries whose resource contains `filter`, as they travel.
+    /// Returns the entries whose resource contains `filter`, in their wire format.
     pub fn policies(&self, filter: &str) -> Vec<PolicyInfo> {
         let policy = |(word, is_default): (&str, bool)| {
             let own =
@@ -63,7 +63,7 @@ impl Rights {
         [(CUSTOM, false), (DEFAULT, true)].into_iter().filter_map(policy).collect()
     }
 
-    /// Returns what the first entry says that matches the resource, one of the actions and the address.
+    /// Returns the decision of the first entry that matches the resource, one of the actions and the address.
     pub fn decide(&self, kind: Kind, name: Option<&str>, actions: Actions, from: IpAddr) -> Option<Decision> {
         let matches = |entry: &&Entry| {
             entry.actions.overlap(actions)
@@ -85,7 +85,7 @@ impl Rights {
         self.only(|entry| (entry.is_default, &entry.pattern) != (is_default, pattern))
     }
 
-    /// Returns the entries about a cluster, if one of them allows to read or change it.
+    /// Returns the `Get` and `Update` entries that match a cluster, if at least one of them is an `Allow`.
     pub(crate) fn on_cluster(&self, cluster: &str) -> Option<Rights> {
         let actions = Actions::GET | Actions::UPDATE;
         let own =
@@ -97,7 +97,8 @@ impl Rights {
         Rights(self.0.iter().filter(keep).cloned().collect())
     }
 
-    /// Two different patterns of equal precedence never match the same name, so there are no ties.
+    /// Sorts entries by precedence and keeps the last of any duplicates. Two different patterns of equal precedence
+    /// never match the same name, so there are no ties.
     fn sorted(mut entries: Vec<Entry>) -> Rights {
         entries.reverse();
         entries.sort_by(|a, b| {

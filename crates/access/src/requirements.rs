@@ -1,5 +1,5 @@
-//! What each request needs: one table per kind of server. A code without a row is for super users, so a new request is
-//! closed until somebody decides about it.
+//! The permissions that each request requires, in one table per kind of server. An unlisted request code requires a
+//! super user, so a new request is restricted by default.
 
 use protocol::bodies::assignment::{QueryAssignment, SetMessageRequestMode};
 use protocol::bodies::batch_ack::BatchAcks;
@@ -21,17 +21,17 @@ use crate::refused::printable;
 use crate::resource::{Actions, Kind};
 use crate::user::subject_of;
 
-/// Resources that an audit line names at most.
+/// Maximum number of resources named in one audit log line.
 const MAX_AUDITED: usize = 200;
 
-/// One thing that a request needs. Of several actions one is enough.
+/// One permission that a request requires. If it has several actions, any one of them is sufficient.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Need<'a> {
     /// An action on a topic or a group.
     On(Kind, &'a str, Actions),
     /// An action on the server's cluster.
     Cluster(Actions),
-    /// At least this rank; no entry gives it.
+    /// At least this rank. No ACL entry can grant it.
     Rank(Rank),
 }
 
@@ -53,33 +53,34 @@ impl<'a> Need<'a> {
         Need::On(Kind::Group, name, actions)
     }
 
-    /// `Sub` on the topic from which a group has got a message, perhaps by way of its pop retry topic.
+    /// `Sub` on the topic from which a group received a message. A POP retry topic counts as its original topic.
     pub fn delivered(topic: &'a str, group: &str) -> Need<'a> {
         Need::topic(pop::origin(topic, group).unwrap_or(topic), Actions::SUB)
     }
 }
 
-/// Whose requests a gate judges.
+/// The kind of server whose requests are authorized.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Server {
-    /// A broker's, or a proxy's.
+    /// A broker, a proxy or a gateway.
     Broker {
-        /// The name by which rights know its cluster.
+        /// The name that `Cluster:` resources in ACL entries are matched against.
         cluster: String,
     },
-    /// A name server's.
+    /// A name server.
     NameServer,
-    /// A controller's.
+    /// A controller.
     Controller,
 }
 
-/// Says whether a request changes users or rights.
+/// Returns whether a request changes users or their ACLs.
 pub fn changes_users(code: Code) -> bool {
+    // The requests that create, update and delete a user, then those for an ACL.
     matches!(code, Code(3001..=3003 | 3006..=3008))
 }
 
 impl Server {
-    /// Says whether only members of the cluster make a request.
+    /// Returns whether a request is reserved for cluster members.
     pub fn is_for_members(&self, frame: &FrameView<'_>) -> bool {
         match Code(frame.header.code) {
             Code::EXCHANGE_BROKER_HA_INFO
@@ -94,13 +95,13 @@ impl Server {
             | Code::CONTROLLER_REGISTER_BROKER
             | Code::CONTROLLER_ALTER_SYNC_STATE_SET
             | Code::CONTROLLER_RAFT => true,
-            // With a body it is a master that hands over, without one a tool.
+            // A master that starts a switchover sends a body; an admin tool sends none.
             Code::CONTROLLER_ELECT_MASTER => !frame.body.is_empty(),
             _ => false,
         }
     }
 
-    /// Says whether a request needs no user: name servers do not know the users who ask for routes.
+    /// Returns whether a request needs no authentication. Name servers do not know the users who query routes.
     pub fn is_public(&self, code: Code) -> bool {
         matches!(self, Server::NameServer)
             && matches!(
@@ -119,7 +120,8 @@ impl Server {
             )
     }
 
-    /// Returns what an administrative change is about, for its audit line; `None` for any other request.
+    /// Returns the resources that an administrative change affects, for the audit log. Returns `None` for any other
+    /// request.
     pub fn audited(&self, frame: &FrameView<'_>) -> Option<String> {
         let named =
             |kind, field| format!("{kind}:{}", printable(&frame.header.ext.get(field).unwrap_or_default()));
@@ -154,7 +156,8 @@ impl Server {
         })
     }
 
-    /// Name servers have no cluster: brokers give them only the entries about their own.
+    /// Returns a broker's cluster name. Name servers need none, because brokers send them only the ACL entries for
+    /// their own cluster.
     pub(crate) fn cluster(&self) -> Option<&str> {
         match self {
             Server::Broker { cluster } => Some(cluster),
@@ -162,7 +165,7 @@ impl Server {
         }
     }
 
-    /// Names the needs of a request, in the order in which Java checks them.
+    /// Calls `require` with each requirement of a request, in the order in which Java RocketMQ checks them.
     pub(crate) fn needs(
         &self,
         frame: &FrameView<'_>,
@@ -198,7 +201,8 @@ fn at_broker(
     need: &mut dyn FnMut(Need<'_>),
 ) -> Result<(), JsonError> {
     let (sub, get, update) = (Actions::SUB, Actions::GET, Actions::UPDATE);
-    // A required field that is missing is the empty name, which only wildcards match; the handler refuses it then.
+    // A missing required field counts as the empty name, which only wildcards match. The handler then rejects the
+    // request.
     let name = |field| fields.get(field).unwrap_or("");
     let given = |field| fields.get(field).filter(|name| !name.trim().is_empty());
     let topic = |actions| Some(Need::topic(name("topic"), actions));
@@ -206,7 +210,7 @@ fn at_broker(
     let group = |field, actions| Some(Need::group(name(field), actions));
     let consumers = |actions| group("consumerGroup", actions);
     let needs: &[Option<Need<'_>>] = match Code(frame.header.code) {
-        // With every code the handler takes the long name or its letter, so both are judged.
+        // For all of these codes the handler accepts `topic` or its short form `b`, so both are checked.
         Code::SEND_MESSAGE
         | Code::SEND_MESSAGE_V2
         | Code::SEND_BATCH_MESSAGE
@@ -234,11 +238,12 @@ fn at_broker(
         | Code::GET_MIN_OFFSET
         | Code::GET_EARLIEST_MSG_STORETIME => &[topic(sub | get)],
 
-        // These name a place in the log. The broker judges the record there; a topic beside it is only a claim.
+        // These address a record by its physical offset, and the broker authorizes against that record. A topic in the
+        // request cannot be trusted.
         Code::VIEW_MESSAGE_BY_ID | Code::END_TRANSACTION | Code::RESUME_CHECK_HALF_MESSAGE => &[],
         Code::CONSUMER_SEND_MSG_BACK => &[group("group", sub)],
         Code::CONSUME_MESSAGE_DIRECTLY => &[consumers(sub)],
-        // Proxies answer it, as name servers do for everybody.
+        // Proxies serve routes without a permission, as name servers do.
         Code::GET_ROUTEINFO_BY_TOPIC => &[],
 
         Code::UPDATE_AND_CREATE_TOPIC => &[topic(Actions::CREATE)],
@@ -367,7 +372,7 @@ fn of_body(code: Code, body: &[u8], need: &mut dyn FnMut(Need<'_>)) -> Result<()
 
 fn topics_and_groups(frame: &FrameView<'_>) -> String {
     let (mut fields, mut names, mut more) = (SortedFields::default(), Vec::new(), 0);
-    // A malformed request gets its line too, with the names that could be read.
+    // A malformed request is audited too, with the names that could be read.
     let _ = fields.read(&frame.header.ext);
     let _ = at_broker(frame, &fields, &mut |need| match need {
         Need::On(kind, name, _) if names.len() < MAX_AUDITED => {

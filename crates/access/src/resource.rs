@@ -1,4 +1,5 @@
-//! The parts of an entry: resources, actions and source addresses, read from and written as Java's words (P§11.3).
+//! The parts of an ACL entry: resources, actions and source addresses, in Java RocketMQ's text form (see "ACL 2.0" in
+//! docs/protocol.md).
 
 use std::cmp::Reverse;
 use std::fmt;
@@ -8,20 +9,20 @@ use std::ops::BitOr;
 /// A kind of resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
-    /// Settings, figures, users and rights.
+    /// Settings, statistics, users and ACLs.
     Cluster,
     /// A topic.
     Topic,
     /// A consumer group.
     Group,
-    /// Java stores entries for it; no request needs one.
+    /// Java RocketMQ stores entries of this kind, but no request requires one.
     Namespace,
 }
 
-/// The resources that an entry is about.
+/// The resources that an ACL entry applies to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Pattern {
-    /// `None` is any.
+    /// `None` matches any kind.
     kind: Option<Kind>,
     name: String,
     is_prefix: bool,
@@ -45,7 +46,7 @@ impl Pattern {
         })
     }
 
-    /// Without a name, any of the kind will do.
+    /// Returns whether the pattern matches a resource. Without a name, only the kind is compared.
     pub fn matches(&self, kind: Kind, name: Option<&str>) -> bool {
         self.kind.is_none_or(|own| own == kind)
             && name.is_none_or(
@@ -53,7 +54,8 @@ impl Pattern {
             )
     }
 
-    /// Sorts an exact name first, then longer prefixes, any name, any kind.
+    /// Returns a sort key that puts exact names first, then prefixes from longest to shortest, then any name, then any
+    /// kind.
     pub fn precedence(&self) -> impl Ord {
         let length = if self.is_prefix { self.name.len() } else { usize::MAX };
         (self.kind.is_none(), Reverse(length), self.kind, &self.name)
@@ -94,7 +96,7 @@ impl Actions {
         ("List", Actions::LIST),
     ];
 
-    /// Returns Java's spelling of a word, and what it means.
+    /// Parses an action name, ignoring case. Returns Java's spelling of it and its actions.
     pub(crate) fn parse(word: &str) -> Option<(&'static str, Actions)> {
         Self::WORDS.into_iter().find(|(known, _)| known.eq_ignore_ascii_case(word.trim()))
     }

@@ -1,12 +1,15 @@
-//! Passwords as they stand in logs and files. Signatures need the password itself, so no hash will do.
+//! Encryption ("sealing") of passwords in the commit log and in files. A hash is not enough, because verifying a
+//! signature requires the password itself.
 //!
-//! | Part, all in one Base64 text | Bytes |
+//! | Part of the Base64 text | Bytes |
 //! |---|---|
 //! | nonce: the start of HMAC-SHA256 over the context's length, the context and the secret | 12 |
-//! | the secret under ChaCha20-Poly1305, with the context as additional data | its length + 16 |
+//! | the secret encrypted with ChaCha20-Poly1305, with the context as additional data | its length + 16 |
 //!
-//! Both keys come from the inner user's secret by HKDF-SHA256. The nonce is synthetic, so all members seal a password to
-//! the same text, and two different ones never share a nonce.
+//! Both keys are derived from the inner user's secret with HKDF-SHA256. The nonce is synthetic, so all members encrypt
+//! a password to the same text, and two different passwords never share a nonce.
+//!
+//! The inner user is the account with which the cluster's servers call each other.
 
 use std::sync::Arc;
 
@@ -17,15 +20,15 @@ use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce};
 use ring::{hkdf, hmac};
 use serde::{Deserialize, Serialize};
 
-/// Keys that are kept in memory after their secret has left the file.
+/// Maximum number of keys that stay in memory after their secret was removed from the file.
 const MAX_RETIRED: usize = 4;
 
-/// A secret that only those can read who know the inner user's.
+/// A secret encrypted with a key that is derived from the inner user's secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Sealed(pub String);
 
-/// The keys of the inner user's secrets. The first seals, all open.
+/// The keys derived from the inner user's secrets. The first key encrypts; all are tried for decryption.
 #[derive(Clone, Default)]
 pub struct Keyring(Vec<Arc<SealingKey>>);
 
@@ -36,19 +39,19 @@ struct SealingKey {
 }
 
 impl Keyring {
-    /// Returns the ring for new secrets. It still opens what this one sealed, so that passwords survive a secret that is
-    /// replaced in one step.
+    /// Returns a keyring for new secrets. It retains the previous keys for decryption, so that passwords stay readable
+    /// when a secret is replaced in one step.
     pub fn rotated(&self, secrets: &[&Secret]) -> Keyring {
         let retired = self.0.iter().filter(|key| !secrets.contains(&&key.secret)).take(MAX_RETIRED).cloned();
         Keyring(secrets.iter().map(|secret| Arc::new(SealingKey::derive(secret))).chain(retired).collect())
     }
 
-    /// Says whether there is no inner user.
+    /// Returns whether there are no keys, which means that no inner user is configured.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Seals a secret for one context, such as its user's name; `None` without an inner user.
+    /// Encrypts a secret and binds it to a context, such as its user's name. Returns `None` if there is no inner user.
     pub fn seal(&self, context: &str, secret: &Secret) -> Option<Sealed> {
         let (key, mut text) = (self.0.first()?, secret.expose().as_bytes().to_vec());
         let all = [&(context.len() as u64).to_be_bytes(), context.as_bytes(), &text].concat();
@@ -59,7 +62,7 @@ impl Keyring {
         Some(Sealed(STANDARD.encode([&nonce[..], &text].concat())))
     }
 
-    /// Opens a secret; `None` if it is damaged, or was sealed with another key or for another context.
+    /// Decrypts a secret. Returns `None` if it is corrupt, or was encrypted with an unknown key or for another context.
     pub fn open(&self, context: &str, sealed: &Sealed) -> Option<Secret> {
         let bytes = STANDARD.decode(&sealed.0).ok()?;
         let (nonce, text) = bytes.split_first_chunk()?;

@@ -1,4 +1,4 @@
-//! The gate as a whole, with signed frames; the changes of users; sealing.
+//! Tests of the authorizer with signed frames, of user changes, and of password encryption.
 
 use std::net::IpAddr;
 
@@ -12,7 +12,8 @@ use super::*;
 
 const HERE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 1, 2, 3));
 
-/// Reads entries such as `Topic:a* Pub Deny 10.0.0.0/8`, separated by `;`. `Allow` may be left out; `?` marks `Default`.
+/// Parses entries such as `Topic:a* Pub Deny 10.0.0.0/8`, separated by `;`. `Allow` may be omitted; a leading `?` marks
+/// a `Default` entry.
 fn policies(text: &str) -> Vec<PolicyInfo> {
     let policy = |entry: &str| {
         let mut words = entry.trim_start_matches('?').split(' ').map(str::to_owned);

@@ -1,4 +1,4 @@
-//! A user as brokers store and replicate it, and what the requests 3001 to 3003 and 3006 to 3008 make of one (P§2.8).
+//! A user as brokers store and replicate it, and the requests that create, update and delete users and ACLs.
 
 use protocol::bodies::acl::{self, AclInfo, DISABLE, ENABLE, NORMAL, REPLACE, SUPER, UserInfo};
 use protocol::codes::{RequestCode, ResponseCode};
@@ -13,19 +13,18 @@ use crate::resource::Pattern;
 use crate::rights::{self, Rights};
 use crate::sealed::{Keyring, Sealed};
 
-/// Bytes of a name or a password at most.
+/// Maximum length of a user name or password, in bytes.
 const MAX_TEXT: usize = 255;
-/// The context in which a list of users is sealed; no user's name has a control character.
+/// The encryption context for a list of users. It cannot collide with a user name, which has no control characters.
 const LIST: &str = "\nusers";
 
-/// A user with all rights, passwords sealed.
+/// A user with its ACL and its encrypted passwords.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct StoredUser {
-    /// The user's name.
     pub name: String,
     password: Sealed,
-    /// A second password and its end, ms since 1970.
+    /// The previous password and its expiry, in ms since the Unix epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     previous: Option<(Sealed, i64)>,
     #[serde(rename = "super")]
@@ -44,7 +43,7 @@ impl StoredUser {
         Ok(StoredUser { rights, ..StoredUser::create(user, keys)? })
     }
 
-    /// Returns it as it is answered, with the passwords that `keys` open.
+    /// Returns the user in its response format, with the passwords that `keys` can decrypt.
     pub fn info(&self, keys: &Keyring) -> UserInfo {
         UserInfo {
             password: keys.open(&self.name, &self.password),
@@ -62,12 +61,12 @@ impl StoredUser {
         (!policies.is_empty()).then(|| AclInfo { policies, subject: acl::subject(&self.name) })
     }
 
-    /// Returns it as the gate knows it.
+    /// Returns the user in the form that the authorizer uses.
     pub fn account(&self, keys: &Keyring) -> Account {
         Account::of(&self.info(keys), self.is_super, self.disabled, self.rights.clone())
     }
 
-    /// Seals with the first key what any of them opens.
+    /// Re-encrypts the passwords with the first key. A password that no key decrypts stays unchanged.
     pub fn resealed(mut self, keys: &Keyring) -> StoredUser {
         for sealed in
             std::iter::once(&mut self.password).chain(self.previous.as_mut().map(|(sealed, _)| sealed))
@@ -81,7 +80,7 @@ impl StoredUser {
         self
     }
 
-    /// Returns what name servers need to know of a user who may administer a cluster.
+    /// Returns the user with only the entries that name servers need, or `None` if it may not administer `cluster`.
     pub fn as_administrator(&self, cluster: &str) -> Option<StoredUser> {
         let rights = if self.is_super { Rights::default() } else { self.rights.on_cluster(cluster)? };
         Some(StoredUser { rights, ..self.clone() })
@@ -103,7 +102,7 @@ impl StoredUser {
     fn update(mut self, user: &UserInfo, keys: &Keyring) -> Result<StoredUser, Invalid> {
         let password = seal(&self.name, &user.password, keys)?;
         if password.is_some() || user.previous_until_ms.is_some() {
-            // The same request a second time leaves the same previous password.
+            // Idempotent: repeating the request keeps the same previous password.
             let replaced = match password.filter(|password| *password != self.password) {
                 Some(password) => Some(std::mem::replace(&mut self.password, password)),
                 None => self.previous.take().map(|(sealed, _)| sealed),
@@ -117,7 +116,7 @@ impl StoredUser {
     }
 }
 
-/// Users on their way to slaves or name servers.
+/// A list of users, as a master sends it to slaves and name servers.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredUsers {
     /// Sorted by name.
@@ -127,12 +126,12 @@ pub struct StoredUsers {
 impl JsonBody for StoredUsers {}
 
 impl StoredUsers {
-    /// Seals the list as a whole, so that only a member can have made it.
+    /// Encrypts the list as a whole, which proves that a cluster member created it.
     pub fn seal(&self, keys: &Keyring) -> Option<Sealed> {
         keys.seal(LIST, &Secret::new(serde_json::to_string(self).ok()?))
     }
 
-    /// Opens such a list.
+    /// Decrypts a list that [`StoredUsers::seal`] encrypted.
     pub fn open(sealed: &Sealed, keys: &Keyring) -> Option<StoredUsers> {
         serde_json::from_str(keys.open(LIST, sealed)?.expose()).ok()
     }
@@ -141,7 +140,7 @@ impl StoredUsers {
 /// A well-formed request to change one user.
 #[derive(Debug, Clone)]
 pub struct Edit {
-    /// Whom it is about.
+    /// The name of the user to change.
     pub name: String,
     what: What,
 }
@@ -153,15 +152,15 @@ enum What {
     Delete,
     AddRights(Rights),
     SetRights(Rights),
-    /// One entry, by whether it is a `Default` one and its resource, or all.
+    /// Deletes one entry, identified by `(is_default, resource)`, or all entries if `None`.
     DeleteRights(Option<(bool, Pattern)>),
 }
 
 impl Edit {
-    /// Reads a request for which [`crate::changes_users`] holds.
+    /// Parses a request for which [`crate::changes_users`] is true.
     ///
     /// # Errors
-    /// What is wrong with it, whichever users there are.
+    /// The request is invalid, regardless of which users exist.
     pub fn read(frame: &FrameView<'_>) -> Result<Edit, Invalid> {
         let field = |name| frame.header.ext.get(name).filter(|value| !value.trim().is_empty());
         let name = subject_of(frame).ok_or_else(|| Invalid::new("username can not be blank"))?;
@@ -190,10 +189,10 @@ impl Edit {
         Ok(Edit { name, what })
     }
 
-    /// Checks that only a super user makes or touches a super user.
+    /// Checks that only a super user creates or changes a super user.
     ///
     /// # Errors
-    /// Java's code and remark.
+    /// The caller's rank is too low. The code and remark are Java RocketMQ's.
     pub fn check_rank(&self, current: Option<&StoredUser>, by: Rank) -> Result<(), Invalid> {
         let (code, verb) = match &self.what {
             _ if by >= Rank::Super => return Ok(()),
@@ -244,7 +243,7 @@ impl Edit {
     }
 }
 
-/// Returns the user that a change is about.
+/// Returns the name of the user that a request changes.
 pub(crate) fn subject_of(frame: &FrameView<'_>) -> Option<String> {
     let name = match RequestCode(frame.header.code) {
         RequestCode::CREATE_USER | RequestCode::UPDATE_USER | RequestCode::DELETE_USER => {
@@ -255,7 +254,7 @@ pub(crate) fn subject_of(frame: &FrameView<'_>) -> Option<String> {
     (!name.trim().is_empty()).then_some(name)
 }
 
-/// The decoder's own words could quote a password.
+/// Decodes a body. The decoder's error is dropped because it could quote a password.
 fn decode<T: JsonBody>(body: &[u8]) -> Result<T, Invalid> {
     T::decode(body).map_err(|_| Invalid::new("the body holds no user or rights"))
 }
