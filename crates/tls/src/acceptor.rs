@@ -1,4 +1,5 @@
-//! How a connection comes in: its first byte tells TLS from plain text, and the name it asks for a member from a client.
+//! Accepts incoming connections. The first byte distinguishes TLS from plain text, and the server name (SNI)
+//! distinguishes members (the cluster's own servers) from clients.
 
 use std::io;
 use std::sync::Arc;
@@ -11,12 +12,13 @@ use crate::configs::names_member;
 use crate::session::{Budget, Session, read_hello};
 use crate::{Kind, MEMBER_NAME, Mode, Policy, Port, Socket, Tls};
 
-/// The first byte of a handshake. No frame, offset or HTTP request begins with it.
+/// The first byte of a TLS handshake. No frame, offset or HTTP request begins with it.
 const HANDSHAKE: u8 = 0x16;
-/// What a stranger can make a server hold. A hello and a chain of four RSA certificates take about 10 KiB.
+/// Limits the memory that an unauthenticated peer can use. A ClientHello and a chain of four RSA certificates take
+/// about 10 KiB.
 const MAX_HANDSHAKE_BYTES: usize = 24 * 1024;
 
-/// Why a connection is refused.
+/// The reason why a connection is rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages say it")]
 pub enum Reason {
@@ -39,7 +41,7 @@ pub enum Reason {
 }
 
 impl Reason {
-    /// Each with its label in metrics.
+    /// All reasons, each with its metric label.
     pub const ALL: [(Reason, &str); 7] = [
         (Reason::Plain, "plain"),
         (Reason::Disabled, "disabled"),
@@ -51,11 +53,11 @@ impl Reason {
     ];
 }
 
-/// A connection was refused, counted and closed.
+/// The error for a connection that was rejected. It has been counted and closed.
 #[derive(Debug, thiserror::Error)]
 #[error("{reason}{detail}")]
 pub struct Refused {
-    /// Why.
+    /// The category, as counted in metrics.
     pub reason: Reason,
     detail: String,
 }
@@ -72,7 +74,7 @@ impl From<io::Error> for Refused {
     }
 }
 
-/// Admits the connections of one port, by the policy of the moment. The default admits plain ones only.
+/// Accepts the connections of one port according to the current policy. The default accepts only plain text.
 #[derive(Clone, Default)]
 pub struct Acceptor {
     pub(crate) tls: Tls,
@@ -81,15 +83,16 @@ pub struct Acceptor {
 }
 
 impl Acceptor {
-    /// Returns one that offers these application protocols.
+    /// Returns an acceptor that offers these application protocols (ALPN).
     pub fn with_alpn(self, protocols: &[&[u8]]) -> Acceptor {
         Acceptor { alpn: protocols.iter().map(|protocol| protocol.to_vec()).collect(), ..self }
     }
 
-    /// Admits a connection on which the peer speaks first. Waits for the peer, so call it in the connection's own task.
+    /// Accepts a connection of a protocol in which the peer sends first. This waits for the peer, so call it in the
+    /// connection's own task.
     ///
     /// # Errors
-    /// [`io::ErrorKind::PermissionDenied`] for a refusal; others for a peer that said nothing.
+    /// [`io::ErrorKind::PermissionDenied`] if the connection is rejected, and other kinds if the peer sent nothing.
     pub async fn accept(&self, tcp: TcpStream) -> io::Result<Socket> {
         let policy = self.tls.policy();
         let admits = |kind| policy.admit(&self.port, kind).is_ok();
@@ -102,10 +105,10 @@ impl Acceptor {
         self.admit(tcp, first[0]).await.map_err(|e| io::Error::new(io::ErrorKind::PermissionDenied, e))
     }
 
-    /// As [`Acceptor::accept`], for a caller that has peeked at the first byte.
+    /// Accepts a connection whose first byte the caller has already peeked at.
     ///
     /// # Errors
-    /// Why the connection was closed.
+    /// The connection was rejected and closed.
     pub async fn admit(&self, tcp: TcpStream, first: u8) -> Result<Socket, Refused> {
         let (policy, shared) = (self.tls.policy(), &self.tls.0);
         let session = match first {
@@ -124,7 +127,7 @@ impl Acceptor {
     }
 
     async fn shake_hands(&self, policy: &Policy, tcp: &TcpStream) -> Result<Box<Session>, Refused> {
-        // A port without any TLS does not even parse a hello.
+        // If the port allows no TLS at all, reject before parsing the ClientHello.
         policy.admit(&self.port, Kind::Member).or_else(|_| policy.admit(&self.port, Kind::Client))?;
         tcp.set_nodelay(true)?;
         let mut budget = Budget(MAX_HANDSHAKE_BYTES);
@@ -145,28 +148,28 @@ impl Acceptor {
         Ok(session)
     }
 
-    /// Returns the port's mode for clients at the moment.
+    /// Returns the port's current TLS mode for clients.
     pub fn mode(&self) -> Mode {
         self.tls.policy().mode_of(&self.port)
     }
 
-    /// Says whether an open connection of this kind may stay.
+    /// Returns whether the current policy allows an open connection of this kind to stay open.
     pub fn keeps(&self, kind: Kind) -> bool {
         self.tls.policy().keeps(&self.port, kind)
     }
 
-    /// Resolves when it may not any more. Safe to cancel.
+    /// Resolves when the policy requires closing connections of this kind. Cancel safe.
     pub async fn expels(&self, kind: Kind) {
         self.tls.until(|policy| !policy.keeps(&self.port, kind)).await;
     }
 
-    /// Returns what handlers may ask about an admitted connection.
+    /// Returns the TLS state of an accepted connection, for request handlers.
     pub fn admission(&self, socket: &Socket) -> Admission {
         Admission { kind: socket.kind(), tls: Some(self.tls.clone()) }
     }
 }
 
-/// As what a connection was admitted. The default is a plain one at a server without TLS.
+/// The TLS state of an accepted connection. The default is a plain connection to a server without TLS.
 #[derive(Clone, Default)]
 pub struct Admission {
     kind: Kind,
@@ -179,12 +182,12 @@ impl Admission {
         self.kind != Kind::Plain
     }
 
-    /// Says whether the peer presented the members' certificate.
+    /// Returns whether the peer presented the member certificate.
     pub fn is_member(&self) -> bool {
         self.kind == Kind::Member
     }
 
-    /// Says whether it did, or need not at the moment.
+    /// Returns whether the peer presented the member certificate, or the current policy does not require it.
     pub fn may_act_as_member(&self) -> bool {
         self.is_member() || self.tls.as_ref().is_none_or(|tls| !tls.0.enforces_internal.load(Relaxed))
     }

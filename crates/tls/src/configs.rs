@@ -1,4 +1,4 @@
-//! What each side of a handshake presents and verifies: rustls' configurations, for TLS 1.2 and 1.3.
+//! The rustls configurations for each side of a handshake, for TLS 1.2 and 1.3.
 
 use std::sync::{Arc, LazyLock};
 
@@ -12,25 +12,26 @@ use rustls::{ClientConfig, ClientConnection, DigitallySignedStruct, ServerConfig
 
 use crate::{Authorities, Error, Identity, MEMBER_NAME};
 
-/// Always named, so that it does not matter which providers other crates compile in.
+/// Returns the crypto provider. It is always passed explicitly, so that providers compiled in by other crates do not
+/// matter.
 pub(crate) fn provider() -> Arc<CryptoProvider> {
     static RING: LazyLock<Arc<CryptoProvider>> =
         LazyLock::new(|| Arc::new(rustls::crypto::ring::default_provider()));
     RING.clone()
 }
 
-/// Whether clients present a certificate, and whose.
+/// Whether clients must present a certificate, and which CAs are trusted for it.
 #[derive(Clone, Copy)]
 pub enum ClientAuth<'a> {
-    /// None is asked for.
+    /// No certificate is requested.
     None,
-    /// One that is presented must be from these authorities.
+    /// A certificate is optional, but must be from these CAs if presented.
     Optional(&'a Authorities),
-    /// One from these authorities is required.
+    /// A certificate from these CAs is required.
     Required(&'a Authorities),
 }
 
-/// The side that accepts.
+/// The TLS configuration for accepting connections.
 #[derive(Clone)]
 pub struct ServerSide(pub(crate) Arc<ServerConfig>);
 
@@ -57,16 +58,16 @@ impl ServerSide {
     }
 }
 
-/// Which servers a client believes.
+/// The servers that a client trusts.
 #[derive(Debug, Clone)]
 pub enum Trust {
-    /// Those with a certificate from these authorities.
+    /// Servers with a certificate from these CAs.
     Only(Authorities),
-    /// All, as Apache's clients do by default. This stops eavesdroppers, but no man in the middle.
+    /// Any server, as Apache's clients do by default. This prevents eavesdropping, but not man-in-the-middle attacks.
     Anybody,
 }
 
-/// The side that connects.
+/// The TLS configuration for opening connections.
 #[derive(Clone)]
 pub struct ClientSide {
     config: Arc<ClientConfig>,
@@ -74,11 +75,11 @@ pub struct ClientSide {
 }
 
 impl ClientSide {
-    /// Returns a client. With a `server_name` it asks for that name and requires it in the certificate. Without one it
-    /// checks no name, like Apache's clients: routes hold addresses that certificates rarely list.
+    /// Creates a client configuration. A `server_name` is sent as SNI and required in the certificate. Without one, no
+    /// name is checked, as in Apache's clients: routes contain addresses that certificates rarely list.
     ///
     /// # Errors
-    /// The name is neither a DNS name nor an address.
+    /// The name is neither a DNS name nor an IP address.
     pub fn new(
         trust: Trust,
         identity: Option<&Identity>,
@@ -98,10 +99,10 @@ impl ClientSide {
         Ok(ClientSide { config: Arc::new(config), name })
     }
 
-    /// Begins a handshake with `host:port`; the caller moves its bytes.
+    /// Starts a handshake with `host:port`. The caller performs the I/O.
     ///
     /// # Errors
-    /// The host is neither a DNS name nor an address.
+    /// The host is neither a DNS name nor an IP address.
     pub fn begin(&self, addr: &str) -> Result<ClientConnection, Error> {
         let host = addr.rsplit_once(':').map_or(addr, |(host, _)| host).trim_matches(['[', ']']);
         let name = self.name.clone().map_or_else(|| parse_name(host), Ok)?;
@@ -114,7 +115,8 @@ fn parse_name(name: &str) -> Result<ServerName<'static>, Error> {
         .map_err(|_| Error(format!("server name {name}: allowed is a DNS name or an IP address")))
 }
 
-/// Both sides of a member: each presents the members' certificate and requires it of the other.
+/// The server and client configurations for mutual TLS between a cluster's servers (its members). Both present the
+/// member certificate, which is issued for [`MEMBER_NAME`].
 #[derive(Clone)]
 pub struct MemberSides {
     pub(crate) server: ServerSide,
@@ -122,7 +124,7 @@ pub struct MemberSides {
 }
 
 impl MemberSides {
-    /// Returns the sides of a member of the cluster that `authorities` stand for.
+    /// Creates the configurations for a member of the cluster whose CAs are `authorities`.
     pub fn new(identity: &Identity, authorities: &Authorities) -> MemberSides {
         let client = ClientSide::new(Trust::Only(authorities.clone()), Some(identity), Some(MEMBER_NAME));
         MemberSides {
@@ -132,7 +134,7 @@ impl MemberSides {
     }
 }
 
-/// Says whether a verified certificate is a member's. Its authority may have issued others too.
+/// Returns whether a verified certificate is a member certificate. Its CA may also have issued others.
 pub(crate) fn names_member(certificate: &CertificateDer<'_>) -> bool {
     match (ParsedCertificate::try_from(certificate), parse_name(MEMBER_NAME)) {
         (Ok(certificate), Ok(name)) => verify_server_name(&certificate, &name).is_ok(),
@@ -140,7 +142,7 @@ pub(crate) fn names_member(certificate: &CertificateDer<'_>) -> bool {
     }
 }
 
-/// rustls' own checks, of which that of the name is optional.
+/// rustls' standard verification, with the name check made optional.
 #[derive(Debug)]
 struct Verifier {
     trust: Trust,

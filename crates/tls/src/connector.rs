@@ -1,4 +1,5 @@
-//! How a connection goes out: as a member where that works or is enforced, else as a client, else in plain text.
+//! Opens outgoing connections: with member TLS where it works or is enforced, otherwise with client TLS if configured,
+//! otherwise in plain text. Member TLS is mutual TLS between the cluster's own servers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,20 +11,21 @@ use tokio::time::{sleep, timeout};
 use crate::session::Session;
 use crate::{Authorities, ClientSide, Error, Identity, Kind, MemberSides, Mode, Policy, Socket, Tls, Trust};
 
-/// How often a peer that did not take the members' certificate is tried again,
+/// The interval between member handshake attempts with a peer that did not accept one.
 const PROBE: Duration = Duration::from_secs(1);
-/// and one that presented another: it is probably a Java server, which logs each attempt.
+/// The interval for a peer that presented another certificate. It is probably a Java server, which logs each attempt.
 const PROBE_STRANGER: Duration = Duration::from_secs(30);
 
-/// Makes connections; the default makes plain ones. Two are equal when they share their policy.
+/// Opens connections; the default opens plain ones. Two connectors are equal if they share the same policy handle.
 #[derive(Clone, Default)]
 pub struct Connector(pub(crate) Option<Tls>);
 
 impl Connector {
-    /// Returns one that presents the members' certificate. With `fall_back` it uses plain text where a handshake fails.
+    /// Creates a connector that presents the member certificate. With `fall_back`, it uses plain text if the handshake
+    /// fails.
     ///
     /// # Errors
-    /// One of the PEM texts cannot be used.
+    /// One of the PEM texts is invalid.
     pub fn member(
         certificate: &[u8],
         key: &[u8],
@@ -36,10 +38,11 @@ impl Connector {
         Ok(Tls::new(Policy { internal, members: Some(sides), ..Policy::default() }).connector())
     }
 
-    /// Returns one for a client, which may have a certificate and key; see [`ClientSide::new`] for the name.
+    /// Creates a connector for a client, with an optional certificate and key. See [`ClientTls::new`] for
+    /// `server_name`.
     ///
     /// # Errors
-    /// The name or one of the PEM texts cannot be used.
+    /// The name or one of the PEM texts is invalid.
     pub fn client(
         authorities: &[u8],
         identity: Option<(&[u8], &[u8])>,
@@ -50,10 +53,10 @@ impl Connector {
         Ok(ClientSide::new(trust, identity.as_ref(), server_name)?.into())
     }
 
-    /// Connects to `host:port`. The caller bounds the time.
+    /// Connects to `host:port`. The caller applies the timeout.
     ///
     /// # Errors
-    /// There is no connection, or none as well protected as the policy demands.
+    /// The connection failed, or cannot be protected as the policy requires.
     pub async fn connect(&self, addr: &str) -> io::Result<Socket> {
         let (mut tcp, policy) = (dial(addr).await?, self.policy());
         if policy.internal == Mode::Enforcing || policy.member_sides().is_some() {
@@ -65,11 +68,11 @@ impl Connector {
         shake_hands(&policy, if policy.encrypts_calls { Kind::Client } else { Kind::Plain }, tcp, addr).await
     }
 
-    /// Connects to a port for members, of a peer whose main port took a connection of the kind `known`. Never tries a
-    /// handshake on the off chance: a Java master would take its first bytes for an acknowledged offset.
+    /// Connects to a members-only port of a peer whose main port accepted a connection of kind `known`. Never attempts
+    /// a speculative handshake, because a Java master would read its first bytes as an acknowledged offset.
     ///
     /// # Errors
-    /// As [`Connector::connect`].
+    /// The connection failed, or cannot be protected as the policy requires.
     pub async fn connect_like(&self, addr: &str, known: Kind) -> io::Result<Socket> {
         let policy = self.policy();
         let kind = match known {
@@ -82,12 +85,13 @@ impl Connector {
         shake_hands(&policy, kind, dial(addr).await?, addr).await
     }
 
-    /// Says whether a handshake between members succeeds at `host:port`.
+    /// Returns whether a member handshake with `host:port` succeeds.
     pub async fn reaches(&self, addr: &str) -> bool {
         self.probe(addr).await.is_ok()
     }
 
-    /// Resolves when a connection of this kind to `host:port` should make way for a better protected one. Safe to cancel.
+    /// Resolves when a connection of this kind to `host:port` should be replaced by a better protected one. Cancel
+    /// safe.
     pub async fn outdates(&self, addr: &str, kind: Kind) {
         let Some(tls) = self.0.as_ref().filter(|_| kind != Kind::Member) else {
             return std::future::pending().await;

@@ -8,6 +8,16 @@
 //! | `acceptor.rs`, `connector.rs` | how a connection begins, coming in and going out |
 //! | `socket.rs`, `session.rs` | its bytes from then on |
 #![warn(missing_docs)]
+//! Optionally encrypted connections, for servers and clients. This crate does not handle frames, files or the syntax of
+//! settings. A *member* is one of the cluster's own servers; members can use mutual TLS with each other.
+//!
+//! | File | Contents |
+//! |---|---|
+//! | `pem.rs` | parsing of certificates, keys and CAs |
+//! | `configs.rs` | the rustls configuration of each side of a handshake |
+//! | `policy.rs` | the connections that each port admits, and the process-wide [`Tls`] handle |
+//! | `acceptor.rs`, `connector.rs` | establishing incoming and outgoing connections |
+//! | `socket.rs`, `session.rs` | reading and writing on an established connection |
 
 mod acceptor;
 mod configs;
@@ -26,5 +36,5 @@ pub use pem::{Authorities, Error, Identity};
 pub use policy::{Kind, Mode, Policy, Port, Tls};
 pub use socket::Socket;
 
-/// The name that members ask each other for, and that their certificate carries.
+/// The server name (SNI) that members use with each other, and that the member certificate contains.
 pub const MEMBER_NAME: &str = "members.gantry.internal";

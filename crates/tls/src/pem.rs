@@ -1,4 +1,4 @@
-//! Certificates and keys, from PEM text.
+//! Parses certificates and keys from PEM text.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
 
-/// Why a certificate, key or name cannot be used. Never quotes a key.
+/// The error for an unusable certificate, key or name. It never quotes a key.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct Error(pub(crate) String);
@@ -17,7 +17,7 @@ pub struct Error(pub(crate) String);
 #[derive(Clone)]
 pub struct Identity {
     pub(crate) key: Arc<CertifiedKey>,
-    /// When the first certificate is valid, in seconds since 1970.
+    /// The validity period of the leaf certificate, in seconds since the Unix epoch.
     pub validity: RangeInclusive<i64>,
 }
 
@@ -46,7 +46,7 @@ impl Identity {
     }
 }
 
-/// Certificate authorities that are trusted, at least one.
+/// A non-empty set of trusted certificate authorities.
 #[derive(Debug, Clone)]
 pub struct Authorities(pub(crate) Arc<RootCertStore>);
 

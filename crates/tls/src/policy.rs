@@ -1,4 +1,5 @@
-//! Which port admits which kind of connection, and the handle by which a process shares that.
+//! The TLS policy, which decides the kinds of connection that each port admits, and the handle through which a process
+//! shares it. A *member* is one of the cluster's own servers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,13 +16,13 @@ pub enum Mode {
     /// Never.
     #[default]
     Disabled,
-    /// Where the other end does.
+    /// If the peer uses it.
     Permissive,
     /// Always.
     Enforcing,
 }
 
-/// What a listening socket is for.
+/// The purpose of a listening port.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum Port {
     /// Clients and members.
@@ -33,7 +34,7 @@ pub enum Port {
     Secure,
     /// Members, and tools unless TLS between members is enforced.
     Controller,
-    /// Members alone: replication and the admin port.
+    /// Members only: replication and the admin port.
     Members,
 }
 
@@ -49,22 +50,23 @@ pub enum Kind {
     Member,
 }
 
-/// All that holds at one moment. A side that is `None` has no usable files: what needs it fails.
+/// The TLS configuration in effect. A configuration that is `None` has no usable files, and connections that need it
+/// fail.
 #[derive(Clone)]
 pub struct Policy {
-    /// For clients,
+    /// The mode for clients.
     pub mode: Mode,
-    /// but for those of these listeners.
+    /// Overrides `mode` for the clients of these listeners.
     pub listener_modes: BTreeMap<String, Mode>,
-    /// What clients are shown.
+    /// The server configuration for clients.
     pub server: Option<ServerSide>,
-    /// Between members.
+    /// The mode between members.
     pub internal: Mode,
-    /// What members show each other.
+    /// The configurations for mutual TLS between members.
     pub members: Option<MemberSides>,
-    /// Whether calls that are not made as a member use `client`.
+    /// Whether outgoing connections that do not use member TLS use `client`.
     pub encrypts_calls: bool,
-    /// How those are made.
+    /// The client configuration for outgoing connections that do not use member TLS.
     pub client: Option<ClientSide>,
     /// How long a handshake may take.
     pub handshake_timeout: Duration,
@@ -95,7 +97,7 @@ impl Policy {
         }
     }
 
-    /// Decides whether a port takes a new connection of this kind.
+    /// Decides whether a port accepts a new connection of this kind.
     pub(crate) fn admit(&self, port: &Port, kind: Kind) -> Result<(), Reason> {
         let mode = match port {
             _ if kind == Kind::Member => self.internal,
@@ -112,7 +114,8 @@ impl Policy {
         }
     }
 
-    /// Says whether an open connection may stay. None is closed for being better protected than it need be.
+    /// Returns whether an open connection may stay open. A connection is never closed for being better protected than
+    /// required.
     pub(crate) fn keeps(&self, port: &Port, kind: Kind) -> bool {
         !matches!(self.admit(port, kind), Err(Reason::Plain | Reason::NotMember))
     }
@@ -122,45 +125,45 @@ impl Policy {
     }
 }
 
-/// The TLS of one process; clones share it. Off by default.
+/// The process-wide TLS state; clones share it. TLS is off by default.
 #[derive(Clone, Default)]
 pub struct Tls(pub(crate) Arc<Shared>);
 
 #[derive(Default)]
 pub(crate) struct Shared {
     pub policy: watch::Sender<Arc<Policy>>,
-    /// A copy from the policy that can be read for each request, without a lock.
+    /// Cached from the policy, so that each request can read it without a lock.
     pub enforces_internal: AtomicBool,
-    /// By whether the port is for members, and whether they are encrypted.
+    /// Gauges of open connections, indexed by `[is_member_port][is_encrypted]`.
     pub open: [[Arc<AtomicU64>; 2]; 2],
     pub refused: [AtomicU64; Reason::ALL.len()],
 }
 
 impl Tls {
-    /// Returns one that begins with this policy.
+    /// Creates the state with an initial policy.
     pub fn new(policy: Policy) -> Tls {
         let tls = Tls::default();
         tls.set(policy);
         tls
     }
 
-    /// Puts a policy in force, for all acceptors and connectors that were made from this.
+    /// Applies a policy to all acceptors and connectors that were created from this handle.
     pub fn set(&self, policy: Policy) {
         self.0.enforces_internal.store(policy.internal == Mode::Enforcing, Relaxed);
         self.0.policy.send_replace(Arc::new(policy));
     }
 
-    /// Returns the policy in force.
+    /// Returns the current policy.
     pub fn policy(&self) -> Arc<Policy> {
         self.0.policy.borrow().clone()
     }
 
-    /// Returns what admits the connections of a port.
+    /// Returns an acceptor for a port.
     pub fn acceptor(&self, port: Port) -> Acceptor {
         Acceptor { tls: self.clone(), port, alpn: Vec::new() }
     }
 
-    /// Returns what makes the connections to other members.
+    /// Returns a connector for outgoing connections to other members.
     pub fn connector(&self) -> Connector {
         Connector(Some(self.clone()))
     }
@@ -170,19 +173,19 @@ impl Tls {
         self.0.open[usize::from(on_members_ports)][usize::from(encrypted)].load(Relaxed)
     }
 
-    /// Returns how many connections were refused for a reason.
+    /// Returns the number of connections that were rejected for a reason.
     pub fn refused(&self, reason: Reason) -> u64 {
         self.0.refused[reason as usize].load(Relaxed)
     }
 
-    /// Says whether there is another clone, an acceptor or a connector.
+    /// Returns whether another clone, an acceptor or a connector exists.
     pub fn is_shared(&self) -> bool {
         Arc::strong_count(&self.0) > 1
     }
 
     /// Resolves when the policy meets a condition.
     pub(crate) async fn until(&self, holds: impl Fn(&Policy) -> bool) {
-        // Fails only without a sender, and this is one.
+        // This fails only if the sender is dropped, and `self` holds it.
         let _ = self.0.policy.subscribe().wait_for(|policy| holds(policy)).await;
     }
 }

@@ -1,4 +1,4 @@
-//! Moves bytes between rustls, which does no I/O of its own, and a socket that never blocks.
+//! Moves bytes between rustls, which does no I/O of its own, and a non-blocking socket.
 
 use std::cell::RefCell;
 use std::io::{self, ErrorKind, IoSlice, Read, Write};
@@ -11,13 +11,14 @@ use tokio::net::TcpStream;
 
 use crate::{ClientSide, Kind};
 
-/// Bytes that one system call reads or writes at most,
+/// The maximum number of bytes that one system call reads or writes.
 const MOST: usize = 64 * 1024;
-/// and that a read asks for at least.
+/// The minimum number of bytes that a read requests.
 const LEAST: usize = 4 * 1024;
 
 thread_local! {
-    /// rustls would read 4 KiB per system call. This buffer belongs to the thread, so idle connections do not pay for it.
+    /// A larger read buffer, because rustls reads only 4 KiB per system call. It is thread-local, so idle connections
+    /// need no memory for it.
     static CIPHERTEXT: RefCell<Vec<u8>> = RefCell::new(vec![0; MOST]);
 }
 
@@ -25,7 +26,7 @@ thread_local! {
 pub(crate) struct Session {
     pub kind: Kind,
     connection: Connection,
-    /// Ciphertext for which the reader had no room yet.
+    /// Ciphertext that did not fit into the caller's buffer yet.
     unread: Vec<u8>,
     /// Bytes that [`Session::try_write`] has encrypted and not yet reported as written.
     unreported: usize,
@@ -54,7 +55,7 @@ impl Budget {
     }
 }
 
-/// Reads what a client says first.
+/// Reads the ClientHello.
 pub(crate) async fn read_hello(tcp: &TcpStream, budget: &mut Budget) -> io::Result<Accepted> {
     let mut acceptor = rustls::server::Acceptor::default();
     loop {
@@ -125,12 +126,13 @@ impl Session {
         self.connection.peer_certificates()?.first()
     }
 
-    /// Says whether a read may have something though the socket has not.
+    /// Returns whether buffered input may satisfy a read even if the socket has no data.
     pub fn has_input(&self) -> bool {
         !self.connection.wants_read() || !self.unread.is_empty()
     }
 
-    /// An end without `close_notify` is an end like any other: all that is spoken here has lengths of its own.
+    /// Reads and decrypts without blocking. An EOF without `close_notify` counts as a normal EOF, because all protocols
+    /// in use have their own length framing.
     #[inline(never)]
     pub fn try_read(&mut self, tcp: &TcpStream, buffer: &mut [u8]) -> io::Result<usize> {
         if self.has_input() {
@@ -166,7 +168,8 @@ impl Session {
         Ok(filled)
     }
 
-    /// Reports bytes as written only once the socket has them, so the caller needs no flush.
+    /// Encrypts and writes without blocking. Bytes are reported as written only once the socket has taken them, so the
+    /// caller needs no flush.
     #[inline(never)]
     pub fn try_write(&mut self, tcp: &TcpStream, bytes: &[u8]) -> io::Result<usize> {
         if self.unreported == 0 {

@@ -1,4 +1,4 @@
-//! The bytes of one connection, encrypted or not. A plain one pays one branch per read and write.
+//! A connection that is either encrypted or plain. The overhead for a plain one is one branch per read and write.
 
 use std::io::{self, ErrorKind};
 use std::pin::Pin;
@@ -12,12 +12,12 @@ use tokio::net::TcpStream;
 use crate::Kind;
 use crate::session::Session;
 
-/// Both directions of a connection, for one task. Use either its own methods, which are those of a socket that never
-/// blocks, or [`AsyncRead`] and [`AsyncWrite`].
+/// Both directions of a connection, for use by one task. Use either its non-blocking `try_` methods or [`AsyncRead`]
+/// and [`AsyncWrite`], but not both.
 pub struct Socket {
     tcp: TcpStream,
     session: Option<Box<Session>>,
-    /// The gauge that counts it.
+    /// The gauge of open connections that counts this one.
     open: Option<Arc<AtomicU64>>,
 }
 
@@ -29,7 +29,7 @@ impl Socket {
         Socket { tcp, session, open }
     }
 
-    /// Returns the socket below, for its addresses and options.
+    /// Returns the underlying TCP stream, for its addresses and options.
     pub fn tcp(&self) -> &TcpStream {
         &self.tcp
     }
@@ -39,7 +39,7 @@ impl Socket {
         self.session.as_ref().map_or(Kind::Plain, |session| session.kind)
     }
 
-    /// Resolves when [`Socket::try_read`] may have something. Safe to cancel.
+    /// Resolves when [`Socket::try_read`] may return data. Cancel safe.
     #[inline]
     pub async fn readable(&self) -> io::Result<()> {
         match &self.session {
@@ -48,7 +48,7 @@ impl Socket {
         }
     }
 
-    /// Reads what is there; 0 is the end, [`ErrorKind::WouldBlock`] means that nothing is.
+    /// Reads without blocking. Returns 0 at EOF, and [`ErrorKind::WouldBlock`] if no data is available.
     #[inline]
     pub fn try_read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         match &mut self.session {
@@ -57,13 +57,13 @@ impl Socket {
         }
     }
 
-    /// Resolves when [`Socket::try_write`] may take something. Safe to cancel.
+    /// Resolves when [`Socket::try_write`] may accept data. Cancel safe.
     pub async fn writable(&self) -> io::Result<()> {
         self.tcp.writable().await
     }
 
-    /// Writes what fits. After [`ErrorKind::WouldBlock`] the next call must begin with the same bytes: some of them may
-    /// be encrypted already.
+    /// Writes without blocking. After [`ErrorKind::WouldBlock`], the next call must begin with the same bytes, because
+    /// some of them may already be encrypted.
     #[inline]
     pub fn try_write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         match &mut self.session {
@@ -108,7 +108,8 @@ impl AsyncRead for Socket {
     ) -> Poll<io::Result<()>> {
         let Socket { tcp, session, .. } = self.get_mut();
         let Some(session) = session else { return Pin::new(tcp).poll_read(cx, buffer) };
-        // Whoever waits for an answer need not flush first, as with TCP. A failure shows in the read or the next write.
+        // Flush pending output, so that a caller can wait for a response without flushing first, as with TCP. An error
+        // surfaces in the read or the next write.
         let _ = poll_sent(session, tcp, cx);
         loop {
             if !session.has_input() {
@@ -127,7 +128,7 @@ impl AsyncWrite for Socket {
         let Socket { tcp, session, .. } = self.get_mut();
         let Some(session) = session else { return Pin::new(tcp).poll_write(cx, bytes) };
         ready!(poll_sent(session, tcp, cx))?;
-        // Also makes a task that only writes yield now and then.
+        // This also makes a task that only writes yield periodically.
         ready!(tcp.poll_write_ready(cx))?;
         let taken = session.encrypt(bytes)?;
         let _pending = poll_sent(session, tcp, cx)?;

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, date_time_ymd};
 
-/// An authority that lives in memory.
+/// An in-memory certificate authority.
 pub struct Authority(CertifiedIssuer<'static, KeyPair>);
 
 /// A certificate for servers and clients, and its key.
@@ -17,7 +17,7 @@ pub struct Issued {
 }
 
 impl Authority {
-    /// Makes one with this common name.
+    /// Creates a CA with this common name.
     pub fn new(name: &str) -> Authority {
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::CommonName, name);
@@ -25,7 +25,7 @@ impl Authority {
         Authority(CertifiedIssuer::self_signed(params, key()).expect("the parameters are valid"))
     }
 
-    /// Returns its certificate.
+    /// Returns the CA's certificate in PEM form.
     pub fn pem(&self) -> String {
         self.0.pem()
     }
@@ -35,7 +35,7 @@ impl Authority {
         self.issue_for(names, 2000..3000)
     }
 
-    /// Issues one that is valid in these years.
+    /// Issues a certificate that is valid in these years.
     pub fn issue_for(&self, names: &[&str], years: Range<i32>) -> Issued {
         let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
         let mut params = CertificateParams::new(names).expect("the names are ASCII");
