@@ -1,5 +1,5 @@
-//! Requests to a server over one connection: answers are matched by opaque id, every call has a deadline, and a lost
-//! connection fails all open calls at once.
+//! A remoting client on a single connection. Responses are matched by opaque id, every call has a timeout, and losing
+//! the connection fails all pending calls immediately.
 
 use std::collections::HashMap;
 use std::io;
@@ -19,23 +19,23 @@ use tokio::sync::{Notify, oneshot, watch};
 use crate::incoming::{Answers, Incoming, OnRequest, Response, ServerRequest};
 use crate::parts::{self, MAX_SPLIT_BYTES};
 
-/// A connection without anything to say keeps no larger buffer for requests.
+/// Maximum capacity of the write buffer that an idle connection retains.
 const MAX_IDLE_OUT: usize = 64 * 1024;
 
 /// Settings of a connection.
 #[derive(Debug, Clone)]
 pub struct ClientOptions {
-    /// How long connecting may take.
+    /// Timeout for establishing the connection.
     pub connect_timeout: Duration,
     /// Whether and how the connection is encrypted.
     pub tls: Connector,
     /// Encoding of the headers.
     pub serialization: Serialization,
-    /// Signs every request, while it has credentials.
+    /// Signs every request if it has credentials.
     pub signer: Signer,
-    /// Most bytes waiting to be sent; more are refused.
+    /// Maximum number of bytes queued for sending. Further requests are rejected.
     pub max_queued_bytes: usize,
-    /// Takes the requests that servers send; without it they are refused.
+    /// Handles requests that the server sends. If `None`, they are rejected as unsupported.
     pub on_request: Option<OnRequest>,
 }
 
@@ -52,39 +52,39 @@ impl Default for ClientOptions {
     }
 }
 
-/// Why a call has no answer.
+/// The reason why a call got no response.
 #[derive(Debug, thiserror::Error)]
 pub enum CallError {
-    /// No connection. The request was not sent.
+    /// The connection could not be established. The request was not sent.
     #[error("connect to {addr}: {source}")]
     Connect {
-        /// Where to.
+        /// The server's address.
         addr: String,
-        /// Why.
+        /// The underlying error.
         source: std::io::Error,
     },
-    /// The connection broke before the answer came. The request may have been carried out.
+    /// The connection was lost before the response arrived. The request may have been executed.
     #[error("connection to {0} lost")]
     Lost(String),
-    /// No answer in time. The request may have been carried out.
+    /// No response arrived in time. The request may have been executed.
     #[error("{code:?} to {addr}: no answer within {timeout:?}")]
     Timeout {
-        /// Whom.
+        /// The server's address.
         addr: String,
-        /// What.
+        /// The request code.
         code: RequestCode,
-        /// The limit.
+        /// The timeout that expired.
         timeout: Duration,
     },
-    /// Too much is waiting to be sent already.
+    /// The send queue is full.
     #[error("{0}: send queue is full")]
     Full(String),
     /// The request does not fit a frame. It was not sent.
     #[error("request to {addr}: {bytes} bytes are more than the {MAX_FRAME} of a frame; send less at once")]
     TooLarge {
-        /// Where to.
+        /// The server's address.
         addr: String,
-        /// Its size.
+        /// The size of the request.
         bytes: usize,
     },
 }
@@ -144,7 +144,7 @@ impl Client {
         Ok(Client { inner, _task: Arc::new(AbortOnDrop(task)) })
     }
 
-    /// Returns the address it is connected to.
+    /// Returns the server's address.
     pub fn addr(&self) -> &str {
         &self.inner.addr
     }
@@ -154,25 +154,26 @@ impl Client {
         self.inner.kind
     }
 
-    /// Says whether TLS has been switched on since it was made. It still works: connect anew, then drop this one.
+    /// Returns whether TLS has been enabled since this connection was established. The connection still works; the
+    /// caller should reconnect and then drop it.
     pub fn is_outdated(&self) -> bool {
         *self.inner.outdated.borrow()
     }
 
-    /// Resolves when it is outdated. Safe to cancel.
+    /// Resolves when [`Client::is_outdated`] becomes true. Cancel safe.
     pub async fn outdated(&self) {
         let _ = self.inner.outdated.subscribe().wait_for(|outdated| *outdated).await;
     }
 
-    /// Says whether the connection is gone; connect anew then.
+    /// Returns whether the connection is lost. The caller must then reconnect.
     pub fn is_lost(&self) -> bool {
         self.inner.state.lock().lost
     }
 
-    /// Resolves when the connection is gone. Safe to cancel.
+    /// Resolves when the connection is lost. Cancel safe.
     pub async fn lost(&self) {
         loop {
-            // Listens before it looks, so that nothing is missed in between.
+            // Register for the notification before checking, so that none is missed in between.
             let gone = self.inner.gone.notified();
             if self.is_lost() {
                 return;
@@ -181,10 +182,11 @@ impl Client {
         }
     }
 
-    /// Sends a request and waits for its answer. Dropping the future forgets the answer, not the request.
+    /// Sends a request and waits for its response. Dropping the future discards the response but does not cancel the
+    /// request.
     ///
     /// # Errors
-    /// See [`CallError`]; an answer with an error code is `Ok`.
+    /// See [`CallError`]. A response with an error code is returned as `Ok`.
     pub async fn call(
         &self,
         code: RequestCode,
@@ -196,8 +198,8 @@ impl Client {
         answer.await
     }
 
-    /// As [`Client::call`], but the request is queued on return: requests leave in the order of the calls, whoever waits
-    /// for their answers. The future keeps the connection open.
+    /// Queues a request before returning, and returns a future for its response. Requests are therefore sent in call
+    /// order, regardless of when the futures are polled. The future keeps the connection open.
     pub fn start_call(
         &self,
         code: RequestCode,
@@ -208,7 +210,8 @@ impl Client {
         self.signed(code, ext, body, |form, ext| self.start(form, code, ext, body, timeout))
     }
 
-    /// As [`Client::start_call`], but never signs: a forwarded request keeps its sender's signature, or its lack of one.
+    /// Queues a request like [`Client::start_call`], but never signs it, so a forwarded request keeps its original
+    /// signature or stays unsigned.
     pub fn start_verbatim(
         &self,
         code: RequestCode,
@@ -242,14 +245,14 @@ impl Client {
         }
     }
 
-    /// Sends a request that nobody answers.
+    /// Sends a one-way request, which gets no response.
     pub fn oneway(&self, code: RequestCode, ext: &impl EncodeExt, body: &[u8]) -> Result<(), CallError> {
         let opaque = self.inner.next.fetch_add(1, Ordering::Relaxed);
         let head = |form| CommandHead::request(form, code.0, opaque).oneway();
         self.signed(code, ext, body, |form, ext| self.queue(&head(form), ext, body, None))
     }
 
-    /// Signs, and chooses a header that Java can read too: a binary one has 16 bits for the code.
+    /// Signs the request and picks a header encoding that Java can read: a binary header has only 16 bits for the code.
     fn signed<T>(
         &self,
         code: RequestCode,
@@ -294,7 +297,7 @@ impl Client {
     }
 }
 
-/// A call that ends, also by being dropped, leaves nothing behind.
+/// Removes a call from the pending table when it completes or is dropped.
 struct Forget {
     client: Client,
     opaque: i32,
@@ -316,7 +319,7 @@ impl Inner {
         self.gone.notify_waiters();
     }
 
-    /// Takes what is to be sent and gives an empty buffer for more.
+    /// Swaps the queued bytes into `out`, leaving an empty buffer for further requests.
     fn take_queued(&self, out: &mut Vec<u8>) {
         out.clear();
         if out.capacity() > MAX_IDLE_OUT {
@@ -325,7 +328,7 @@ impl Inner {
         std::mem::swap(out, &mut self.state.lock().out);
     }
 
-    /// `parts` is the beginning of the body of a response that arrives in parts.
+    /// Dispatches all complete frames. `parts` accumulates the body of a response that arrives in parts.
     fn on_frames(self: &Arc<Self>, incoming: &mut Incoming, parts: &mut Vec<u8>) -> io::Result<()> {
         while let Some((head, payload)) = incoming.next().map_err(io::Error::other)? {
             if head.is_response() && head.flag & FLAG_PART != 0 {
@@ -343,10 +346,10 @@ impl Inner {
                     response.body = std::mem::take(parts).into();
                 }
                 if response.code == ResponseCode::GO_AWAY {
-                    // For this call and all later ones; earlier ones still get their answers.
+                    // Fails this call and all later ones. Earlier calls still get their responses.
                     self.state.lock().lost = true;
                 } else if let Some(caller) = caller {
-                    // It may have given up in the meantime.
+                    // The caller may have timed out in the meantime.
                     let _ = caller.send(response);
                 }
                 continue;
@@ -367,7 +370,7 @@ impl Answers for Inner {
 
     fn send(&self, encode: &mut dyn FnMut(&mut Vec<u8>)) {
         let mut state = self.state.lock();
-        // A server that asks without reading gets no more answers than fit.
+        // Drop the response if the queue is full, in case the server sends requests without reading.
         if !state.lost && state.out.len() < self.options.max_queued_bytes {
             let start = state.out.len();
             encode(&mut state.out);
@@ -380,14 +383,14 @@ impl Answers for Inner {
     }
 }
 
-/// Reads answers and writes requests until the connection is gone.
+/// Reads responses and writes requests until the connection is lost.
 async fn drive(mut stream: Socket, inner: Arc<Inner>) {
     let watch_tls = async {
         inner.options.tls.outdates(&inner.addr, inner.kind).await;
         inner.outdated.send_replace(true);
         std::future::pending().await
     };
-    // Why it ended interests nobody: every open call is told that it is lost.
+    // The error is discarded: every pending call fails with `CallError::Lost`.
     tokio::select! {
         biased;
         _ = exchange(&mut stream, &inner) => {}

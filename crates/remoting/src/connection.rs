@@ -1,5 +1,5 @@
-//! One connection: reads, hands every complete frame of a read to its session, and writes their answers at once.
-//! No task, channel or lock stands between the socket and the session.
+//! The server side of one connection. Passes every complete frame of a read to the session and sends the responses in
+//! one write. There is no task, channel or lock between the socket and the session.
 
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
@@ -25,38 +25,38 @@ use crate::parts::{self, Budget};
 use crate::server::{Open, Shared};
 use crate::slots::Class;
 
-/// How long a stopping connection waits for answers that are still due.
+/// How long a connection waits for pending responses during shutdown.
 pub const DRAIN: Duration = Duration::from_secs(3);
-/// How long a stopping connection that is in use tells its peer to go away; see [`Session::follows_go_away`].
+/// How long an active connection responds with `GO_AWAY` during shutdown; see [`Session::follows_go_away`].
 const GO_AWAY: Duration = Duration::from_millis(500);
-/// Reads after which a connection lets others run, though there is more to read.
+/// Number of consecutive reads after which a connection yields to other tasks.
 const READS_IN_A_ROW: u32 = 8;
-/// Bytes of answers after which it writes them and lets others run. A consumer with a backlog would otherwise keep its thread
-/// for milliseconds, and the sends on that thread would wait.
+/// Number of response bytes after which a connection writes and yields. Otherwise a consumer with a backlog would
+/// occupy its thread for milliseconds and delay the sends on that thread.
 const ANSWERS_IN_A_ROW: usize = 64 * 1024;
-/// A connection without anything to say keeps no larger buffer for answers.
+/// Maximum capacity of the write buffer that an idle connection retains.
 const MAX_IDLE_OUT: usize = 16 * 1024;
 
 /// The other end of a connection.
 #[derive(Clone)]
 pub struct Peer {
-    /// Number of the connection, unique in this process.
+    /// The connection id, unique in this process.
     pub id: u64,
     /// Address of the other end.
     pub addr: SocketAddr,
     /// Our own address on this connection.
     pub local: SocketAddr,
-    /// Where other tasks leave frames and tokens.
+    /// Lets other tasks queue frames and wake-up tokens for this connection.
     pub mailbox: Arc<Mailbox>,
-    /// Where the socket comes from, whatever a PROXY header says.
+    /// The source IP of the socket, ignoring any PROXY header.
     pub socket_ip: IpAddr,
-    /// Whether the connection is encrypted, and whether it is a member's.
+    /// Whether the connection is encrypted, and whether its certificate identifies a server of this cluster.
     pub tls: Admission,
 }
 
 impl Peer {
-    /// Returns the address that rights go by. A PROXY header counts only once `proxies` were named: by default every host
-    /// of a private network may send one.
+    /// Returns the address to use for access control. A PROXY header is trusted only if `proxies` was configured
+    /// explicitly, because by default any host in a private network may send one.
     pub fn source(&self, proxies: &crate::Networks) -> IpAddr {
         if self.addr.ip() == self.socket_ip || proxies.are_private() {
             self.socket_ip
@@ -71,10 +71,11 @@ impl Peer {
     }
 }
 
-/// What a server does on one connection. Runs on the connection's task only; `out` collects whole frames, written in
-/// one go after all frames of a read.
+/// The server's logic for one connection. Runs only on the connection's task. Methods append whole frames to `out`,
+/// which is written once after all frames of a read.
 pub trait Session: Send {
-    /// Says whose the connection is. Called before [`Session::on_frame`] until the connection has a slot.
+    /// Classifies the peer as a client or as a member (a server of this cluster). Called before [`Session::on_frame`]
+    /// until the connection has a slot.
     fn classify(&self, _frame: &FrameView<'_>) -> Class {
         Class::Client
     }
@@ -82,43 +83,46 @@ pub trait Session: Send {
     /// Handles one frame.
     fn on_frame(&mut self, frame: FrameView<'_>, out: &mut Vec<u8>);
 
-    /// All frames of a read have been handled: finish what was gathered over them.
+    /// Called after all frames of a read have been handled, to finish work that was batched across them.
     fn on_read_end(&mut self, _out: &mut Vec<u8>) {}
 
-    /// A token that was left in the mailbox.
+    /// Handles a token from the mailbox.
     fn on_token(&mut self, _token: u64, _out: &mut Vec<u8>) {}
 
-    /// Resolves when [`Session::on_progress`] has something to do. Dropped and called anew at any time.
+    /// Resolves when [`Session::on_progress`] has work to do. Must be cancel safe: it may be dropped and called again
+    /// at any time.
     fn progress(&mut self) -> impl Future<Output = ()> + Send {
         std::future::pending()
     }
 
-    /// Releases answers whose time has come. Called after every event, so it must be cheap when there are none.
-    /// Returns true when it stopped early to have `out` written first; it is called again then.
+    /// Appends the responses that have become ready. Called after every event, so it must be cheap when there are none.
+    /// Returns true if it stopped early so that `out` can be written; it is then called again.
     fn on_progress(&mut self, _out: &mut Vec<u8>) -> bool {
         false
     }
 
-    /// Says whether more frames may be read now; false is back-pressure.
+    /// Returns whether more frames may be read. Returning false applies backpressure.
     fn may_read(&self) -> bool {
         true
     }
 
-    /// The server stops: nothing more is served. What is held without need is to be answered now.
+    /// Called when the server starts to shut down. No further requests are served, and suspended requests should be
+    /// completed immediately.
     fn on_stop(&mut self, _out: &mut Vec<u8>) {}
 
-    /// Says whether the peer is to be answered `GO_AWAY` for a moment before a stopping server closes; it then repeats the
-    /// request on a new connection. A Java client may wait its whole timeout for a request that crossed the close.
+    /// Returns whether the peer should get `GO_AWAY` responses for a short time before shutdown closes the connection.
+    /// It then retries the request on a new connection. Otherwise a Java client may wait its full timeout for a request
+    /// that raced with the close.
     fn follows_go_away(&self) -> bool {
         false
     }
 
-    /// Says whether answers are still due; a stopping server waits for them.
+    /// Returns whether responses are pending. Shutdown waits for them.
     fn owes(&self) -> bool {
         false
     }
 
-    /// The connection is gone, for whatever reason. Called exactly once.
+    /// Called exactly once when the connection has closed, for any reason.
     fn on_close(&mut self) {}
 }
 
@@ -131,7 +135,7 @@ impl<S: Session> Drop for Closing<S> {
     }
 }
 
-/// Why a connection ended; for the debug log and the counters.
+/// The reason why a connection was closed, for the debug log and the counters.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Ended {
     #[error("closed by peer")]
@@ -168,7 +172,7 @@ impl Ended {
             Ended::Malformed(_) | Ended::Claim | Ended::Unknown => {
                 _ = stats.malformed.fetch_add(1, Ordering::Relaxed)
             }
-            // To a port without TLS, a handshake is just bytes that are no frame.
+            // On a port without TLS, a handshake is just a malformed frame.
             Ended::Tls(refused) if refused.reason == Reason::Disabled => {
                 _ = stats.malformed.fetch_add(1, Ordering::Relaxed)
             }
@@ -181,7 +185,7 @@ impl Ended {
     }
 }
 
-/// Runs a connection to its end.
+/// Runs a connection until it closes.
 pub(crate) async fn run(
     stream: Socket,
     peer: &Peer,
@@ -206,8 +210,8 @@ pub(crate) async fn run(
         flags: 0,
         peer: peer.addr,
     };
-    // In case this process is killed. Java clients 4.x fail their open requests at a reset; after an ordinary close they
-    // wait for the timeout, which stops a consumer for 30 s.
+    // Make the kernel reset the connection if this process is killed. Java 4.x clients fail their pending requests on a
+    // reset, but after a normal close they wait for the timeout, which stalls a consumer for 30 s.
     let _ = set_socket_linger(c.stream.tcp(), Some(Duration::ZERO));
     let ended = c.drive(&mut session).await.expect_err("drive ends only with a reason");
     let _ = set_socket_linger(c.stream.tcp(), None);
@@ -232,16 +236,16 @@ struct Connection {
     mailbox: Arc<Mailbox>,
     input: Input,
     out: Vec<u8>,
-    /// Bytes since it last let others run for that reason.
+    /// Bytes written since the connection last yielded after a write.
     written_in_a_row: usize,
     shared: Arc<Shared>,
     shutdown: Shutdown,
-    /// When a stopping connection ends, whatever is due.
+    /// During shutdown: the deadline at which the connection closes, even with pending responses.
     stopping: Option<Instant>,
-    /// Until when it answers `GO_AWAY`.
+    /// Until when requests get a `GO_AWAY` response.
     going_away: Option<Instant>,
-    /// The peer has left and takes no more answers. What it sent before is still handled: a consumer that stops commits its
-    /// offsets without waiting, and closes.
+    /// The peer has closed and receives no more responses. Frames that it already sent are still handled, because a
+    /// stopping consumer commits its offsets and closes without waiting.
     has_left: bool,
     open: Open,
     /// The union of the flags of all frames that have arrived.
@@ -262,7 +266,7 @@ impl Connection {
         let mut told_to_stop = false;
         let mut reads = 0;
         loop {
-            // Then it reads again before it rests.
+            // After a successful read, the loop reads again before it goes idle.
             let mut has_read = false;
             match self.next_event(&mut session.0, timer.as_mut()).await? {
                 Event::Readable => {
@@ -274,7 +278,7 @@ impl Connection {
                     } else {
                         reads = 0;
                     }
-                    // A peer that never pauses must neither keep this thread nor the stop signal out.
+                    // A peer that never pauses must not monopolize this thread or delay the shutdown signal.
                     if reads >= READS_IN_A_ROW {
                         reads = 0;
                         tokio::task::yield_now().await;
@@ -306,7 +310,7 @@ impl Connection {
                 last_activity = Instant::now();
             }
             if !has_read && self.out.capacity() > MAX_IDLE_OUT {
-                // Not an empty one, which would be copied at every doubling for the next batch.
+                // Retain some capacity: an empty buffer would be reallocated at every doubling during the next batch.
                 self.out = Vec::with_capacity(MAX_IDLE_OUT);
             }
             if self.mailbox.is_closing() {
@@ -330,7 +334,7 @@ impl Connection {
         let may_read = (!stopping || self.going_away.is_some()) && session.may_read();
         Ok(tokio::select! {
             biased;
-            // Fails at once, and every time, after the runtime has shut down.
+            // Fails immediately, and every time, after the runtime has shut down.
             ready = self.stream.readable(), if may_read => ready.map(|()| Event::Readable)?,
             _ = self.mailbox.filled() => Event::Other,
             _ = session.progress() => Event::Other,
@@ -364,7 +368,7 @@ impl Connection {
             if !more {
                 return Ok(());
             }
-            // The answers to the first frames are large: write them before the next ones are handled.
+            // The responses so far are large: write them before handling more frames.
             self.write().await?;
         }
     }
@@ -438,7 +442,7 @@ impl Connection {
         Ok(())
     }
 
-    /// Splits or refuses the frames that the peer could not read.
+    /// Splits or rejects frames that are too large for the peer.
     #[cold]
     fn fit_frames(&mut self) -> Budget {
         let mut budget = Budget::new(self.shared.stats.clone());
@@ -451,7 +455,7 @@ impl Connection {
         budget
     }
 
-    /// Waits until the peer takes more. A stopping server does not wait for long.
+    /// Waits until the socket is writable, at most until the write timeout or the shutdown deadline.
     async fn writable(&mut self) -> Result<(), Ended> {
         let (shutdown, stopping) = (&mut self.shutdown, &mut self.stopping);
         let stopped = async {

@@ -1,5 +1,5 @@
-//! Servers whose answers are ready at once: one function from request to reply. Every request is answered exactly
-//! once and a one-way request never, by construction.
+//! Adapter for servers that respond synchronously, with one function from request to reply. By construction, every
+//! request gets exactly one response, and a one-way request gets none.
 
 use std::sync::Arc;
 
@@ -12,9 +12,9 @@ use crate::connection::{Peer, Session};
 use crate::server::Service;
 use crate::slots::Class;
 
-/// A server that answers at once.
+/// A server that responds synchronously.
 pub trait Handler: Send + Sync + 'static {
-    /// Answers one request; `reply` begins as an empty success.
+    /// Handles one request. `reply` starts as an empty success response.
     fn handle(&self, peer: &Peer, request: &Request<'_>, reply: &mut Reply);
 
     /// See [`Session::classify`].
@@ -22,7 +22,7 @@ pub trait Handler: Send + Sync + 'static {
         Class::Client
     }
 
-    /// A connection is gone.
+    /// Called when a connection has closed.
     fn closed(&self, _peer: &Peer) {}
 }
 
@@ -41,11 +41,11 @@ impl Request<'_> {
     }
 }
 
-/// The answer to be.
+/// An outgoing response. A received one is a [`crate::Response`].
 pub struct Reply {
-    /// How the request ended.
+    /// The response code.
     pub code: ResponseCode,
-    /// Text for people; expected with every code but success.
+    /// A human-readable message, expected with every code except success.
     pub remark: Option<String>,
     /// Body, possibly empty.
     pub body: Vec<u8>,
@@ -64,13 +64,13 @@ impl Reply {
         self.ext = Some(Box::new(ext));
     }
 
-    /// Makes it a refusal.
+    /// Turns the reply into an error response.
     pub fn refuse(&mut self, code: ResponseCode, remark: impl Into<String>) {
         self.code = code;
         self.remark = Some(remark.into());
     }
 
-    /// Appends the answer to a request as a frame.
+    /// Appends the reply to `out` as the response frame for `request`.
     pub fn encode(&self, request: &Header<'_>, out: &mut Vec<u8>) {
         let head = CommandHead::answer(request, self.code.0, self.remark.as_deref());
         frame::encode(out, &head, self, &self.body);
@@ -85,7 +85,7 @@ impl EncodeExt for Reply {
     }
 }
 
-/// A handler as a service.
+/// Adapts a [`Handler`] to a [`Service`].
 pub struct HandlerService<H>(pub Arc<H>);
 
 impl<H: Handler> Service for HandlerService<H> {
@@ -96,7 +96,7 @@ impl<H: Handler> Service for HandlerService<H> {
     }
 }
 
-/// One connection of a handler.
+/// The [`Session`] of a [`HandlerService`].
 pub struct HandlerSession<H> {
     handler: Arc<H>,
     peer: Peer,

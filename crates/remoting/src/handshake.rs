@@ -1,4 +1,5 @@
-//! What comes before the first frame of a connection: a load balancer's PROXY header, then a TLS handshake, each optional.
+//! Connection setup before the first frame: an optional PROXY header from a load balancer, then an optional TLS
+//! handshake.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -16,10 +17,11 @@ use crate::connection::{Ended, Peer};
 use crate::limits::Reserved;
 use crate::server::{Shared, canonical};
 
-/// Bytes of a PROXY header that are read at once, so that it takes no more memory than what came of it.
+/// A PROXY header is read in steps of this size, so that memory use stays proportional to the bytes received.
 const HEADER_STEP: usize = 256;
 
-/// Returns the socket from which frames are read, and notes in `peer` who is there.
+/// Performs the setup, records the client's address and TLS state in `peer`, and returns the socket to read frames
+/// from.
 pub(crate) async fn open(
     tcp: TcpStream,
     peer: &mut Peer,
@@ -30,7 +32,7 @@ pub(crate) async fn open(
     tokio::select! {
         biased;
         opened = admit(tcp, peer, shared) => opened,
-        // Without a session, all that can come is the order to close.
+        // There is no session yet, so the mailbox can only contain a request to close.
         () = mailbox.filled() => Err(Ended::Asked),
         _ = shutdown.wait_for(|stop| *stop) => Err(Ended::Stopping),
     }
@@ -67,7 +69,7 @@ async fn peek(tcp: &TcpStream, shared: &Shared) -> Result<u8, Ended> {
     }
 }
 
-/// Reads no byte beyond the header, and returns the client that it names.
+/// Reads the PROXY header, and nothing beyond it. Returns the client address that it contains.
 async fn read_proxy_header(tcp: &mut TcpStream, shared: &Shared) -> Result<Option<SocketAddr>, Ended> {
     let (mut header, mut step) = (Vec::new(), [0; HEADER_STEP]);
     loop {

@@ -1,5 +1,5 @@
-//! What a server sends to its clients: answers, and requests of its own. Both keep the frame they came in and are
-//! decoded where they lie; only what is small is copied, so that it holds no large buffer.
+//! Client-side decoding of the frames that a server sends: responses and server-to-client requests. Both retain their
+//! frame and are decoded in place. Small frames are copied, so that they do not keep a large buffer alive.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -13,24 +13,24 @@ use protocol::requests::EncodeExt;
 
 use crate::handler::Reply;
 
-/// Bytes read at once.
+/// The size of the read buffer.
 const READ: usize = 64 * 1024;
-/// Least space for a read, unless it is all that a large frame lacks.
+/// Minimum free space for a read, unless less is needed to complete a large frame.
 const LEAST_READ: usize = 4 * 1024;
-/// A frame below this is copied out of the read buffer, a larger one takes its part of the buffer along.
+/// Frames smaller than this are copied out of the read buffer. Larger ones share it.
 const COPIED_BELOW: usize = 4 * 1024;
 
-/// The front of a client's byte stream.
+/// A client's read buffer, which splits the byte stream into frames.
 #[derive(Default)]
 pub(crate) struct Incoming {
     buffer: BytesMut,
     filled: usize,
-    /// How long the frame at the front becomes, as far as is known.
+    /// The length of the first incomplete frame, as far as it is known.
     wanted: usize,
 }
 
 impl Incoming {
-    /// Returns where the next bytes go; never empty.
+    /// Returns the free space to read into. Never empty.
     pub fn space(&mut self) -> &mut [u8] {
         let least = if self.wanted < LEAST_READ { self.filled + LEAST_READ } else { self.wanted };
         if self.buffer.len() < least {
@@ -41,7 +41,7 @@ impl Incoming {
         &mut self.buffer[self.filled..]
     }
 
-    /// Takes note of bytes that were put into [`Incoming::space`].
+    /// Records that `bytes` were read into [`Incoming::space`].
     pub fn fill(&mut self, bytes: usize) {
         self.filled += bytes;
     }
@@ -97,7 +97,7 @@ impl Head {
     }
 }
 
-/// Where the custom fields and the body are in a frame.
+/// The positions of the custom fields and the body in a frame.
 #[derive(Clone, Copy)]
 struct Parts {
     fields: (usize, usize),
@@ -118,7 +118,7 @@ impl Parts {
     }
 }
 
-/// Custom fields and body, in the frame they came in.
+/// The custom fields and the body, backed by the frame that they arrived in.
 #[derive(Clone)]
 pub(crate) struct Payload {
     frame: Bytes,
@@ -140,14 +140,14 @@ impl Payload {
     }
 }
 
-/// An answer.
+/// A response from a server.
 #[derive(Clone)]
 pub struct Response {
-    /// How the request ended.
+    /// The response code.
     pub code: ResponseCode,
-    /// Text for people.
+    /// A human-readable message.
     pub remark: Option<String>,
-    /// Body; a part of the frame it came in.
+    /// The body, as a slice of the frame.
     pub body: Bytes,
     /// Version of the server.
     pub version: i32,
@@ -170,7 +170,7 @@ impl Response {
         self.payload.fields()
     }
 
-    /// Returns one custom field by name; typed answers read all in one pass.
+    /// Returns one custom field by name. Typed responses decode all fields in one pass instead.
     pub fn field(&self, name: &str) -> Option<Cow<'_, str>> {
         self.fields().get(name)
     }
@@ -193,15 +193,15 @@ impl fmt::Debug for Response {
     }
 }
 
-/// What a client does with the requests that its servers send: checks of transactions, notifications, questions that a
-/// proxy passes on.
+/// A client's callback for requests from its servers: transaction checks, notifications, and queries that a proxy
+/// forwards.
 ///
-/// Called on the connection's own task, so it must not block; what takes longer goes to a task with the request.
+/// It runs on the connection's own task and must not block. For longer work, move the request to another task.
 #[derive(Clone)]
 pub struct OnRequest(Arc<dyn Fn(ServerRequest) + Send + Sync>);
 
 impl OnRequest {
-    /// Makes it of a closure.
+    /// Wraps a closure.
     pub fn new(take: impl Fn(ServerRequest) + Send + Sync + 'static) -> OnRequest {
         OnRequest(Arc::new(take))
     }
@@ -217,20 +217,20 @@ impl fmt::Debug for OnRequest {
     }
 }
 
-/// Where the answers to a server's requests go.
+/// The destination for responses to a server's requests.
 pub(crate) trait Answers: Send + Sync {
     /// The server's address.
     fn addr(&self) -> &str;
-    /// Lets `encode` append one frame to what is to be sent.
+    /// Lets `encode` append one frame to the send queue.
     fn send(&self, encode: &mut dyn FnMut(&mut Vec<u8>));
 }
 
-/// A request of a server to its client. It gets exactly one answer, also when it is dropped: then that nobody here
-/// understands it. A one-way request gets none.
+/// A request from a server to its client. It gets exactly one response: dropping it responds with
+/// `REQUEST_CODE_NOT_SUPPORTED`. A one-way request gets none.
 pub struct ServerRequest {
     head: Head,
     payload: Payload,
-    /// Whether the server waits for an answer still.
+    /// Whether the server is still waiting for a response.
     owed: bool,
     server: Arc<dyn Answers>,
 }
@@ -241,12 +241,12 @@ impl ServerRequest {
         ServerRequest { head, payload, owed, server }
     }
 
-    /// Returns what is asked for.
+    /// Returns the request code.
     pub fn code(&self) -> RequestCode {
         RequestCode(self.head.code)
     }
 
-    /// Returns the address of the server that asks, as it was connected to.
+    /// Returns the address of the sending server, as it was passed to `connect`.
     pub fn server(&self) -> &str {
         self.server.addr()
     }
@@ -256,12 +256,12 @@ impl ServerRequest {
         self.payload.fields()
     }
 
-    /// Returns the body; a part of the frame it came in.
+    /// Returns the body, as a slice of the frame.
     pub fn body(&self) -> Bytes {
         self.payload.body()
     }
 
-    /// Answers, now or later. Nothing is sent if the request was a one-way one or the connection is gone.
+    /// Sends the response. Does nothing if the request was one-way or the connection is lost.
     pub fn answer(mut self, reply: &Reply) {
         self.send(reply);
     }

@@ -1,15 +1,17 @@
-//! Sockets for the wire: frames in and out over TCP, nothing about what a request means.
+//! Transport for RocketMQ's remoting protocol: reads and writes frames over TCP, without interpreting requests.
 //!
-//! - [`connection`]: all complete frames of a read, one write for their answers; limits, idle and slow peers
-//! - [`server`]: accepting, counting, shutting down; [`Handler`]: servers whose answers are ready at once
-//! - [`mailbox`]: what other tasks give a connection to send or to look at again
-//! - [`client`]: requests to a server, matched to answers by opaque id
-//! - `incoming`: answers, and what servers ask of their clients, decoded where they lie
-//! - `parts`: responses that are larger than a frame
-//! - `slots`: which connections are kept when there are too many
-//! - `open_files`: how many connections the system's limit on open files leaves room for
-//! - [`networks`]: who may say by a PROXY header for whom a connection is
-//! - `opening`: the PROXY header and the TLS handshake, before the first frame
+//! - [`connection`]: the per-connection loop, with batched writes, limits, and timeouts for idle and slow peers
+//! - [`server`]: accepting connections and shutdown; [`Handler`]: servers that respond synchronously
+//! - [`mailbox`]: lets other tasks send frames on a connection or wake its suspended requests
+//! - [`client`]: sends requests and matches responses by opaque id
+//! - `read_buffer`: the input of a server connection
+//! - `incoming`: a client's in-place decoding of responses and of server-to-client requests
+//! - `parts`: chunking of responses that are larger than a frame
+//! - `slots`: connection admission by the [`Class`] of the peer, when there are too many connections
+//! - `open_files`: derives the connection limit from the limit on open files
+//! - [`networks`]: the networks that are allowed to send a PROXY header
+//! - `handshake`: the PROXY header and the TLS handshake, before the first frame
+//! - `clock`: [`now_ms`], for the timestamps in requests
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 #![warn(missing_docs)]
 
@@ -40,5 +42,5 @@ pub use server::{Service, serve, serve_tls};
 pub use slots::Class;
 pub use tls;
 
-/// Becomes true when the server is to stop.
+/// Becomes true when the server should stop.
 pub type Shutdown = tokio::sync::watch::Receiver<bool>;

@@ -1,4 +1,4 @@
-//! The bounds of a server's connections, and what they are at now. Every bound has a name in the configuration.
+//! Connection limits and statistics of a server. The doc comment of each configurable limit names its setting.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -11,27 +11,26 @@ use crate::rarely::Rarely;
 use crate::server::Shared;
 use crate::slots::Slots;
 
-/// Bounds of a server's connections.
+/// Limits for a server's connections.
 #[derive(Debug, Clone)]
 pub struct Limits {
-    /// Connections of clients open at once; members have a reserve beyond it. `maxConnections`.
+    /// Maximum number of client connections. Other servers of the cluster have an additional reserve. `maxConnections`.
     pub max_connections: usize,
-    /// Files that clients leave free for the store and others, where the system allows few. `openFilesReserve`.
+    /// File descriptors reserved for the store and other uses when the system limit is low. `openFilesReserve`.
     pub open_files_reserve: usize,
-    /// A connection on which nothing happens for so long is closed. `serverChannelMaxIdleTimeSeconds`.
+    /// A connection that is idle for this long is closed. `serverChannelMaxIdleTimeSeconds`.
     pub idle_timeout: Duration,
-    /// A frame that has begun must be complete after so long. `frameTimeoutMillis`.
+    /// A frame must be complete this long after its first byte. `frameTimeoutMillis`.
     pub frame_timeout: Duration,
-    /// A peer that takes nothing of an answer for so long is closed. `writeTimeoutMillis`.
+    /// A connection is closed if the peer reads no response bytes for this long. `writeTimeoutMillis`.
     pub write_timeout: Duration,
-    /// Who may say by a PROXY header for whom a connection is. `proxyProtocolFrom`.
+    /// The networks that may send a PROXY header. `proxyProtocolFrom`.
     pub proxy_protocol_from: Networks,
-    /// Bytes read at once, and kept by a connection that has frames to read.
+    /// Size of the read buffer that a connection holds while it has frames to read.
     pub read_buffer: usize,
-    /// Bytes of frames that are not complete and of answers that are not taken, over all connections.
-    /// `maxBufferedBytes`.
+    /// Maximum bytes of incomplete frames and unsent responses, across all connections. `maxBufferedBytes`.
     pub max_buffered_bytes: usize,
-    /// Bytes of answers of one connection before it stops reading on. `maxUnansweredBytes`.
+    /// Bytes of unsent responses at which a connection pauses reading. `maxUnansweredBytes`.
     pub max_unanswered_bytes: usize,
 }
 
@@ -51,31 +50,32 @@ impl Default for Limits {
     }
 }
 
-/// What a server's connections are at now; counters only grow.
+/// Gauges and monotonic counters for a server's connections.
 #[derive(Debug, Default)]
 pub struct Stats {
     /// Open connections.
     pub connections: AtomicUsize,
-    /// Bytes of frames that are not complete and of answers that are not taken.
+    /// Bytes of incomplete frames and unsent responses.
     pub buffered_bytes: AtomicUsize,
     /// Connections accepted.
     pub accepted: AtomicU64,
     /// Connections closed before they were served, because there were too many.
     pub refused: AtomicU64,
-    /// Connections closed because of bytes that are no frame.
+    /// Connections closed because of a malformed frame.
     pub malformed: AtomicU64,
-    /// Connections closed because of a timeout or of a budget.
+    /// Connections closed because of a timeout or an exhausted memory budget.
     pub expelled: AtomicU64,
     /// Bytes read.
     pub bytes_in: AtomicU64,
     /// Bytes written.
     pub bytes_out: AtomicU64,
-    /// Whether a listener was served; what holds for all of them is said once.
+    /// Whether a listener has been started, so that messages that apply to all listeners are logged only once.
     pub(crate) served: AtomicBool,
     /// Bytes of responses that are being sent in parts.
     pub(crate) split_bytes: AtomicUsize,
+    /// The admission state: pending connections and the number of admitted ones.
     pub(crate) slots: Mutex<Slots>,
-    /// When a connection was last refused, and when that was last logged.
+    /// When a connection was last refused, and the rate limiter for logging that.
     pub(crate) last_refused: Mutex<(Option<Instant>, Rarely)>,
 }
 
@@ -86,14 +86,14 @@ impl Stats {
     }
 }
 
-/// A part of the budget of bytes, given back when dropped.
+/// A reservation from the memory budget, released on drop.
 pub(crate) struct Reserved {
     stats: Arc<Stats>,
     bytes: usize,
 }
 
 impl Reserved {
-    /// Takes `bytes` from the budget; `None` when it is used up.
+    /// Reserves `bytes`, or returns `None` if the budget is exhausted.
     pub fn take(shared: &Shared, bytes: usize) -> Option<Reserved> {
         let reserved = Reserved { stats: shared.stats.clone(), bytes };
         let before = shared.stats.buffered_bytes.fetch_add(bytes, Ordering::Relaxed);

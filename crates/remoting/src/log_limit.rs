@@ -1,10 +1,10 @@
-//! Things that may happen thousands of times a second and are worth a line a minute.
+//! Rate limiting for log lines: an event that may happen thousands of times per second is logged once per minute.
 
 use std::time::{Duration, Instant};
 
 const PAUSE: Duration = Duration::from_secs(60);
 
-/// Counts what happens, and lets the first of a minute speak for all since the last line.
+/// Counts events and allows one log line per minute, which covers all events since the previous line.
 #[derive(Debug, Default)]
 pub(crate) struct Rarely {
     last: Option<Instant>,
@@ -12,7 +12,7 @@ pub(crate) struct Rarely {
 }
 
 impl Rarely {
-    /// Takes note of `times` more; returns how many there were since the last line, if it is time for one.
+    /// Records `times` more events. If a line should be logged, returns the number of events since the previous one.
     pub fn note(&mut self, times: u64, now: Instant) -> Option<u64> {
         self.since += times;
         if self.since == 0 || self.last.is_some_and(|last| now < last + PAUSE) {

@@ -1,12 +1,12 @@
-//! What other tasks give a connection: frames to send, and tokens of requests to look at again. The connection's own
-//! task does both, so a handler runs in one place only.
+//! Lets other tasks pass work to a connection: frames to send, and tokens that wake suspended requests. The
+//! connection's own task processes both, so a handler only ever runs on that task.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// Frames a connection may have waiting that it did not ask for.
+/// Maximum bytes of unsolicited frames that may be queued for a connection.
 const MAX_FRAME_BYTES: usize = 256 * 1024;
 
 /// The mailbox of one connection.
@@ -25,13 +25,13 @@ struct Inner {
 }
 
 impl Mailbox {
-    /// Lets `encode` append frames to be sent. Returns false, and drops them, when the peer is so slow that 256
-    /// KiB are waiting already, or the connection is closing.
+    /// Lets `encode` append frames to the send queue. Returns false without sending if the connection is closing, or if
+    /// the peer is so slow that 256 KiB are already queued.
     pub fn send(&self, encode: impl FnOnce(&mut Vec<u8>)) -> bool {
         self.send_within(MAX_FRAME_BYTES, encode)
     }
 
-    /// As [`Mailbox::send`], with another bound on the bytes that are waiting already.
+    /// Queues frames like [`Mailbox::send`], unless more than `limit` bytes are already queued.
     pub fn send_within(&self, most: usize, encode: impl FnOnce(&mut Vec<u8>)) -> bool {
         let mut inner = self.inner.lock();
         if inner.frames.len() > most || self.closing.load(Ordering::Relaxed) {
@@ -43,14 +43,14 @@ impl Mailbox {
         true
     }
 
-    /// Hands over a token; the session gets it in [`crate::Session::on_token`]. Their number is bounded by the
-    /// requests the session has parked.
+    /// Queues a token, which the session receives in [`crate::Session::on_token`]. The number of tokens is bounded by
+    /// the session's suspended requests.
     pub fn token(&self, token: u64) {
         self.inner.lock().tokens.push(token);
         self.wake();
     }
 
-    /// Asks the connection to close after what it has to send.
+    /// Closes the connection after its queued frames have been sent.
     pub fn close(&self) {
         self.closing.store(true, Ordering::Relaxed);
         self.wake();
@@ -61,7 +61,7 @@ impl Mailbox {
         self.notify.notify_one();
     }
 
-    /// Waits until something was put in.
+    /// Waits until the mailbox has something to process.
     pub(crate) async fn filled(&self) {
         while !self.full.load(Ordering::Acquire) {
             self.notify.notified().await;
@@ -76,7 +76,7 @@ impl Mailbox {
         self.closing.load(Ordering::Relaxed)
     }
 
-    /// Moves everything out: frames to the end of `out`, tokens into `tokens`. For who runs the connection.
+    /// Drains the mailbox: appends frames to `out` and tokens to `tokens`. Called by the task that runs the connection.
     pub fn take(&self, out: &mut Vec<u8>, tokens: &mut Vec<u64>) {
         self.full.store(false, Ordering::Release);
         let mut inner = self.inner.lock();

@@ -7,7 +7,7 @@ use std::str::FromStr;
 /// How an empty list is written.
 const NONE: &str = "none";
 
-/// A list of networks; an empty one holds nobody.
+/// A list of IP networks. An empty list contains no address.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Networks(Vec<Network>);
 
@@ -19,8 +19,9 @@ struct Network {
 }
 
 impl Networks {
-    /// This host and the addresses that are not routed on the internet, where load balancers stand: `127.0.0.0/8`,
-    /// `10.0.0.0/8`, `172.16.0.0/12`, `192.168.0.0/16`, `100.64.0.0/10`, `169.254.0.0/16`, `::1`, `fc00::/7`, `fe80::/10`.
+    /// Loopback and the address ranges that are not routed on the internet, where load balancers usually are:
+    /// `127.0.0.0/8`, `10.0.0.0/8`, `172.16.0.0/12`, `192.168.0.0/16`, `100.64.0.0/10`, `169.254.0.0/16`, `::1`,
+    /// `fc00::/7`, `fe80::/10`.
     pub const PRIVATE: &str = "127.0.0.0/8,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,100.64.0.0/10,169.254.0.0/16,::1/128,\
                                fc00::/7,fe80::/10";
 
@@ -29,13 +30,13 @@ impl Networks {
         Self::PRIVATE.parse().expect("a constant list, which a test reads")
     }
 
-    /// Says whether this is [`Networks::PRIVATE`], the default of `proxyProtocolFrom`.
+    /// Returns whether this list equals [`Networks::PRIVATE`], the default of `proxyProtocolFrom`.
     pub(crate) fn are_private(&self) -> bool {
         static PRIVATE: std::sync::LazyLock<Networks> = std::sync::LazyLock::new(Networks::private);
         *self == *PRIVATE
     }
 
-    /// Says whether one of them holds `address`.
+    /// Returns whether any of the networks contains `address`.
     pub fn contain(&self, address: IpAddr) -> bool {
         let address = address.to_canonical();
         self.0.iter().any(|network| network.contains(address))
@@ -53,7 +54,7 @@ impl Network {
     }
 }
 
-/// What a list of networks looks like, for refusals.
+/// A parse error for [`Networks`]. Its message describes the expected format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("none, or networks such as 10.0.0.0/8 or fd00::/8, or addresses, separated by ,")]
 pub struct NotNetworks;

@@ -1,5 +1,5 @@
-//! How many of the files this process may have open its connections may take. Every socket is one; the others belong to
-//! the store, to logs and tables, and some are kept free for the next of them.
+//! Computes how many connections fit into the process's limit on open files. Each socket is one file. The store, logs
+//! and tables use others, and a reserve is kept free for them.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -9,22 +9,22 @@ use tracing::{info, warn};
 
 use crate::limits::{Limits, Stats};
 
-/// How often a server looks what else is open.
+/// How often a server counts its open files.
 pub(crate) const LOOK: Duration = Duration::from_secs(1);
 
-/// What was open at the last look.
+/// A sample of the process's file descriptor usage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct OpenFiles {
     /// The system's limit.
     allowed: usize,
-    /// Files that are not connections.
+    /// Open files that are not connections.
     others: usize,
-    /// Files that stay free: `openFilesReserve`, but no more than half of what is allowed.
+    /// Files to keep free: `openFilesReserve`, but at most half of the limit.
     reserve: usize,
 }
 
 impl OpenFiles {
-    /// Looks at the process.
+    /// Measures the current usage.
     pub fn look(limits: &Limits, stats: &Stats) -> OpenFiles {
         let allowed = getrlimit(Resource::Nofile).current.map_or(usize::MAX, |most| most as usize);
         let connections = stats.connections.load(Ordering::Relaxed);
@@ -35,18 +35,18 @@ impl OpenFiles {
         }
     }
 
-    /// Returns how many connections there may be.
+    /// Returns the maximum number of connections that fit.
     pub fn connections(&self) -> usize {
         self.allowed.saturating_sub(self.others + self.reserve)
     }
 
-    /// Returns how many of `connections` must go, because other files took more than half of what is kept for them.
+    /// Returns how many of `connections` must be closed because other files have used more than half of the reserve.
     pub fn surplus(&self, connections: usize) -> usize {
         let free = self.allowed.saturating_sub(self.others + connections);
         if free < self.reserve / 2 { connections.min(self.reserve - free) } else { 0 }
     }
 
-    /// Says at the start what is allowed, if that is less than the settings may need.
+    /// Logs a hint at startup if the limit on open files is too low for `maxConnections`.
     pub fn tell(&self, limits: &Limits) {
         let wanted = limits.max_connections + self.others + self.reserve;
         if wanted > self.allowed {
@@ -60,7 +60,7 @@ impl OpenFiles {
         }
     }
 
-    /// Says why clients are refused or sent away.
+    /// Logs that clients were refused or disconnected because of the limit on open files.
     pub fn warn(&self, clients: u64) {
         warn!(
             clients,
@@ -76,7 +76,7 @@ impl OpenFiles {
 /// Counts the open files of this process.
 fn count() -> Option<usize> {
     const OPEN: &str = "/proc/self/fd";
-    // Newer kernels give the number as the folder's size, older ones 0.
+    // Newer kernels report the count as the directory's size; older ones report 0.
     match std::fs::metadata(OPEN).ok()?.len() {
         0 => Some(std::fs::read_dir(OPEN).ok()?.count()),
         open => Some(open as usize),

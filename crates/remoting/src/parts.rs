@@ -1,10 +1,10 @@
-//! Responses that are larger than a frame. A client that sets [`FLAG_ACCEPTS_PARTS`] gets one as consecutive frames; any other
-//! gets an error that names the size. Handlers know nothing of this.
+//! Handles responses that are larger than a frame. A client that sets [`FLAG_ACCEPTS_PARTS`] receives them as
+//! consecutive frames; other clients get an error that states the size. This is transparent to handlers.
 //!
 //! | Frame | Header | Body |
 //! |---|---|---|
-//! | all but the last | the opaque id and [`FLAG_PART`] | the next [`PART`] bytes |
-//! | the last | that of the response | the rest |
+//! | all but the last | the opaque id and [`FLAG_PART`] | the next [`PART_SIZE`] bytes |
+//! | the last | the response's own header | the rest |
 //!
 //! [`FLAG_ACCEPTS_PARTS`]: protocol::header::FLAG_ACCEPTS_PARTS
 
@@ -18,19 +18,19 @@ use protocol::requests::NoFields;
 
 use crate::limits::Stats;
 
-/// Bytes of the responses that a server sends in parts at once, and so of the largest one. They do not count against
-/// `maxBufferedBytes`: a joining slave and clients must not take each other's budget.
+/// Maximum total size of the responses that a server is sending in parts, and therefore of a single one. They do not
+/// count against `maxBufferedBytes`, so that a joining slave and clients do not compete for one budget.
 pub const MAX_SPLIT_BYTES: usize = 512 << 20;
-/// Bytes of body in one part.
+/// Body size of one part.
 const PART: usize = 4 << 20;
 
-/// Says whether encoded frames are so long that one of them may be oversized.
+/// Returns whether the encoded frames are long enough that one of them may be oversized.
 #[inline]
 pub(crate) fn may_be_oversized(frames: &[u8]) -> bool {
     frames.len() > MAX_FRAME + 4
 }
 
-/// A share of [`MAX_SPLIT_BYTES`], released when dropped.
+/// A reservation from [`MAX_SPLIT_BYTES`], released on drop.
 pub(crate) struct Budget {
     stats: Arc<Stats>,
     pub bytes: usize,
@@ -95,7 +95,7 @@ pub(crate) fn fit(out: &mut Vec<u8>, mut budget: Option<&mut Budget>) -> Option<
     undelivered
 }
 
-/// Returns a frame's header, its bytes before the body, and its body.
+/// Splits an encoded frame into its decoded header, the raw bytes before the body, and the body.
 fn open(frame: &[u8]) -> Option<(Header<'_>, &[u8], &[u8])> {
     let &[_, _, _, _, form, high, middle, low] = frame.first_chunk()?;
     let serialization = if form == 0 { Serialization::Json } else { Serialization::Binary };

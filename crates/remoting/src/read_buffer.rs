@@ -1,5 +1,6 @@
-//! Bytes read from a connection and not yet handled. A connection holds a whole read buffer only while it is read from;
-//! the beginning of a frame costs what came of it, and counts in the budget of all connections.
+//! The read buffer of a server connection. A connection holds a full-size buffer only while it is being read. An
+//! incomplete frame uses memory in proportion to the bytes received, which counts against the budget shared by all
+//! connections.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -12,15 +13,15 @@ use crate::connection::Ended;
 use crate::limits::Reserved;
 use crate::server::Shared;
 
-/// The front of a connection's byte stream.
+/// Bytes that were read from a connection and not handled yet.
 pub(crate) struct Input {
     buffer: Vec<u8>,
     filled: usize,
-    /// What the buffer takes of the budget; nothing while it is a read buffer in use.
+    /// The buffer's share of the memory budget. `None` while it is a pooled read buffer in use.
     reserved: Option<Reserved>,
-    /// How long the frame at the front must become, when it is larger than the buffer.
+    /// The length of the first incomplete frame, if it is larger than the buffer.
     wanted: usize,
-    /// When the incomplete frame at the front began.
+    /// When the first bytes of the incomplete frame arrived.
     pub begun: Option<Instant>,
     shared: Arc<Shared>,
 }
@@ -30,7 +31,7 @@ impl Input {
         Input { buffer: Vec::new(), filled: 0, reserved: None, wanted: 0, begun: None, shared }
     }
 
-    /// Reads once. Returns false when there was nothing after all.
+    /// Reads once. Returns false if no data was available.
     pub fn read(&mut self, stream: &mut Socket) -> Result<bool, Ended> {
         if self.filled == self.buffer.len() {
             self.grow()?;
@@ -50,8 +51,8 @@ impl Input {
         }
     }
 
-    /// Takes a read buffer, or doubles what is there, never beyond the frame at its front: what is allocated stays in
-    /// proportion to what came.
+    /// Takes a pooled read buffer or doubles the current one, but never beyond the size of the incomplete frame. Memory
+    /// therefore stays proportional to the bytes received.
     fn grow(&mut self) -> Result<(), Ended> {
         let least = self.shared.limits.read_buffer;
         if self.buffer.len() < least {
@@ -66,7 +67,7 @@ impl Input {
         Ok(())
     }
 
-    /// There is nothing more to read for now: keeps only what came of a frame.
+    /// Shrinks the buffer to the incomplete frame, if any. Called when there is nothing more to read.
     fn rest(&mut self) -> Result<(), Ended> {
         if self.filled == 0 {
             self.replace(Vec::new(), None);
@@ -80,7 +81,7 @@ impl Input {
         Ok(())
     }
 
-    /// Makes `bytes` what the buffer takes of the budget.
+    /// Sets the buffer's share of the memory budget to `bytes`.
     fn reserve(&mut self, bytes: usize) -> Result<(), Ended> {
         self.reserved = None;
         self.reserved = Some(Reserved::take(&self.shared, bytes).ok_or(Ended::Budget(bytes))?);
@@ -93,8 +94,8 @@ impl Input {
         self.reserved = reserved;
     }
 
-    /// Calls `each` for the complete frames from the front on, until it returns false. Returns the bytes they took,
-    /// and whether there may be further complete ones.
+    /// Calls `each` for every complete frame until it returns false. Returns the number of bytes consumed and whether
+    /// more complete frames may follow.
     pub fn each_frame(
         &mut self,
         mut each: impl FnMut(FrameView<'_>) -> bool,
@@ -117,7 +118,7 @@ impl Input {
         }
     }
 
-    /// Lets go of the bytes of handled frames.
+    /// Discards the bytes of handled frames.
     pub fn consume(&mut self, used: usize) {
         if used > 0 {
             self.buffer.copy_within(used..self.filled, 0);
@@ -138,11 +139,11 @@ impl Drop for Input {
     }
 }
 
-/// Read buffers that no connection needs at the moment.
+/// A pool of idle read buffers.
 #[derive(Default)]
 pub(crate) struct BufferPool(parking_lot::Mutex<Vec<Vec<u8>>>);
 
-/// Buffers kept for the next read.
+/// Maximum number of buffers in the pool.
 const POOLED: usize = 64;
 
 impl BufferPool {

@@ -1,4 +1,4 @@
-//! Accepting connections, up to a limit, until told to stop.
+//! The accept loop of a server, with its connection limit and graceful shutdown.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -23,29 +23,29 @@ use crate::opening;
 use crate::rarely::Rarely;
 use crate::slots::{Capacity, Class};
 
-/// How long a listener rests when the system gives it no socket.
+/// How long the listener pauses after a failed accept.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// A server: makes a session for every connection.
+/// A server, which creates a session for each connection.
 pub trait Service: Send + Sync + 'static {
-    /// What handles one connection.
+    /// The handler of one connection.
     type Session: Session + 'static;
 
-    /// A connection was admitted and has begun to speak.
+    /// Creates the session for a connection that was admitted and has sent its first bytes.
     fn accept(&self, peer: &Peer) -> Self::Session;
 }
 
-/// What all connections of a server share.
+/// State shared by all connections of a server.
 pub(crate) struct Shared {
     pub limits: Limits,
     pub stats: Arc<Stats>,
     pub pool: BufferPool,
-    /// Who claimed to speak for others and may not.
+    /// Rate limiter for logging PROXY headers from untrusted addresses.
     pub claims: Mutex<Rarely>,
     pub acceptor: Acceptor,
-    /// Whom it refused, by reason.
+    /// Rate limiters for logging TLS rejections, by reason.
     pub refusals: Mutex<[Rarely; Reason::ALL.len()]>,
-    /// Frames that were too large to be delivered.
+    /// Rate limiter for logging frames that were too large to deliver.
     pub oversized: Mutex<Rarely>,
     files: Mutex<OpenFiles>,
 }
@@ -78,7 +78,7 @@ impl Shared {
 
 static NEXT_CONNECTION: AtomicU64 = AtomicU64::new(1);
 
-/// As [`serve_tls`], in plain text only.
+/// Serves connections without TLS; see [`serve_tls`].
 pub async fn serve(
     listener: TcpListener,
     service: Arc<impl Service>,
@@ -89,7 +89,7 @@ pub async fn serve(
     serve_tls(listener, Acceptor::default(), service, limits, stats, shutdown).await;
 }
 
-/// Serves connections of a listener until `shutdown` becomes true, then waits for open answers.
+/// Serves a listener's connections until `shutdown` becomes true, then waits for pending responses.
 pub async fn serve_tls(
     listener: TcpListener,
     acceptor: Acceptor,
@@ -127,7 +127,7 @@ pub async fn serve_tls(
         let accepted = tokio::select! {
             _ = shutdown.wait_for(|stop| *stop) => break,
             Some(ended) = door.connections.join_next_with_id(), if !door.connections.is_empty() => {
-                // A panic of a handler ended one connection; it was reported by the panic hook.
+                // A handler panic ends only its own connection, and the panic hook has already reported it.
                 let id = ended.map_or_else(|panic| panic.id(), |(id, ())| id);
                 door.guests.remove(&id);
                 continue;
@@ -145,11 +145,11 @@ pub async fn serve_tls(
                 if door.make_room() {
                     door.open(socket);
                 }
-                // An evicted connection keeps its file until its task has run.
+                // An evicted connection holds its file descriptor until its task has run.
                 tokio::task::yield_now().await;
             }
             Err(e) => {
-                // The system has no socket to give: go on when some are free again.
+                // The system is out of sockets. Retry when some may be free again.
                 if let Some(times) = door.failed.note(1, Instant::now()) {
                     warn!(times, "accept: {e}; clients wait");
                 }
@@ -161,22 +161,22 @@ pub async fn serve_tls(
     while door.connections.join_next().await.is_some() {}
 }
 
-/// Who comes in by a listener, and who is in.
+/// The state of one accept loop and its open connections.
 struct Door<S> {
     service: Arc<S>,
     shared: Arc<Shared>,
     shutdown: Shutdown,
     connections: JoinSet<()>,
-    /// Of each connection's task, to send it away.
+    /// The handle of each connection by task id, used to close it.
     guests: HashMap<Id, Arc<Guest>>,
     failed: Rarely,
 }
 
 struct Guest {
     mailbox: Arc<Mailbox>,
-    /// Known once it is admitted.
+    /// Set once the connection has been admitted.
     kind: OnceLock<Kind>,
-    /// Known once it has a slot.
+    /// Set once the connection has a slot.
     slot: OnceLock<Class>,
 }
 
@@ -185,7 +185,7 @@ impl<S: Service> Door<S> {
         self.shared.stats.slots.lock().has_room()
     }
 
-    /// Closes a pending connection in favour of a new one; false if the new one has to be refused instead.
+    /// Closes a pending connection to make room for a new one. Returns false if the new one must be refused instead.
     fn make_room(&self) -> bool {
         let mut slots = self.shared.stats.slots.lock();
         let (lacks_files, evicted) = (slots.lacks_files(), slots.evict());
@@ -220,7 +220,7 @@ impl<S: Service> Door<S> {
         self.guests.insert(task.id(), guest);
     }
 
-    /// Closes what came in under a laxer mode.
+    /// Closes connections that were admitted under a less strict TLS mode.
     fn enforce_tls(&self) {
         for kind in [Kind::Plain, Kind::Client].into_iter().filter(|kind| !self.shared.acceptor.keeps(*kind))
         {
@@ -231,7 +231,8 @@ impl<S: Service> Door<S> {
         }
     }
 
-    /// Looks what else is open in this process, and makes room for it.
+    /// Recounts the process's open files, evicts overdue pending connections, and closes connections if files are
+    /// running out.
     fn look(&mut self) {
         let (shared, files) = (&self.shared, OpenFiles::look(&self.shared.limits, &self.shared.stats));
         shared.set_files(files);
@@ -244,10 +245,10 @@ impl<S: Service> Door<S> {
         if surplus == 0 {
             return;
         }
-        // Every listener of the server sends its part away.
+        // Each listener of the server closes its proportional share.
         let part = (surplus * self.guests.len()).div_ceil(open.max(1));
         let with_slot = |slot| self.guests.values().filter(move |guest| guest.slot.get().copied() == slot);
-        // Pending connections first, and no member's.
+        // Close pending connections first, and never those of members.
         let guests = [None, Some(Class::Client), Some(Class::Forwarded)].into_iter().flat_map(with_slot);
         let closed = guests.take(part).map(|guest| guest.mailbox.close()).count() as u64;
         if closed > 0 {
@@ -257,12 +258,12 @@ impl<S: Service> Door<S> {
     }
 }
 
-/// An IPv4 peer of a dual-stack listener, as IPv4.
+/// Converts the IPv4-mapped address of a peer on a dual-stack listener to IPv4.
 pub(crate) fn canonical(addr: SocketAddr) -> SocketAddr {
     SocketAddr::new(addr.ip().to_canonical(), addr.port())
 }
 
-/// Counts a connection until it is dropped.
+/// Counts a connection, and holds its slot, until dropped.
 pub(crate) struct Open {
     id: u64,
     guest: Arc<Guest>,
@@ -277,13 +278,13 @@ impl Open {
         Open { id, guest, shared }
     }
 
-    /// Says whether the connection still lacks a slot.
+    /// Returns whether the connection has no slot yet.
     #[inline]
     pub fn is_pending(&self) -> bool {
         self.guest.slot.get().is_none()
     }
 
-    /// Tries to take a slot, and says whether a request of this class is to be served.
+    /// Tries to take a slot, and returns whether a request of this class should be served.
     #[cold]
     pub fn admit(&self, class: Class) -> bool {
         let mut slots = self.shared.stats.slots.lock();

@@ -1,6 +1,7 @@
-//! Which connections a server keeps when there are too many. A connection is pending until its first request shows whose it
-//! is; then it takes a slot of its [`Class`], or is closed. So neither clients nor silent connections can keep members out.
-//! Shared by all listeners of a server; knows no sockets.
+//! Connection admission: decides which connections a server keeps when there are too many. A connection is pending
+//! until its first request identifies its [`Class`]. It then takes a slot of that class or is closed, so neither
+//! clients nor idle connections can lock out members (the cluster's own servers). Shared by all listeners of a server.
+//! Does no I/O.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,35 +9,36 @@ use std::time::{Duration, Instant};
 
 use crate::mailbox::Mailbox;
 
-/// Connections that may be pending while clients hold all of theirs. A member loses its connection only if so many others
-/// arrive before its first request.
+/// Number of connections that may be pending while all client slots are taken. A member's connection is evicted only if
+/// this many others arrive before its first request.
 const PENDING_RESERVE: usize = 256;
-/// Connections of members beyond `maxConnections`.
+/// Member connections allowed in addition to `maxConnections`.
 const MEMBER_RESERVE: usize = 4_096;
-/// Forwarded connections per client slot: each client of the two other members of a group may need one.
+/// Forwarded connections per client slot. Each client of the two other members of a group may need one.
 const FORWARDED_PER_CLIENT: usize = 2;
 /// How long a connection may stay pending while more than `maxConnections` are open.
 const GRACE: Duration = Duration::from_secs(2);
 
-/// Whose a connection is, judging by a request.
+/// The kind of peer on a connection, inferred from a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Class {
-    /// A client's.
+    /// A client.
     Client,
-    /// Members send this request too, so it is served even without a slot; the connection then stays pending.
+    /// Both clients and members send this request, so it is served even without a slot. The connection then stays
+    /// pending.
     Undecided,
-    /// Another member forwards a client's requests on it.
+    /// Another member that forwards a client's requests.
     Forwarded,
-    /// Another member's own.
+    /// Another member that sends its own requests.
     Member,
 }
 
-/// What a server may have open.
+/// The connection limits of a server.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Capacity {
     /// `maxConnections`.
     pub clients: usize,
-    /// Connections that the limit on open files leaves room for.
+    /// The number of connections that the limit on open files allows.
     pub files: usize,
 }
 
@@ -44,7 +46,7 @@ pub(crate) struct Capacity {
 #[derive(Default)]
 pub(crate) struct Slots {
     pub capacity: Capacity,
-    /// By connection id, so the oldest is first.
+    /// Keyed by connection id, so the oldest is first.
     pending: BTreeMap<u64, (Instant, Arc<Mailbox>)>,
     clients: usize,
     forwarded: usize,
@@ -58,13 +60,13 @@ impl std::fmt::Debug for Slots {
 }
 
 impl Slots {
-    /// Says whether a further connection can be pending.
+    /// Returns whether there is room for another pending connection.
     pub fn has_room(&self) -> bool {
         self.pending.len() + self.clients < self.capacity.clients + PENDING_RESERVE
             && self.pending.len() + self.taken() < self.capacity.files
     }
 
-    /// Says whether open files, and not `maxConnections`, are what is short.
+    /// Returns whether the limit on open files, and not `maxConnections`, is the bottleneck.
     pub fn lacks_files(&self) -> bool {
         self.pending.len() + self.taken() >= self.files_for_clients()
     }
@@ -73,7 +75,7 @@ impl Slots {
         self.pending.insert(id, (now, mailbox));
     }
 
-    /// Closes the oldest pending connection; false if there is none.
+    /// Closes the oldest pending connection. Returns false if there is none.
     pub fn evict(&mut self) -> bool {
         self.pending.pop_first().map(|(_, (_, mailbox))| mailbox.close()).is_some()
     }
@@ -89,7 +91,8 @@ impl Slots {
         evicted
     }
 
-    /// Gives a connection a slot of its class, or else a client's. Returns which.
+    /// Assigns a slot of the connection's class, falling back to a client slot. Returns the class of the slot, or
+    /// `None` if none is free.
     pub fn take(&mut self, id: u64, class: Class) -> Option<Class> {
         let has_file = self.taken() < self.files_for_clients();
         let slot = match class {
@@ -105,7 +108,7 @@ impl Slots {
         Some(slot)
     }
 
-    /// Forgets a connection, given the slot that it had.
+    /// Releases the slot of a closed connection, or removes it from the pending ones.
     pub fn release(&mut self, id: u64, slot: Option<Class>) {
         match slot {
             Some(slot) => *self.count(slot) -= 1,

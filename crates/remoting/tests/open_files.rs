@@ -1,4 +1,4 @@
-//! A server whose process may open few files. Alone in its program, because the limit is the whole process's.
+//! Tests a server with a low limit on open files. It has its own binary because the limit applies to the whole process.
 #![allow(clippy::unwrap_used)]
 
 #[allow(dead_code)]
@@ -32,7 +32,7 @@ async fn clients_are_refused_and_sent_away_before_the_store_runs_out_of_files() 
     assert!((5..42).contains(&clients.len()), "{} were let in", clients.len());
     clients[0].echo(2).await;
 
-    // The store takes more than half of what is kept for it.
+    // The store uses more than half of the reserve.
     store.extend((0..40).map_while(|_| File::open("/dev/null").ok()));
     until("clients are sent away", || server.seen.closed.load(Ordering::SeqCst) > 0).await;
 }

@@ -1,4 +1,4 @@
-//! The client against servers that misbehave.
+//! Tests of the client against misbehaving servers.
 
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
@@ -46,7 +46,7 @@ fn call(
 
 fn answer(opaque: i32, body: &[u8]) -> Vec<u8> {
     let mut bytes = request(0, opaque, body);
-    // The flag of a binary header: a response.
+    // Sets the response flag in the binary header.
     bytes[8 + 12] = 1;
     bytes
 }
@@ -64,7 +64,7 @@ async fn answers_find_their_calls_whatever_their_order() {
             bytes.drain(..used);
         }
     }
-    // Nobody asked for the first; the others come in reverse.
+    // The first response matches no call; the others arrive in reverse order.
     server.write_all(&answer(12345, b"?")).await.unwrap();
     for (opaque, body) in asked.iter().rev() {
         server.write_all(&answer(*opaque, body)).await.unwrap();
@@ -152,7 +152,7 @@ async fn a_request_of_the_server_is_answered_by_who_takes_it_now_or_later_and_on
     let options = ClientOptions { on_request: Some(on_request), ..ClientOptions::default() };
     let client = Client::connect(&addr, options).await.unwrap();
     let mut server = soon("accept", listener.accept()).await.unwrap().0;
-    // The last one is taken by nobody, and nobody is to answer the one-way one.
+    // The callback ignores the last request, and the one-way request must get no response.
     for bytes in [request(309, 1, b""), request(307, 2, b"x"), oneway(307, 3), request(220, 4, b"")] {
         server.write_all(&bytes).await.unwrap();
     }

@@ -1,4 +1,4 @@
-//! The bounds of connections: memory of frames and answers, slow and silent peers.
+//! Tests of connection limits: memory for frames and responses, and slow or idle peers.
 
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
@@ -56,7 +56,7 @@ async fn beginnings_of_frames_cost_what_came_of_them_and_count_in_the_budget() {
     }
     until("some are expelled", || server.stats.expelled.load(SeqCst) >= 15).await;
     assert!(server.stats.buffered_bytes.load(SeqCst) <= 256 << 10);
-    // Room for frames that come in more than one read.
+    // Free the budget for frames that need more than one read.
     drop(much);
     until("the others are gone", || server.stats.buffered_bytes.load(SeqCst) == 1000).await;
     for wire in &mut few[..50] {
@@ -92,7 +92,7 @@ async fn answers_to_pipelined_requests_are_written_as_they_come() {
     assert!(server.seen.most_waiting.load(SeqCst) < 2 * MIB);
 }
 
-/// On one thread, so that the other connection runs only when the busy one lets it.
+/// Runs on one thread, so that the other connection runs only when the busy one yields.
 #[tokio::test]
 async fn a_connection_with_many_large_answers_lets_another_in_between() {
     let server = Server::start(Limits::default()).await;
@@ -106,7 +106,7 @@ async fn a_connection_with_many_large_answers_lets_another_in_between() {
     assert!(server.seen.frames.load(SeqCst) < 2 + 16, "the echo waited for all of them");
 }
 
-/// Asks for more than the system's buffers hold and reads nothing of it.
+/// Requests a response that is larger than the socket buffers and never reads it.
 async fn slow_reader(server: &Server) -> Wire {
     let mut wire = server.connect().await;
     wire.write(&request(BIG, 1, &(15 * MIB as u32).to_be_bytes())).await;

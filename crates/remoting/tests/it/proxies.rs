@@ -1,4 +1,4 @@
-//! Clients that come by way of a load balancer which says who they are.
+//! Tests of clients behind a load balancer that sends a PROXY header.
 
 use remoting::Limits;
 
@@ -15,7 +15,7 @@ async fn a_client_behind_a_load_balancer_is_served_under_its_own_address() {
     ]
     .concat();
     for header in [LINE, &binary] {
-        // In one piece with the first frame, and byte by byte.
+        // Send the header once together with the first frame, and once byte by byte.
         let mut wire = server.connect().await;
         wire.write(&[header, &request(ECHO, 1, b"hello")].concat()).await;
         assert_eq!(wire.answer().await, Some((1, b"hello".to_vec())));

@@ -1,4 +1,4 @@
-//! Servers over real sockets: frames, answers, one-way requests, panics, stopping.
+//! Tests of servers over real sockets: framing, responses, one-way requests, panics and shutdown.
 
 mod encrypted;
 
@@ -162,7 +162,7 @@ async fn answers_leave_while_nothing_more_is_read() {
 async fn what_a_client_sent_before_it_left_is_handled_although_nobody_takes_the_answers() {
     let server = Server::start(Limits { read_buffer: 512, ..Limits::default() }).await;
     let mut wire = server.connect().await;
-    // An answer that was not read makes the system break the connection at once when the client closes it.
+    // With an unread response, the kernel resets the connection as soon as the client closes it.
     wire.write(&[request(ECHO, 1, b"unread"), request(CLOSE, 2, b"")].concat()).await;
     until("an answer is on its way", || server.stats.bytes_out.load(SeqCst) > 0).await;
     let commits = (4..104).flat_map(|opaque| oneway(ECHO, opaque));
@@ -175,7 +175,7 @@ async fn what_a_client_sent_before_it_left_is_handled_although_nobody_takes_the_
     assert_eq!(server.seen.frames.load(SeqCst), 103);
 }
 
-/// Blocks in its request until the runtime has shut down, as a handler may that waits for the disk.
+/// A handler that blocks until the runtime has shut down, as one that is blocked on disk I/O might.
 struct OutlivesRuntime {
     started: mpsc::Sender<()>,
     /// Nothing is ever sent to it, so it becomes ready only when the runtime's I/O driver shuts down.

@@ -16,23 +16,24 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-/// Answered with its own body.
+/// Responds with the request's body.
 pub const ECHO: i32 = 1;
 /// The handler panics.
 pub const PANIC: i32 = 2;
-/// Answered with as many bytes as the body says.
+/// Responds with the number of bytes given in the body.
 pub const BIG: i32 = 3;
-/// Held until its opaque id comes as a token; then answered like [`BIG`]. Owed when the server stops.
+/// Deferred until its opaque id arrives as a token, then responds like [`BIG`]. Counts as a pending response during
+/// shutdown.
 pub const HOLD: i32 = 4;
-/// Held until the server stops.
+/// Suspended until the server stops.
 pub const PARK: i32 = 5;
-/// Takes the handler longer than a sender needs for the next one.
+/// Keeps the handler busy for longer than a sender needs to send the next request.
 pub const WORK: i32 = 6;
-/// Nothing more is read until the token of the last held one.
+/// Pauses reading until the next token arrives.
 pub const CLOSE: i32 = 7;
-/// Like [`PARK`], from a peer that follows `GO_AWAY`.
+/// Suspended until the server stops, and marks the peer as one that follows `GO_AWAY`.
 pub const FOLLOW: i32 = 8;
-/// Like [`ECHO`], from a member.
+/// An echo request that is classified as coming from a member.
 pub const JOIN: i32 = 9;
 
 /// Shorter than the server's frame and idle timeouts, so that no test passes by waiting for those.
@@ -48,18 +49,18 @@ pub async fn until(what: &str, condition: impl Fn() -> bool) {
     until_within(what, DEADLINE, async || condition()).await;
 }
 
-/// What the sessions of a server let a test see.
+/// Observations that a server's sessions record for the test.
 #[derive(Default)]
 pub struct Seen {
     /// Mailboxes in the order of the connections.
     pub mailboxes: Mutex<Vec<Arc<Mailbox>>>,
-    /// Who the peers are, in the same order.
+    /// Peer addresses in the order of the connections.
     pub peers: Mutex<Vec<std::net::SocketAddr>>,
     /// Frames handled.
     pub frames: AtomicUsize,
     /// Connections closed.
     pub closed: AtomicUsize,
-    /// Most bytes a session found waiting to be written.
+    /// The largest number of unwritten bytes that a session has seen.
     pub most_waiting: AtomicUsize,
 }
 
@@ -203,7 +204,7 @@ pub fn request(code: i32, opaque: i32, body: &[u8]) -> Vec<u8> {
     out
 }
 
-/// Encodes one request that wants no answer.
+/// Encodes a one-way request.
 pub fn oneway(code: i32, opaque: i32) -> Vec<u8> {
     let mut out = Vec::new();
     let head = CommandHead::request(Serialization::Binary, code, opaque).oneway();
@@ -222,7 +223,7 @@ impl Wire {
         soon("write", self.stream.write_all(bytes)).await.unwrap();
     }
 
-    /// Returns the next answer, `None` at the end of the connection.
+    /// Returns the next response's opaque id and body, or `None` if the connection is closed.
     pub async fn answer(&mut self) -> Option<(i32, Vec<u8>)> {
         loop {
             if let Decoded::Frame(f, used) = frame::decode(&self.buffer) {
@@ -237,7 +238,7 @@ impl Wire {
         }
     }
 
-    /// Sends an echo and checks its answer.
+    /// Sends an echo request and checks its response.
     pub async fn echo(&mut self, opaque: i32) {
         self.write(&request(ECHO, opaque, b"hello")).await;
         assert_eq!(self.answer().await, Some((opaque, b"hello".to_vec())));

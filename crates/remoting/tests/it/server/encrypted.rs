@@ -1,4 +1,4 @@
-//! TLS at a server's door: who gets in, and that bytes arrive whole however they are cut.
+//! Tests of TLS on a server: which peers are admitted, and that frames arrive intact however they are split.
 
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
@@ -26,7 +26,7 @@ fn trusted(authority: &Authority) -> Authorities {
     Authorities::from_pem(authority.pem().as_bytes()).unwrap()
 }
 
-/// A client that believes anybody, so that every refusal is the server's.
+/// Returns a client that trusts any server, so that every rejection comes from the server.
 fn lax(own: Option<Identity>, name: Option<&str>) -> Connector {
     ClientSide::new(Trust::Anybody, own.as_ref(), name).unwrap().into()
 }
@@ -67,7 +67,7 @@ impl Rig {
     }
 }
 
-/// Returns a connection on which a request was answered.
+/// Connects and sends a request. Returns the client if it got a response.
 async fn served(addr: &str, tls: Connector) -> Option<Client> {
     let options = ClientOptions { tls, connect_timeout: DEADLINE, ..ClientOptions::default() };
     let client = Client::connect(addr, options).await.ok()?;
@@ -91,7 +91,7 @@ async fn echoes(client: &Client, size: usize) -> bool {
 #[tokio::test]
 async fn each_port_serves_whom_its_modes_say() {
     let listener = |name: &str| Port::Listener(name.to_owned());
-    // Served: plain, a TLS client, a member.
+    // The expected results are for a plain client, a TLS client and a member.
     for (port, mode, internal, want) in [
         (Port::Main, Disabled, Disabled, [true, false, false]),
         (Port::Main, Permissive, Disabled, [true, true, false]),
@@ -196,7 +196,7 @@ async fn frames_arrive_whole_at_the_edges_of_records_and_buffers() {
     for size in edges.clone() {
         assert!(echoes(&client, size).await, "{size}");
     }
-    // All at once, and more than sockets hold.
+    // Send all at once, more than the socket buffers can hold.
     let start = |size| (size, client.start_call(RequestCode(ECHO), &NoFields, &pattern(size), DEADLINE));
     for (size, call) in edges.chain([12 << 20, 0]).map(start).collect::<Vec<_>>() {
         assert!(call.await.unwrap().body[..] == pattern(size), "{size}");
