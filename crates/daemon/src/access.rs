@@ -1,5 +1,5 @@
-//! A server's gate with its edges: the files that feed it, the clock, the audit log and the metrics. Decisions are made in
-//! the crate `access`.
+//! Access control for a server: wraps the authorizer with its configuration files, the clock, the audit log and
+//! metrics. The decisions themselves are made in the `access` crate.
 
 mod audit;
 mod settings;
@@ -22,13 +22,13 @@ pub use audit::Audit;
 use audit::Refusals;
 pub use settings::Settings;
 
-/// Files are compared by content: in a mounted Secret neither times nor inodes tell anything.
+/// Files are compared by content, because timestamps and inodes are unreliable in a mounted Secret.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 const LOOKS_PER_SUMMARY: u64 = 60;
 
 /// Access control of one server.
 pub struct Access {
-    /// Judges its requests.
+    /// Authenticates and authorizes the server's requests.
     pub gate: Gate,
     settings: Settings,
     policy: Mutex<Policy>,
@@ -39,10 +39,10 @@ pub struct Access {
 }
 
 impl Access {
-    /// Reads the files for the first time.
+    /// Loads the access control files for the first time.
     ///
     /// # Errors
-    /// What is wrong with them; the server must not start.
+    /// Describes the problems with the files. The server must not start.
     pub fn open(settings: &Settings, server: Server) -> Result<Arc<Access>, String> {
         let mut policy = Policy { mode: settings.mode, default: settings.default, ..Policy::default() };
         let problems = settings.load(&mut policy);
@@ -62,7 +62,7 @@ impl Access {
         Ok(access)
     }
 
-    /// Follows the files and sums up refusals, for ever.
+    /// Reloads the files periodically and logs summaries of denied requests, until cancelled.
     pub async fn watch(self: Arc<Self>) {
         let mut told = Vec::new();
         for look in 1.. {
@@ -82,7 +82,7 @@ impl Access {
         }
     }
 
-    /// Reads the files now, and returns their problems. Blocks.
+    /// Reloads the files immediately and returns their problems. Blocks on disk I/O.
     pub fn reload(&self) -> Vec<String> {
         let mut policy = self.policy.lock().clone();
         let problems = self.settings.load(&mut policy);
@@ -90,7 +90,7 @@ impl Access {
         problems
     }
 
-    /// Adds its metrics.
+    /// Registers the access control metrics.
     pub fn register(self: &Arc<Self>, metrics: &Metrics) {
         let access = self.clone();
         let mode = move || f64::from(access.gate.mode() as u8);
@@ -104,22 +104,22 @@ impl Access {
         });
     }
 
-    /// Returns what signs as the inner user. It does so in every mode, so members can switch in any order.
+    /// Returns the signer for the inner user. It signs in every mode, so members can switch modes in any order.
     pub fn signer(&self) -> Signer {
         self.signer.clone()
     }
 
-    /// Returns the keys that seal passwords now.
+    /// Returns the current keys for encrypting passwords.
     pub fn keys(&self) -> Keyring {
         self.keys.borrow().clone()
     }
 
-    /// Notifies of new keys.
+    /// Returns a receiver that is notified when the keys change.
     pub fn key_changes(&self) -> watch::Receiver<Keyring> {
         self.keys.subscribe()
     }
 
-    /// Puts the mode and the default policy that hold now into a list of settings.
+    /// Overwrites the mode and the default policy in `pairs` with the values in effect.
     pub fn show(&self, pairs: &mut [(String, String)]) {
         let policy = self.policy.lock();
         for (key, now) in settings::live_properties(policy.mode, policy.default) {
@@ -133,7 +133,7 @@ impl Access {
     /// It is to be answered with NO_PERMISSION; it has been counted and logged.
     pub fn admit(&self, visitor: &mut Visitor, from: IpAddr, frame: &FrameView<'_>) -> Result<(), Refused> {
         let code = RequestCode(frame.header.code);
-        // Mode report must not announce that it serves these; see `insist`.
+        // Changes to users are enforced even in report mode, so they must not be logged as allowed here; see `enforce`.
         let is_left_to_handler = || changes_users(code) && self.gate.mode() == Mode::Report;
         match self.gate.is_on().then(|| self.gate.admit(visitor, from, frame, now_ms)) {
             Some(Err(refused)) if !is_left_to_handler() && self.refuses(&refused, from, code.name()) => {
@@ -143,10 +143,10 @@ impl Access {
         }
     }
 
-    /// Judges a request as mode enforce does, whatever the mode, and returns who sent it.
+    /// Authorizes a request as in enforce mode, regardless of the current mode, and returns its sender.
     ///
     /// # Errors
-    /// As [`Access::admit`].
+    /// The request must get a NO_PERMISSION response. The denial has been counted and logged.
     pub fn insist(&self, from: IpAddr, frame: &FrameView<'_>) -> Result<Who, Refused> {
         let who = self
             .gate
@@ -155,21 +155,21 @@ impl Access {
         who.inspect_err(|refused| self.note(refused, from, RequestCode(frame.header.code).name(), true))
     }
 
-    /// Returns who has signed a request, whatever the mode.
+    /// Returns the user that signed a request, regardless of the mode.
     ///
     /// # Errors
-    /// The request proves nobody's identity; that is not counted.
+    /// The request does not prove an identity. This is not counted as a denial.
     pub fn identify(&self, from: IpAddr, frame: &FrameView<'_>) -> Result<Who, Refused> {
         self.gate.identify(from, frame, now_ms())
     }
 
-    /// Says whether a request is one of those that only members send, and, in mode enforce, whether a member has signed it.
+    /// Returns whether a request is of a kind that only members send and, in enforce mode, is signed by the inner user.
     pub fn is_from_member(&self, from: IpAddr, frame: &FrameView<'_>) -> bool {
         let is_inner = || self.identify(from, frame).is_ok_and(|who| who.account.rank == Rank::Inner);
         self.gate.server().is_for_members(frame) && (self.gate.mode() != Mode::Enforce || is_inner())
     }
 
-    /// Counts and logs a refusal, and says whether it is enforced.
+    /// Counts and logs a denial, and returns whether it is enforced.
     #[cold]
     pub fn refuses(&self, refused: &Refused, from: IpAddr, request: &str) -> bool {
         let is_enforced = self.gate.mode() == Mode::Enforce;
@@ -177,8 +177,8 @@ impl Access {
         is_enforced
     }
 
-    /// Begins the audit line of a change, before it is made: it may delete its own author. In mode off only changes of
-    /// users and rights have one.
+    /// Starts the audit record of a change. Call it before making the change, which may delete its own author. In off
+    /// mode, only changes to users and ACLs are audited.
     pub fn audit(&self, from: IpAddr, frame: &FrameView<'_>) -> Option<Audit> {
         let code = RequestCode(frame.header.code);
         if !self.gate.is_on() && !changes_users(code) {

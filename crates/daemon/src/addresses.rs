@@ -1,14 +1,14 @@
-//! Where a server listens and as whom it is seen, on hosts with IPv4, IPv6 or both.
+//! Binds listening sockets and finds the host's own address, on hosts with IPv4, IPv6 or both.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use tokio::net::{TcpListener, TcpSocket, UdpSocket};
 
-/// Connections that may wait to be accepted.
+/// Maximum number of connections waiting to be accepted.
 const BACKLOG: u32 = 1024;
 
-/// A port that a setting names cannot be used.
+/// A configured port cannot be bound.
 #[derive(Debug, thiserror::Error)]
 #[error("listen on {addr} ({key}): {source}; choose another port or stop what uses it")]
 pub struct BindError {
@@ -17,19 +17,19 @@ pub struct BindError {
     source: io::Error,
 }
 
-/// Binds the port that the setting `key` names, as [`listen`] does.
+/// Binds the port configured by the setting `key`, using [`listen`].
 ///
 /// # Errors
-/// The system's, with address and setting.
+/// The OS error, with the address and the setting.
 pub async fn bind(ip: IpAddr, port: u16, key: &'static str) -> Result<TcpListener, BindError> {
     let addr = SocketAddr::new(ip, port);
     listen(addr).await.map_err(|source| BindError { addr, key, source })
 }
 
-/// Binds a port that 0 turns off.
+/// Binds the port configured by the setting `key`, or returns `None` if it is 0.
 ///
 /// # Errors
-/// As [`bind`].
+/// The OS error, with the address and the setting.
 pub async fn bind_optional(
     ip: IpAddr,
     port: u16,
@@ -38,11 +38,11 @@ pub async fn bind_optional(
     if port == 0 { Ok(None) } else { bind(ip, port, key).await.map(Some) }
 }
 
-/// Binds a port. `0.0.0.0` means every address of the host, as it does for Java: of both families where the host has
-/// IPv6. IPv4 peers of such a port have addresses like `::ffff:10.0.0.1`; see [`IpAddr::to_canonical`].
+/// Binds a port. As in Java, `0.0.0.0` means every address of the host, including IPv6 if available. IPv4 peers of such
+/// a port have addresses like `::ffff:10.0.0.1`; see [`IpAddr::to_canonical`].
 ///
 /// # Errors
-/// The system's.
+/// The OS error.
 pub async fn listen(addr: SocketAddr) -> io::Result<TcpListener> {
     if addr.ip() != Ipv4Addr::UNSPECIFIED {
         return TcpListener::bind(addr).await;
@@ -61,10 +61,10 @@ fn listen_on_both(port: u16) -> io::Result<TcpListener> {
     socket.listen(BACKLOG)
 }
 
-/// Returns this host's address on the way to `host:port`. Nothing is sent.
+/// Returns the local address that this host would use to reach `host:port`. Sends no packets to the target.
 ///
 /// # Errors
-/// The name has no address, or none that there is a way to.
+/// The name does not resolve, or there is no route to any of its addresses.
 pub async fn reaching(target: &str) -> io::Result<IpAddr> {
     let mut last = io::Error::new(io::ErrorKind::NotFound, format!("{target} has no address"));
     for to in tokio::net::lookup_host(target).await? {
@@ -78,7 +78,7 @@ pub async fn reaching(target: &str) -> io::Result<IpAddr> {
 
 async fn on_the_way(to: SocketAddr) -> io::Result<IpAddr> {
     let any = if to.is_ipv4() { IpAddr::V4(Ipv4Addr::UNSPECIFIED) } else { Ipv6Addr::UNSPECIFIED.into() };
-    // Connecting a datagram socket only chooses the way.
+    // Connecting a UDP socket only selects the route.
     let socket = UdpSocket::bind((any, 0)).await?;
     socket.connect(to).await?;
     Ok(socket.local_addr()?.ip())

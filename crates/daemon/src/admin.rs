@@ -1,6 +1,9 @@
-//! The admin port of a process: `GET /admin/v1/status` tells how it is, `PUT /admin/v1/config` brings live settings.
-//! A controller also has `GET /admin/v1/groups?after=N`, which waits for news, and `POST /admin/v1/orders`.
-//! Whoever asks must know the token. What the answers are is the process's business; here it is only asked.
+//! The admin HTTP API of a process. `GET /admin/v1/status` returns its status, and `PUT /admin/v1/config` sets its live
+//! settings. A controller also serves `GET /admin/v1/groups?after=N`, which long-polls for changes, and
+//! `POST /admin/v1/orders`.
+//!
+//! Clients must present the admin token. This module only does the routing; the process provides the responses through
+//! a trait.
 
 use std::hint::black_box;
 use std::io;
@@ -21,52 +24,52 @@ use tokio::net::TcpListener;
 
 use crate::http::{CONNECTION_LIMIT, serve_bounded};
 
-/// Bytes of live settings at most.
+/// Maximum size of the live settings in bytes.
 pub const MAX_CONFIG: usize = 256 << 10;
-/// Bytes of a token at most.
+/// Maximum size of a token in bytes.
 const MAX_TOKEN: u64 = 4 << 10;
 
 const PATHS: &str = "there are GET /admin/v1/status and PUT /admin/v1/config";
 const DIRECTED_PATHS: &str = "there are GET /admin/v1/status, GET /admin/v1/groups?after=N, PUT /admin/v1/config and POST /admin/v1/orders";
 
-/// How long a request may be held, so that its answer leaves before the connection's time is up.
+/// How long a request may be suspended, so that its response is sent before the connection's time limit.
 pub const ANSWER_WITHIN: Duration = CONNECTION_LIMIT.saturating_sub(Duration::from_secs(2));
 
-/// A process that can be looked after. Both may wait for the disk; they are called where that holds up nobody.
+/// The admin API of a process. Both methods may block on disk I/O; they are called on a blocking thread.
 pub trait Administered: Send + Sync + 'static {
-    /// Returns how the process is, as JSON.
+    /// Returns the status of the process as JSON.
     fn status(&self) -> String;
 
-    /// Takes over live settings, or finds that it has newer ones; returns JSON.
+    /// Applies live settings, unless the process already has newer ones. Returns JSON.
     ///
     /// # Errors
-    /// Why they cannot be used, in words for a person; nothing has changed then.
+    /// A human-readable reason why the settings are invalid. Nothing was changed.
     fn put_config(&self, text: &str) -> Result<String, String>;
 }
 
-/// A process that also takes orders, and can be watched. Both requests are answered with its status.
+/// An admin API that also executes commands and can be watched. Both requests return the status.
 pub trait Directed: Administered {
-    /// Resolves when the revision of its status is another than `after`, or after [`ANSWER_WITHIN`].
+    /// Resolves when the revision of the status differs from `after`, or after [`RESPONSE_TIMEOUT`].
     fn changed(&self, after: u64) -> impl Future<Output = ()> + Send;
 
-    /// Carries out an order. It is cancelled after [`ANSWER_WITHIN`], or when whoever gave it has left.
+    /// Executes a command. The future is cancelled after [`RESPONSE_TIMEOUT`] or when the client disconnects.
     fn order(self: Arc<Self>, body: &[u8]) -> impl Future<Output = Result<(), OrderError>> + Send;
 }
 
-/// Why an order was not carried out, in words for a person.
+/// A human-readable reason why a command was not executed.
 #[derive(Debug)]
 pub enum OrderError {
-    /// The body is no order: 400.
+    /// The body is not a valid command (HTTP 400).
     Unreadable(String),
-    /// It cannot be done as things are: 409.
+    /// The command is not possible in the current state (HTTP 409).
     Refused(String),
 }
 
-/// Serves the admin port until it is dropped; safe to cancel. The token file is read anew for each request, so that a
-/// new token counts at once.
+/// Serves the admin port until the future is dropped. Cancel safe. The token file is read for each request, so a new
+/// token takes effect immediately.
 ///
 /// # Errors
-/// The listener broke; the process should stop.
+/// The listener failed. The process should stop.
 pub async fn serve(
     listener: TcpListener,
     tls: &Tls,
@@ -76,10 +79,11 @@ pub async fn serve(
     serve_bounded(listener, tls.acceptor(Port::Members), router(token, process)).await
 }
 
-/// Serves the admin port of a process that takes orders, as [`serve`] does. Without a token file everybody is let in.
+/// Serves the routes of [`serve`] plus the watch and command routes. Without a token file, no authentication is
+/// required.
 ///
 /// # Errors
-/// The listener broke; the process should stop.
+/// The listener failed. The process should stop.
 pub async fn serve_directed<P: Directed>(
     listener: TcpListener,
     tls: &Tls,
@@ -195,7 +199,7 @@ async fn is_allowed(token: &Path, headers: &HeaderMap) -> io::Result<bool> {
     Ok(given.is_some_and(|given| are_equal(&known, given.trim_ascii())))
 }
 
-/// Compares tokens. Takes as long for a wrong first byte as for a wrong last one.
+/// Compares tokens in constant time: the duration does not depend on the position of the first difference.
 pub fn are_equal(known: &[u8], given: &[u8]) -> bool {
     let differences = std::iter::zip(known, given).fold(0, |all, (a, b)| black_box(all | (a ^ b)));
     known.len() == given.len() && differences == 0
@@ -258,7 +262,7 @@ mod tests {
                 "{request} HTTP/1.1\r\nhost: test\r\nauthorization: {token}\r\ncontent-length: {length}\r\n\r\n"
             );
             stream.write_all(head.as_bytes()).await.unwrap();
-            // One that is refused for its length is not read.
+            // The server does not read a body that it rejects as too long.
             let _ = stream.write_all(body).await;
             let mut answer = Vec::new();
             let _ = stream.read_to_end(&mut answer).await;

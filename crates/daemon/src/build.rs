@@ -1,4 +1,4 @@
-//! Which build this process is. Knows nothing but what the compiler was told.
+//! Version information, fixed at compile time.
 
 /// The release, as in `Cargo.toml`.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");

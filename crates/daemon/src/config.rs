@@ -1,6 +1,6 @@
-//! Settings of a process. They come, later ones winning, from a `.properties` file, from environment
-//! variables `GANTRY_<KEY>` and from flags `--set key=value`, and end as typed values in a server's
-//! own `Config`. This module knows how to read them, not which ones exist.
+//! Process settings. They are merged from a `.properties` file, `GANTRY_<KEY>` environment variables and
+//! `--set key=value` flags, with later sources taking precedence, and parsed into a server's own `Config`. This module
+//! provides the parsing; each server defines its own keys.
 //!
 //! ```
 //! use daemon::config::{Reader, Unit};

@@ -12,7 +12,7 @@ pub enum Mode {
     Private,
     /// As the umask allows.
     Public,
-    /// Those of the file that it replaces; private if there is none.
+    /// The permissions of the replaced file, or private if there is none.
     Preserve,
 }
 

@@ -1,5 +1,5 @@
-//! Whether this process is alive and ready, as probes ask for it. What makes a member ready is decided
-//! by the member; here it is only remembered.
+//! Liveness and readiness of this process, as reported to probes. The server decides when it is ready; this module only
+//! stores the result.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -10,16 +10,16 @@ use tokio::time::Instant;
 
 use crate::signals::Shutdown;
 
-/// How old the last beat of a started process may be.
+/// Maximum age of the last heartbeat of a started process.
 pub const BEAT_LIMIT: Duration = Duration::from_secs(10);
 
-/// How long a process that still recovers may go without progress.
+/// How long a recovering process may go without progress.
 pub const PROGRESS_LIMIT: Duration = Duration::from_secs(120);
 
-/// How often [`Health::keep_beating`] beats.
+/// The interval between the heartbeats of [`Health::run_heartbeat`].
 const BEAT_EVERY: Duration = Duration::from_secs(1);
 
-/// Health of a process; clones share it. It begins recovering and not ready.
+/// The health of a process, shared between clones. Initially recovering and not ready.
 #[derive(Clone, Debug)]
 pub struct Health {
     state: Arc<State>,
@@ -41,7 +41,7 @@ impl Default for Health {
 }
 
 impl Health {
-    /// Creates the health of a process that has just begun to start.
+    /// Creates the health state of a process that is starting.
     pub fn new() -> Self {
         Self {
             state: Arc::new(State {
@@ -54,14 +54,14 @@ impl Health {
         }
     }
 
-    /// Shows a sign of life: of the event loop, or, while recovering, of progress.
+    /// Records a heartbeat of the event loop or, during recovery, that progress was made.
     pub fn beat(&self) {
         let now = self.state.created.elapsed().as_millis() as u64;
         self.state.last_beat_ms.fetch_max(now, Ordering::Relaxed);
     }
 
-    /// Beats until `shutdown`, as a task on the runtime whose life it shows. Spawn it once the process
-    /// has recovered; before, progress is the only sign of life that counts.
+    /// Records heartbeats until `shutdown`, which shows that the runtime is responsive. Spawn it only after recovery,
+    /// because during recovery only progress counts.
     pub async fn keep_beating(self, shutdown: Shutdown) {
         let mut tick = tokio::time::interval(BEAT_EVERY);
         while !shutdown.is_triggered() {
@@ -70,37 +70,38 @@ impl Health {
         }
     }
 
-    /// Says that recovery begins: from now on only progress shows life, and may be [`PROGRESS_LIMIT`] old.
+    /// Marks the start of recovery. The process then stays live only if it makes progress within every
+    /// [`PROGRESS_TIMEOUT`].
     pub fn set_recovering(&self) {
         self.beat();
         self.state.started.store(false, Ordering::Relaxed);
     }
 
-    /// Says that recovery is over: from now on a beat may only be [`BEAT_LIMIT`] old.
+    /// Marks the end of recovery. The last heartbeat may then be at most [`HEARTBEAT_TIMEOUT`] old.
     pub fn set_started(&self) {
         self.beat();
         self.state.started.store(true, Ordering::Relaxed);
     }
 
-    /// Says that the member can serve its role and is in sync.
+    /// Marks the server as ready: it can serve its role and is in sync.
     pub fn set_ready(&self) {
         *self.state.readiness.write() = Ok(());
     }
 
-    /// Says that the member cannot serve, and why, in words that a user reads in `kubectl describe`.
+    /// Marks the server as not ready. Users see `reason` in `kubectl describe`.
     pub fn set_not_ready(&self, reason: impl Into<String>) {
         *self.state.readiness.write() = Err(reason.into());
     }
 
-    /// Says that the process must be restarted although its event loop runs, and why; `None` withdraws that.
+    /// Fails the liveness probe with `reason` even though the event loop is running. `None` clears the failure.
     pub fn set_failure(&self, reason: Option<String>) {
         *self.state.failure.write() = reason;
     }
 
-    /// Returns whether the process lives.
+    /// Checks liveness.
     ///
     /// # Errors
-    /// How long it has shown no sign of life; whoever watches it should restart it.
+    /// The failure reason, or the time since the last heartbeat. The process should be restarted.
     pub fn live(&self) -> Result<(), String> {
         self.state.failure.read().clone().map_or(Ok(()), Err)?;
         let started = self.state.started.load(Ordering::Relaxed);
@@ -114,10 +115,10 @@ impl Health {
         }
     }
 
-    /// Returns whether the member is ready.
+    /// Checks readiness.
     ///
     /// # Errors
-    /// The reason why it is not; clients should be kept away.
+    /// The reason why the server is not ready. It should not receive client traffic.
     pub fn ready(&self) -> Result<(), String> {
         self.state.readiness.read().clone()
     }

@@ -1,6 +1,8 @@
-//! The HTTP ports of a process. The open one: `/startupz`, `/livez` and `/readyz` for probes, `/metrics` for Prometheus.
-//! The other is [`crate::admin`]'s. One request per connection, few connections, each for a few seconds only: whoever can
-//! reach this port cannot make the process hold much for him.
+//! The HTTP server of a process, and its unauthenticated port: `/startupz`, `/livez` and `/readyz` for probes,
+//! `/metrics` for Prometheus. [`crate::admin`] uses the same server for the admin port.
+//!
+//! Each connection serves one request, and both the number and the duration of connections are limited, so a client
+//! cannot tie up many resources.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -25,31 +27,31 @@ use tokio::time::Sleep;
 use crate::health::Health;
 use crate::metrics::Metrics;
 
-/// How many connections are served at a time; further ones wait in the listener's backlog.
+/// Maximum number of concurrent connections. Further ones wait in the listener's backlog.
 pub const MAX_CONNECTIONS: usize = 64;
 
-/// How many of them may come from one address; further ones are closed. Or whoever holds all of them keeps the probes
-/// out, and a process that is not answered for is killed.
+/// Maximum number of connections from one address; further ones are closed. Otherwise one client could use up all
+/// connections and block the probes, which would get the process killed.
 pub const MAX_FROM_ONE_ADDRESS: usize = 16;
 
-/// How long a connection may last, from accept to the last byte of the answer.
+/// Maximum duration of a connection, from accept to the last byte of the response.
 pub const CONNECTION_LIMIT: Duration = Duration::from_secs(10);
 
-/// How long to wait after a failed accept, which nearly always means that descriptors ran out.
+/// How long to wait after a failed accept, which nearly always means that the process is out of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-/// Serves the probes and metrics of this process until it is dropped; safe to cancel. Start it before
-/// recovery: that it answers at all is what `/startupz` means.
+/// Serves the probes and metrics until the future is dropped. Cancel safe. Start it before recovery: `/startupz`
+/// succeeds as soon as the port responds.
 ///
 /// # Errors
-/// The listener broke; the process should stop.
+/// The listener failed. The process should stop.
 pub async fn serve(listener: TcpListener, health: Health, metrics: Metrics) -> io::Result<()> {
     serve_bounded(listener, Acceptor::default(), router(health, metrics)).await
 }
 
-/// Serves any routes within the bounds of this module.
+/// Serves `routes` with the connection limits of this module.
 pub(crate) async fn serve_bounded(
     listener: TcpListener,
     acceptor: Acceptor,
@@ -126,7 +128,7 @@ impl axum::serve::Listener for BoundedListener {
     type Addr = SocketAddr;
 
     async fn accept(&mut self) -> (Self::Io, Self::Addr) {
-        // Nobody closes the semaphore, so this only ever waits.
+        // The semaphore is never closed, so this cannot fail.
         let permit = self.permits.clone().acquire_owned().await.ok();
         loop {
             match self.listener.accept().await {
@@ -150,7 +152,8 @@ impl axum::serve::Listener for BoundedListener {
     }
 }
 
-/// The handshake is part of the first read, so that a slow one does not hold up the listener.
+/// A connection before or after its TLS handshake. The handshake runs as part of the first read, so a slow one does not
+/// block the listener.
 enum Stream {
     Opening(Pin<Box<dyn Future<Output = io::Result<Socket>> + Send>>),
     Open(Socket),
@@ -169,7 +172,7 @@ impl Stream {
     }
 }
 
-/// A connection that gives its place back when it ends, and ends when its time is up.
+/// A connection that times out at its deadline and releases its slot when dropped.
 struct BoundedStream {
     stream: Stream,
     deadline: Pin<Box<Sleep>>,
@@ -178,7 +181,8 @@ struct BoundedStream {
 }
 
 impl BoundedStream {
-    // Ready with an error once the time is up; registers the task for that moment otherwise.
+    // Polls the socket. If it is pending, fails once the deadline has passed, and otherwise registers a wakeup for the
+    // deadline.
     fn poll_in_time<T>(
         &mut self,
         cx: &mut Context<'_>,
@@ -237,7 +241,7 @@ mod tests {
         let mut stream = TcpStream::connect(address).await.unwrap();
         let request = format!("GET {path} HTTP/1.1\r\nhost: test\r\n\r\n");
         stream.write_all(request.as_bytes()).await.unwrap();
-        // Ends because the server closes after one answer.
+        // Terminates because the server closes the connection after one response.
         let mut answer = String::new();
         stream.read_to_string(&mut answer).await.unwrap();
         let (head, body) = answer.split_once("\r\n\r\n").unwrap();
@@ -264,7 +268,7 @@ mod tests {
         assert!(text.ends_with("# EOF\n"), "{text}");
     }
 
-    /// A connection from 127.0.0.`from`.
+    /// Connects from 127.0.0.`from`.
     async fn connect_from(from: u8, address: SocketAddr) -> TcpStream {
         let socket = TcpSocket::new_v4().unwrap();
         socket.bind(SocketAddr::from(([127, 0, 0, from], 0))).unwrap();
@@ -280,7 +284,7 @@ mod tests {
         }
         let answer = tokio::time::timeout(CONNECTION_LIMIT / 2, get(address, "/livez")).await;
         assert_eq!(answer.map(|(code, _)| code), Ok(200));
-        // Its places are given back.
+        // Closing the connections releases their slots.
         drop(many);
         let free = async {
             loop {
@@ -301,7 +305,7 @@ mod tests {
         for number in 0..MAX_CONNECTIONS {
             silent.push(connect_from(2 + (number / MAX_FROM_ONE_ADDRESS) as u8, address).await);
         }
-        // Waits in the backlog until the silent ones have had their time.
+        // Waits in the backlog until the idle connections time out.
         assert_eq!(get(address, "/startupz").await.0, 200);
         for mut stream in silent {
             assert_eq!(stream.read(&mut [0]).await.unwrap_or(0), 0);

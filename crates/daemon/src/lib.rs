@@ -1,23 +1,23 @@
-//! What every long-running process of Gantry shares: how it reads its settings, writes its log,
-//! shows its health and metrics, and stops.
+//! Infrastructure shared by all Gantry servers: settings, logging, health, metrics and shutdown.
 //!
-//! | Module      | Answers                                                              |
-//! |-------------|----------------------------------------------------------------------|
-//! | [`config`]  | which settings apply: `.properties` file, environment, `--set` flags |
-//! | [`logs`]    | text or JSON lines on standard error, at which level                 |
-//! | [`health`]  | is the process alive, is it ready, and if not, why                   |
-//! | [`metrics`] | counters per request, gauges by callback, the process itself         |
-//! | [`http`]    | the port for probes and Prometheus                                   |
-//! | [`admin`]   | the port for whoever looks after the process, behind a token         |
-//! | [`mod@access`] | who is let in: the files of the gate, the audit log               |
-//! | [`tls`]     | which TLS modes and certificates hold, as their files change         |
-//! | [`signals`] | the one stop signal everybody waits for                              |
-//! | [`addresses`]  | where it listens, and under which address others see it            |
-//! | [`open_files`] | how many files and sockets it may have open                       |
-//! | [`files`]   | how a small file is replaced atomically                              |
-//! | [`build`]   | which version this is                                                |
+//! | Module | Contents |
+//! |---|---|
+//! | [`config`] | settings from a `.properties` file, the environment and `--set` flags |
+//! | [`startup`] | the body of `main`: logging, runtime, signal handlers |
+//! | [`logs`] | text or JSON logging to standard error |
+//! | [`health`] | liveness and readiness |
+//! | [`metrics`] | request counters, callback gauges and process metrics |
+//! | [`http`] | the port for probes and Prometheus |
+//! | [`admin`] | the admin port, which requires a token |
+//! | [`mod@access`] | access control: reloading of its files, and the audit log |
+//! | [`tls`] | reloading of TLS settings and certificates |
+//! | [`signals`] | the shutdown signal |
+//! | [`addresses`] | binding ports, and finding the host's own address |
+//! | [`open_files`] | the file descriptor limit |
+//! | [`files`] | atomic replacement of a small file |
+//! | [`build`] | version information |
 //!
-//! Nothing here knows what a broker or a topic is, and nothing here answers a remoting request.
+//! This crate does not depend on brokers or topics, and does not handle remoting requests.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod access;

@@ -1,6 +1,6 @@
-//! Log lines on standard error, as text for people or JSON for collectors. Knows levels, not topics.
+//! Logging to standard error, as text for humans or JSON for log collectors.
 //!
-//! A process has one log, so its level is the process's too: [`set_level`] needs no handle.
+//! The logger and its level are global to the process, so [`set_level`] needs no handle.
 
 use std::io::IsTerminal;
 use std::sync::OnceLock;
@@ -11,7 +11,7 @@ use tracing_subscriber::registry::Registry;
 use tracing_subscriber::reload;
 use tracing_subscriber::util::{SubscriberInitExt, TryInitError};
 
-/// How a log line looks.
+/// The format of a log line.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum LogFormat {
     /// `time LEVEL module: message key=value`, in colour on a terminal.
@@ -21,22 +21,22 @@ pub enum LogFormat {
     Json,
 }
 
-/// The spellings that settings and flags use.
+/// The names of the formats in settings and flags.
 pub const LOG_FORMATS: &[(&str, LogFormat)] = &[("text", LogFormat::Text), ("json", LogFormat::Json)];
 
-/// What a level may be, in words.
+/// Describes the valid log levels, for error messages.
 pub const LEVELS: &str = "error, warn, info, debug, trace or off, and per crate as in `info,store=debug`";
 
-/// The filter of this process, once it logs.
+/// The handle to this process's log filter. Set by [`init`].
 static FILTER: OnceLock<reload::Handle<Targets, Registry>> = OnceLock::new();
 
-/// Why logging could not start.
+/// An error while setting up logging.
 #[derive(Debug, thiserror::Error)]
 pub enum LogError {
-    /// The level text cannot be read; the user should correct it.
+    /// The level is invalid; the user must correct it.
     #[error("log level `{0}` cannot be read; allowed is {LEVELS}")]
     Level(String),
-    /// Something in this process logs already; a mistake of the caller.
+    /// Logging was already initialized, which is a bug in the caller.
     #[error("start logging: {0}")]
     Twice(#[from] TryInitError),
     /// The level cannot be changed any more.
@@ -48,10 +48,10 @@ pub enum LogError {
 /// `info,store=debug`. Call it once, before the first log line.
 ///
 /// # Errors
-/// [`LogError::Level`] when `level` cannot be read, [`LogError::Twice`] on a second call.
+/// [`LogError::Level`] when `level` cannot be read, [`LogError::AlreadyInitialized`] on a second call.
 pub fn init(format: LogFormat, level: &str) -> Result<(), LogError> {
     let (filter, handle) = reload::Layer::new(parse_level(level)?);
-    // A log on a full disk loses lines; complaining about it on standard error would panic whoever logs.
+    // Lines are lost if the log's disk is full. Reporting that on standard error would panic the thread that logs.
     let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr).log_internal_errors(false);
     let registry = tracing_subscriber::registry().with(filter);
     match format {
@@ -60,15 +60,15 @@ pub fn init(format: LogFormat, level: &str) -> Result<(), LogError> {
         }
         LogFormat::Json => registry.with(lines.json().flatten_event(true)).try_init()?,
     }
-    // Only the first to get here has started the log.
+    // Only the first call gets here, because `try_init` fails afterwards.
     let _ = FILTER.set(handle);
     Ok(())
 }
 
-/// Changes what is logged from now on. Does nothing in a process whose log somebody else started.
+/// Changes the log level. Does nothing unless logging was started by [`init`].
 ///
 /// # Errors
-/// [`LogError::Level`] when `level` cannot be read; the level stays as it was.
+/// [`LogError::Level`] if `level` is invalid. The level is unchanged.
 pub fn set_level(level: &str) -> Result<(), LogError> {
     let filter = parse_level(level)?;
     FILTER.get().map_or(Ok(()), |handle| handle.reload(filter)).map_err(LogError::Change)
@@ -122,7 +122,7 @@ mod tests {
 
     #[test]
     fn a_wrong_level_is_answered_with_its_value_and_the_remedy() {
-        // A word that is no level would silence everything but a crate of that name.
+        // If an unknown word were accepted as a target, it would silence everything except a crate of that name.
         for level in ["store=loud", "loud", "info,loud"] {
             let message = parse_level(level).unwrap_err().to_string();
             assert!(message.starts_with(&format!("log level `{level}` cannot be read; ")), "{message}");

@@ -1,5 +1,5 @@
-//! Metrics of a process for Prometheus: a registry, gauges by callback, counters per request. Which
-//! metrics a server has is said in its own `metrics.rs`.
+//! Prometheus metrics of a process: a registry, callback gauges and request counters. Each server lists its metrics in
+//! its own `metrics.rs`.
 
 mod callbacks;
 mod process;
@@ -45,13 +45,13 @@ impl Metrics {
         Self { shown: Some(Condition(Arc::new(holds))), ..self.clone() }
     }
 
-    /// Adds a metric of the prometheus crate; keep a clone of it to change it.
+    /// Adds a metric of the prometheus crate. Keep a clone to update it.
     pub fn register(&self, name: &str, help: &str, metric: impl Metric) {
-        // The crate ends every help text with a full stop of its own.
+        // The crate appends its own period to every help text.
         self.registry.write().register(name, help.trim_end_matches('.'), metric);
     }
 
-    /// Adds a gauge whose value is asked for at each scrape. The callback must be quick and must not wait.
+    /// Adds a gauge whose value is read at each scrape. The callback must be fast and must not block.
     pub fn gauge(
         &self,
         name: &'static str,
@@ -72,7 +72,7 @@ impl Metrics {
         self.collector(callbacks::Callback::gauge(name, help, values));
     }
 
-    /// Adds a counter that is counted elsewhere and asked for at each scrape; it must never fall.
+    /// Adds a counter that is maintained elsewhere and read at each scrape. Its value must never decrease.
     pub fn counter(
         &self,
         name: &'static str,
@@ -82,7 +82,7 @@ impl Metrics {
         self.counters(name, help, move |emit| emit(&[], value()));
     }
 
-    /// Adds a family of counters that are counted elsewhere.
+    /// Adds a family of counters that are maintained elsewhere and read at each scrape.
     pub fn counters(
         &self,
         name: &'static str,
@@ -92,7 +92,7 @@ impl Metrics {
         self.collector(callbacks::Callback::counter(name, help, values));
     }
 
-    /// Adds anything that writes its own metrics.
+    /// Adds a collector that encodes its own metrics.
     pub fn collector(&self, collector: impl Collector) {
         let collector: Box<dyn Collector> = match &self.shown {
             None => Box::new(collector),
@@ -104,7 +104,7 @@ impl Metrics {
     /// Returns all metrics in the OpenMetrics text format.
     pub fn encode(&self) -> String {
         let mut text = String::new();
-        // Writing into a String cannot fail, and a collector that fails costs only the rest of the page.
+        // Writing to a `String` cannot fail, and a failing collector only loses the rest of the page.
         let _ = prometheus_client::encoding::text::encode(&mut text, &self.registry.read());
         text
     }

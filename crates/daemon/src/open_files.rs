@@ -1,10 +1,10 @@
-//! How many files this process may have open; sockets are files too. The usual soft limit, 1,024, is meant for programs
-//! that never look: whoever needs more is to raise it.
+//! Raises the limit on open files, which includes sockets. The usual soft limit of 1,024 is a conservative default that
+//! programs are expected to raise if they need more.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tracing::{debug, warn};
 
-/// Raises the soft limit to the hard one, for this process and those it starts. Every server does so first.
+/// Raises the soft limit to the hard limit, for this process and its children. Every server calls this at startup.
 pub fn raise_limit() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     if current == maximum {

@@ -1,10 +1,11 @@
 //! The one stop signal of a process. Who waits for it and what they do then is not known here.
 
 use std::sync::Arc;
+//! The shutdown signal of a process.
 
 use tokio::sync::watch;
 
-/// The exit status of a process that was told twice to stop: the shell's "interrupted".
+/// The exit status after a second stop signal. Shells use it for "interrupted".
 const INTERRUPTED: i32 = 130;
 
 /// A stop signal that many tasks can wait for. Clones share the signal; it is never taken back.
@@ -20,16 +21,16 @@ impl Default for Shutdown {
 }
 
 impl Shutdown {
-    /// Creates a signal that only [`Shutdown::trigger`] sets off.
+    /// Creates a signal that is triggered only by [`Shutdown::trigger`].
     pub fn new() -> Self {
         Self { stop: Arc::new(watch::Sender::new(false)) }
     }
 
-    /// Creates a signal that SIGTERM and SIGINT set off; a second one of them ends the process at once
-    /// with status 130, for a user whose clean stop takes too long. Call it once, inside a runtime.
+    /// Creates a signal that is triggered by SIGTERM or SIGINT. A second signal exits the process immediately with
+    /// status 130, in case the clean shutdown takes too long. Call it once, inside a runtime.
     ///
     /// # Errors
-    /// The handlers could not be installed; the process should not go on.
+    /// The signal handlers could not be installed. The process should exit.
     pub fn on_signals() -> std::io::Result<Self> {
         use tokio::signal::unix::{SignalKind, signal};
         let mut terminate = signal(SignalKind::terminate())?;
@@ -43,7 +44,7 @@ impl Shutdown {
                     _ = interrupt.recv() => "SIGINT",
                 }
             };
-            // Waited for outside the log calls: those evaluate nothing when their level is off.
+            // Await outside the log macros, which do not evaluate their arguments when the level is disabled.
             let first = next().await;
             tracing::info!("stopping on {first}");
             handle.trigger();
@@ -54,24 +55,24 @@ impl Shutdown {
         Ok(shutdown)
     }
 
-    /// Sets the signal off. Doing it again changes nothing.
+    /// Triggers the signal. Idempotent.
     pub fn trigger(&self) {
         self.stop.send_replace(true);
     }
 
-    /// Returns whether the signal was set off.
+    /// Returns whether the signal has been triggered.
     pub fn is_triggered(&self) -> bool {
         *self.stop.borrow()
     }
 
-    /// Waits until the signal is set off; returns at once when it was. Safe to cancel.
+    /// Waits until the signal is triggered, or returns immediately if it already was. Cancel safe.
     pub async fn wait(&self) {
         let mut receiver = self.stop.subscribe();
         // The sender lives as long as `self`, so the wait ends only with the signal.
         let _ = receiver.wait_for(|stop| *stop).await;
     }
 
-    /// Returns the signal in the form that crates without this one understand.
+    /// Returns the signal as a plain watch channel, for crates that do not depend on this one.
     pub fn receiver(&self) -> watch::Receiver<bool> {
         self.stop.subscribe()
     }

@@ -1,5 +1,5 @@
-//! Keeps the [`Tls`] of a server as its settings and files say, and shows it in metrics. What cannot be used changes
-//! nothing.
+//! Keeps a server's [`Tls`] in sync with its settings and certificate files, and exports TLS metrics. Invalid files are
+//! ignored, and the previous state stays in effect.
 
 mod certificates;
 mod settings;
@@ -24,18 +24,20 @@ use settings::Settings;
 
 /// How often the files are read.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// Changed settings must stay so for this long: a file that is written in place is empty for a moment, which says "off".
+/// Changed settings must be stable for this long. A file that is written in place is briefly empty, which would disable
+/// TLS.
 const SETTLE: Duration = Duration::from_millis(100);
 
-/// The settings cannot be used. The server must not start: it would serve without the TLS that was meant.
+/// The TLS settings are invalid. The server must not start, because it would serve without the intended TLS.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct StartError(String);
 
-/// Reads the files, and goes on doing so as long as the result is in use. Certificates may come later.
+/// Loads the TLS files and keeps reloading them while the returned [`Tls`] is in use. Certificates may be missing at
+/// first.
 ///
 /// # Errors
-/// `tls.config.file` is missing or wrong.
+/// `tls.config.file` is missing or invalid.
 pub fn start(config: &Config, metrics: &Metrics) -> Result<Tls, StartError> {
     let watch = Watch::new(config)?;
     let tls = watch.tls.clone();
@@ -47,7 +49,7 @@ pub fn start(config: &Config, metrics: &Metrics) -> Result<Tls, StartError> {
     watching.map(|_| tls).map_err(|e| StartError(format!("start the thread that rereads certificates: {e}")))
 }
 
-/// Returns the settings of the start with those of the file laid over them, and the keys that nobody knows.
+/// Returns the startup settings overridden by those in the file, and a warning for each unknown key.
 fn load(config: &Config) -> Result<(Settings, Vec<String>), String> {
     let in_file = |why: &dyn std::fmt::Display| format!("tls.config.file: {why}");
     let folder = config.file.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
@@ -68,7 +70,7 @@ fn load(config: &Config) -> Result<(Settings, Vec<String>), String> {
     Ok((settings, unknown.iter().map(|key| in_file(key)).collect()))
 }
 
-/// What the last look has left.
+/// The result of the last poll, for metrics and to avoid repeating warnings.
 #[derive(Default)]
 struct Report {
     revision: u64,

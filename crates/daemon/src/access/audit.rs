@@ -1,4 +1,4 @@
-//! The log target `audit`: a line per change, and a bounded number of lines about refusals.
+//! The `audit` log target: one line per change, and a bounded number of lines about denied requests.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -6,14 +6,15 @@ use std::net::IpAddr;
 use access::{Reason, Refused};
 use tracing::info;
 
-/// Users and addresses that are told apart per reason between two summaries; anybody can invent more.
+/// Maximum number of (user, address) pairs tracked per reason between two summaries. Bounded because clients can make
+/// up user names.
 const MAX_NAMED: usize = 200;
 
-/// The line of a change whose result is not known yet.
+/// The audit record of a change whose result is not known yet.
 #[derive(Debug)]
 #[must_use]
 pub struct Audit {
-    /// `-` for a request that proves nobody's identity.
+    /// `-` if the request does not prove an identity.
     pub(super) user: String,
     pub(super) from: IpAddr,
     pub(super) request: &'static str,
@@ -21,25 +22,25 @@ pub struct Audit {
 }
 
 impl Audit {
-    /// Writes the line.
+    /// Logs the record with the result of the change.
     pub fn finish(self, result: &str) {
         let Audit { user, from, request, resource } = self;
-        // In capitals, SYSTEM_ERROR would turn up in every search for the level ERROR.
+        // Lower case, because SYSTEM_ERROR would match every search for the log level ERROR.
         let result = result.to_ascii_lowercase();
         info!(target: "audit", user, %from, request, resource, result, "change");
     }
 }
 
-/// The refusals since the last summary.
+/// Counts of denied requests since the last summary.
 #[derive(Default)]
 pub(super) struct Refusals {
-    /// How many followed the one that was logged.
+    /// Number of further denials after the one that was logged.
     repeated: HashMap<Reason, HashMap<(String, IpAddr), u64>>,
     unnamed: u64,
 }
 
 impl Refusals {
-    /// Counts a refusal, and says whether it is the first of its user, address and reason.
+    /// Counts a denial and returns whether it is the first for its user, address and reason.
     pub fn is_first(&mut self, refused: &Refused, from: IpAddr) -> bool {
         let (named, key) = (self.repeated.entry(refused.reason).or_default(), (refused.user.clone(), from));
         if let Some(times) = named.get_mut(&key) {
@@ -52,7 +53,7 @@ impl Refusals {
         false
     }
 
-    /// Logs how many were not logged.
+    /// Logs the number of denials that were not logged individually.
     pub fn summarize(self) {
         for (reason, named) in self.repeated {
             for ((user, from), times) in named.into_iter().filter(|(_, times)| *times > 0) {

@@ -1,4 +1,5 @@
-//! The settings of access control, the same for all servers, and the files that they name.
+//! Access control settings, shared by all servers, and loading of the files that they name. The inner user is the
+//! account with which the cluster's servers call each other.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -9,7 +10,7 @@ use protocol::signature::{Credentials, Secret};
 
 use crate::config::{self, Reader};
 
-/// Bytes of each file at most.
+/// Maximum size of each file in bytes.
 const MAX_FILE: u64 = 256 << 10;
 
 const MODES: [(&str, Mode); 3] = [("off", Mode::Off), ("report", Mode::Report), ("enforce", Mode::Enforce)];
@@ -17,7 +18,7 @@ const DECISIONS: [(&str, Decision); 2] = [("deny", Decision::Deny), ("allow", De
 const JAVA_SUPER: &str = "initAuthenticationUser";
 const JAVA_INNER: &str = "innerClientAuthenticationCredentials";
 
-/// No request changes these. The files are read again every second.
+/// Access control settings. They cannot be changed by a request. The files are reloaded every second.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Settings {
     /// `aclMode`: `off`, `report` or `enforce`. Default `off`; `enforce` with Java's `authenticationEnabled=true` or
@@ -25,20 +26,23 @@ pub struct Settings {
     pub mode: Mode,
     /// `aclDefaultPolicy`: `deny` or `allow`, for topics and groups that no entry matches. Default `deny`.
     pub default: Decision,
-    /// `aclFile`: a properties file that overrides those two while the server runs. It must exist. Default none.
+    /// `aclFile`: a properties file that overrides `aclMode` and `aclDefaultPolicy` at runtime. It must exist. Default
+    /// none.
     pub file: Option<PathBuf>,
-    /// `innerUserFile`: lines `name:secret`. The first signs and seals, all are accepted. Default none.
+    /// `innerUserFile`: lines of `name:secret`. The first is used to sign and encrypt; all are accepted. Default none.
     pub inner_user_file: Option<PathBuf>,
     /// `superUserFile`: lines `name:secret`. Default none.
     pub super_user_file: Option<PathBuf>,
-    /// `innerClientAuthenticationCredentials`: Java's `{"accessKey":..,"secretKey":..}`; counts as the file's last line.
+    /// `innerClientAuthenticationCredentials`: Java's `{"accessKey":..,"secretKey":..}`. Treated as the last line of
+    /// `innerUserFile`.
     pub inner_user: Option<Secret>,
-    /// `initAuthenticationUser`: Java's `{"username":..,"password":..}`; likewise.
+    /// `initAuthenticationUser`: Java's `{"username":..,"password":..}`. Treated as the last line of `superUserFile`.
     pub super_user: Option<Secret>,
 }
 
 impl Settings {
-    /// Reads them. Those with a secret are checked when the server starts, because `read` repeats what it refuses.
+    /// Reads the settings. Those that contain a secret are validated at server startup instead, because `Reader` echoes
+    /// invalid values in its errors.
     pub fn read(read: &mut Reader<'_>) -> Settings {
         let java = read.boolean("authenticationEnabled", false) | read.boolean("authorizationEnabled", false);
         if read.boolean("aclEnable", false) {
@@ -59,13 +63,13 @@ impl Settings {
         }
     }
 
-    /// Says whether a key is one of them, in our spelling or in Java's.
+    /// Returns whether `key` is an access control setting, under Gantry's or Java's name.
     pub fn is_key(key: &str) -> bool {
         ["authenticationEnabled", "authorizationEnabled", JAVA_SUPER, JAVA_INNER].contains(&key)
             || Settings::default().to_properties().iter().any(|(known, _)| *known == key)
     }
 
-    /// Returns those that hold no secret.
+    /// Returns the settings that contain no secret.
     pub fn to_properties(&self) -> Vec<(&'static str, String)> {
         let path =
             |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string()).unwrap_or_default();
@@ -78,13 +82,14 @@ impl Settings {
         pairs
     }
 
-    /// Returns the others, for a server that rewrites its own configuration file.
+    /// Returns the settings that contain a secret, for a server that rewrites its own configuration file.
     pub fn secret_properties(&self) -> Vec<(String, String)> {
         let given = [(JAVA_INNER, &self.inner_user), (JAVA_SUPER, &self.super_user)].into_iter();
         given.filter_map(|(key, value)| Some((key.to_owned(), value.as_ref()?.expose().to_owned()))).collect()
     }
 
-    /// Brings `policy` up to the files and returns their problems. What a bad file said before stays, and the others count.
+    /// Updates `policy` from the files and returns their problems. An invalid file keeps its previous values; the other
+    /// files still apply.
     pub(super) fn load(&self, policy: &mut Policy) -> Vec<String> {
         let loaded = [self.load_inner_users(policy), self.load_super_users(policy), self.load_mode(policy)];
         loaded.into_iter().filter_map(Result::err).collect()
@@ -114,7 +119,7 @@ impl Settings {
         if let Some(path) = &self.file {
             let problem = |why: &dyn std::fmt::Display| format!("aclFile={}: {why}", path.display());
             let pairs = config::parse(&read_file(path).map_err(|e| problem(&e))?).map_err(|e| problem(&e))?;
-            // A file is empty for a moment while it is overwritten, and that must not switch rights off.
+            // A file is briefly empty while it is overwritten, and that must not disable access control.
             if !pairs.is_empty() {
                 let mut read = Reader::new(&pairs);
                 wanted = read_live(&mut read, self.mode, self.default);

@@ -1,4 +1,4 @@
-//! Where settings come from and which wins: file, then environment, then flags. Knows no key.
+//! Collects settings from a file, the environment and flags, in increasing order of precedence.
 
 use std::path::{Path, PathBuf};
 
@@ -7,7 +7,7 @@ use super::properties::{self, SyntaxError};
 /// What the name of an environment variable that holds a setting starts with.
 pub const ENV_PREFIX: &str = "GANTRY_";
 
-/// Why settings could not be collected.
+/// An error while collecting settings.
 #[derive(Debug, thiserror::Error)]
 pub enum LoadError {
     /// The file is missing or unreadable.
@@ -15,17 +15,17 @@ pub enum LoadError {
     Read {
         /// The file.
         path: PathBuf,
-        /// What the system says.
+        /// The OS error.
         source: std::io::Error,
     },
-    /// The file is in another encoding.
+    /// The file is not UTF-8.
     #[error("read configuration {}: line {line} is {encoding}; save the file as UTF-8", path.display())]
     Encoding {
         /// The file.
         path: PathBuf,
-        /// The first line that is not UTF-8, counted from 1.
+        /// The first line that is not UTF-8, starting at 1.
         line: usize,
-        /// What it is instead.
+        /// A description of the encoding that was found.
         encoding: &'static str,
     },
     /// The file is not in `.properties` form.
@@ -33,7 +33,7 @@ pub enum LoadError {
     Syntax {
         /// The file.
         path: PathBuf,
-        /// Line and problem.
+        /// The line and the problem.
         source: SyntaxError,
     },
     /// A flag is not of the form `key=value`.
@@ -41,12 +41,12 @@ pub enum LoadError {
     Flag(String),
 }
 
-/// Collects settings in the order in which a [`super::Reader`] lets later ones win: those of `file`,
-/// then every variable of `env` that starts with [`ENV_PREFIX`] (under its own name), then `sets`.
-/// Pass `std::env::vars()` as `env`.
+/// Collects settings in increasing order of precedence, as [`super::Reader`] expects: those in `file`, then every
+/// variable of `env` that starts with [`ENV_PREFIX`] (under its own name), then `sets`. Pass `std::env::vars()` as
+/// `env`.
 ///
 /// # Errors
-/// A file that cannot be read or parsed, a flag without `=`; the process should not start.
+/// The file cannot be read or parsed, or a flag has no `=`. The process should not start.
 pub fn load(
     file: Option<&Path>,
     env: impl IntoIterator<Item = (String, String)>,
@@ -101,9 +101,9 @@ fn read_file(path: &Path) -> Result<Vec<(String, String)>, LoadError> {
     properties::parse(text).map_err(|source| LoadError::Syntax { path: at(), source })
 }
 
-/// Returns a file's text, or the first line that is none and what it is instead.
+/// Decodes a file as UTF-8. On failure, returns the first invalid line and a description of its encoding.
 fn text(bytes: &[u8]) -> Result<&str, (usize, &'static str)> {
-    // Without a mark UTF-16 is valid UTF-8 with a zero beside every letter.
+    // Without a byte-order mark, UTF-16 is valid UTF-8 with a zero byte next to every letter.
     if bytes.starts_with(&[0xff, 0xfe]) || bytes.starts_with(&[0xfe, 0xff]) || bytes.contains(&0) {
         return Err((1, "UTF-16"));
     }

@@ -1,4 +1,4 @@
-//! Metrics whose values are asked for at each scrape.
+//! Metrics whose values come from a callback at each scrape.
 
 use std::fmt;
 
@@ -6,7 +6,7 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, MetricEncoder};
 use prometheus_client::metrics::MetricType;
 
-/// Takes one value with its labels.
+/// Receives one value with its labels.
 pub type Emit<'a> = &'a mut dyn FnMut(&[(&str, &str)], f64);
 
 type NoLabels = [(&'static str, &'static str); 0];

@@ -1,4 +1,4 @@
-//! The process's own metrics, under the names that dashboards know, from procfs; and its build.
+//! The standard `process_*` metrics, read from procfs, and the build information.
 
 use std::fmt;
 use std::fs;
@@ -11,14 +11,14 @@ use prometheus_client::metrics::counter::ConstCounter;
 
 use crate::build;
 
-/// Clock ticks per second in procfs. The kernel fixed this for user space whatever its own timer does.
+/// Clock ticks per second in procfs. Fixed for user space, regardless of the kernel's own timer frequency.
 const USER_HZ: f64 = 100.0;
 
 #[derive(Debug)]
 pub(super) struct ProcessCollector;
 
 impl Collector for ProcessCollector {
-    // What procfs does not tell is left out; a scrape never fails because of it.
+    // Values that procfs does not provide are omitted, so they never fail a scrape.
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let gauges = [
             ("process_resident_memory_bytes", "Resident memory.", resident_bytes()),
@@ -63,7 +63,7 @@ fn start_time() -> Option<f64> {
     Some(started.duration_since(UNIX_EPOCH).ok()?.as_secs_f64())
 }
 
-// Fields are counted from 1, as in proc(5). The second, the command's name, may hold blanks.
+// Fields are numbered from 1, as in proc(5). The second one, the command name, may contain spaces.
 fn stat_field(number: usize) -> Option<f64> {
     let stat = fs::read_to_string("/proc/self/stat").ok()?;
     stat[stat.rfind(')')? + 1..].split_whitespace().nth(number - 3)?.parse().ok()

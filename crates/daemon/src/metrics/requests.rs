@@ -1,5 +1,5 @@
-//! What a server counts about its requests: how many by result, bytes in and out, how long. Cheap enough
-//! for every request of a busy broker: a handful of relaxed additions, no lock and no map for a success.
+//! Request metrics of a server: counts by result, bytes in and out, and latency. Cheap enough for every request of a
+//! busy broker: a success costs a few relaxed atomic additions, with no lock and no map lookup.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,11 +13,11 @@ use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric, MetricEncoder
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 
-/// Upper bounds of the latency buckets in seconds; above the last comes one without bound.
+/// Upper bounds of the latency buckets in seconds. An unbounded bucket follows the last one.
 const BOUNDS: [f64; 15] =
     [0.00005, 0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 30.0];
 
-/// Codes below this one find their slot without a search.
+/// Request codes below this value are looked up by array index.
 const DIRECT: usize = 1024;
 
 /// Counters of a server by request code and result code; clones share them. Requests without a name
@@ -27,18 +27,18 @@ pub struct RequestMetrics {
     table: Arc<Table>,
 }
 
-/// One answered request.
+/// The measurements of one completed request.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Sample {
     /// The request's code.
     pub request: i32,
-    /// The answer's code; 0 is success.
+    /// The response code; 0 is success.
     pub result: i32,
     /// Size of the request's frame.
     pub bytes_in: usize,
-    /// Size of the answer's frame.
+    /// Size of the response frame.
     pub bytes_out: usize,
-    /// From the frame being complete to the answer being ready.
+    /// Time from receiving the complete frame until the response is ready.
     pub latency: Duration,
 }
 
@@ -89,18 +89,19 @@ impl RequestMetrics {
         Self { table: Arc::new(table) }
     }
 
-    /// Counts one answered request.
+    /// Records one completed request.
     pub fn record(&self, sample: Sample) {
         self.record_many(sample, 1);
     }
 
-    /// Counts requests that were answered alike; the bytes of the sample are those of all of them.
+    /// Records `count` requests with the same result and latency. The byte counts in `sample` are the totals for all of
+    /// them.
     pub fn record_many(&self, sample: Sample, count: u64) {
         self.table.slot(sample.request).record(&sample, count);
     }
 
-    /// Returns how long requests with these codes took: for each upper bound in seconds, the last infinite, how many took
-    /// no longer and longer than the one before it.
+    /// Returns the combined latency histogram of these request codes, as pairs of upper bound in seconds and count. The
+    /// counts are not cumulative, and the last bound is infinite.
     pub fn latencies(&self, requests: &[i32]) -> Vec<(f64, u64)> {
         let mut all: Vec<_> = Slot::new("").latencies().collect();
         for request in requests {
@@ -154,7 +155,7 @@ impl Slot {
         self.buckets[bucket].fetch_add(count, Ordering::Relaxed);
     }
 
-    /// Counts by the upper bounds of the buckets.
+    /// Returns the upper bound and the count of each bucket.
     fn latencies(&self) -> impl Iterator<Item = (f64, u64)> {
         let counts = self.buckets.iter().map(|bucket| bucket.load(Ordering::Relaxed));
         BOUNDS.into_iter().chain([f64::INFINITY]).zip(counts)

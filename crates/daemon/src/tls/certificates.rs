@@ -1,5 +1,5 @@
-//! Certificates, keys and authorities as their files last had them in usable form. Contents are compared, not times: a
-//! mounted Secret changes by a link.
+//! Loads certificates, keys and CA certificates, and retains the last valid version of each. Files are compared by
+//! content, not by timestamp, because a mounted Secret is updated by switching a symlink.
 
 use std::fs::File;
 use std::io::Read;
@@ -9,10 +9,10 @@ use tls::{Authorities, ClientAuth, ClientSide, Identity, MemberSides, Policy, Se
 
 use super::settings::{Need, Paths, Settings};
 
-/// Bytes of a file at most; all public authorities together take a quarter of it.
+/// Maximum size of a file in bytes. A bundle of all public CAs is about a quarter of this.
 const MAX_FILE: u64 = 1 << 20;
 
-/// What one look at the files has found.
+/// The outcome of one reload of the files.
 #[derive(Default)]
 pub(super) struct Findings {
     pub changed: bool,
@@ -27,7 +27,7 @@ pub(super) struct Certificates {
 }
 
 impl Certificates {
-    /// Takes over what has changed and is usable. `now` is in seconds since 1970.
+    /// Loads the files that have changed and are valid. `now` is in Unix seconds.
     pub fn look(&mut self, settings: &Settings, now: i64, found: &mut Findings) {
         self.server.look(&settings.server, now, found);
         self.internal.look(&settings.internal, now, found);
@@ -40,7 +40,8 @@ impl Certificates {
         sets.into_iter().filter_map(|(name, set)| Some((name, *set.identity()?.validity.end()))).collect()
     }
 
-    /// Returns what holds. Where a check lacks its authorities, the side is missing instead of the check.
+    /// Builds the TLS policy in effect. A side whose verification lacks its CA certificates is omitted, instead of
+    /// being served without verification.
     pub fn policy(&self, settings: &Settings) -> Policy {
         let Certificates { server, internal, client } = self;
         let clients = match (settings.need, server.authorities()) {
@@ -70,7 +71,8 @@ impl Certificates {
     }
 }
 
-/// The two change independently: a broken certificate must not keep a removed authority trusted.
+/// A certificate with its key, and the trusted CAs. They reload independently, so that a broken certificate cannot keep
+/// a removed CA trusted.
 #[derive(Default)]
 struct Set {
     identity: Option<Loaded<Identity>>,
@@ -97,7 +99,8 @@ impl Set {
         reload(&mut self.identity, paths.identity.as_ref(), found, |pem| {
             match Identity::from_pem(&pem[0], &pem[1]).map_err(|e| e.to_string())? {
                 new if has_one && !new.validity.contains(&now) => Err(INVALID.to_owned()),
-                // With nothing better, as after a restart, clients that do not verify it are still served.
+                // If there is no other certificate, as after a restart, use an expired one: clients that do not verify
+                // it can still connect.
                 new => Ok(new),
             }
         });

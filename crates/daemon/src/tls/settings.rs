@@ -1,4 +1,5 @@
-//! The TLS settings of all servers, under Java's names where it has them; their comments are the manual.
+//! TLS settings shared by all servers, under Java RocketMQ's names where they exist. The doc comments are the user
+//! documentation.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -24,7 +25,8 @@ const OTHERS: [&str; 10] = [
     "tls.client.serverName",
     "tlsHandshakeTimeoutMillis",
 ];
-/// Found in Java's files. Certificates of clients are always verified, and an encrypted key is refused when it is read.
+/// Keys that appear in Java's files and have no effect. Client certificates are always verified, and an encrypted key
+/// is rejected when it is read.
 const IGNORED: [&str; 3] = ["tls.server.authClient", "tls.server.keyPassword", "tls.client.keyPassword"];
 
 const MODES: &[(&str, Mode)] =
@@ -32,7 +34,7 @@ const MODES: &[(&str, Mode)] =
 const NEEDS: &[(&str, Need)] =
     &[("none", Need::None), ("optional", Need::Optional), ("require", Need::Require)];
 
-/// Says whether a key is about TLS.
+/// Returns whether `key` is a TLS setting.
 pub fn is_key(key: &str) -> bool {
     key.starts_with("tls")
 }
@@ -43,12 +45,12 @@ pub struct Config {
     /// `tls.config.file`: a properties file that is reread every second and overrides the other settings. Default none.
     pub(super) file: Option<PathBuf>,
     given: Vec<(String, String)>,
-    /// Whether the file's `tls.server` settings are skipped.
+    /// Whether the file's `tls.server` settings are ignored.
     pub(super) only_calls: bool,
 }
 
 impl Config {
-    /// Reads them, among a server's other settings.
+    /// Reads the TLS settings from a server's settings.
     pub fn read(read: &mut Reader<'_>) -> Config {
         let settings = Settings::read(read);
         let file = read.optional(FILE).map(PathBuf::from);
@@ -63,12 +65,13 @@ impl Config {
         }
     }
 
-    /// Returns the settings of a process that calls servers as their file says, and has no access to their key.
+    /// Returns the settings of a process that only connects to servers. It shares their settings file but has no access
+    /// to their private key.
     pub fn of_caller(file: PathBuf) -> Config {
         Config { file: Some(file), only_calls: true, given: Vec::new() }
     }
 
-    /// Returns those that were given.
+    /// Returns the TLS settings that were given explicitly.
     pub fn to_properties(&self) -> Vec<(String, String)> {
         self.given.clone()
     }
@@ -83,7 +86,8 @@ pub(super) enum Need {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Settings {
-    /// `tls.revision`: any number. It is shown as a metric, so that whoever writes the file sees it arrive. Default 0.
+    /// `tls.revision`: any number. It is exported as a metric, so that the writer of the file can see when it has been
+    /// applied. Default 0.
     pub revision: u64,
     /// `tls.server.mode`: whether clients use TLS: `disabled` (default), `permissive` or `enforcing`.
     pub mode: Mode,
@@ -93,11 +97,11 @@ pub(super) struct Settings {
     pub need: Need,
     /// `tls.internal.mode`: whether members use TLS with each other: `disabled` (default), `permissive` or `enforcing`.
     pub internal_mode: Mode,
-    /// `tls.enable`: call other servers as a TLS client, where not as a member. Default false.
+    /// `tls.enable`: use TLS on outgoing connections that are not between members. Default false.
     pub encrypts_calls: bool,
-    /// `tls.client.authServer`: verify their certificates. Default true.
+    /// `tls.client.authServer`: verify server certificates on those connections. Default true.
     pub verifies_servers: bool,
-    /// `tls.client.serverName`: a name that their certificates must carry. Default none.
+    /// `tls.client.serverName`: the name that server certificates must contain. Default none.
     pub server_name: Option<String>,
     /// `tlsHandshakeTimeoutMillis`: how long a handshake may take. Default 10000, 100 to 600000.
     pub handshake_timeout: Duration,
@@ -106,7 +110,7 @@ pub(super) struct Settings {
     pub client: Paths,
 }
 
-/// The files below one prefix, as far as they are in use.
+/// The file paths under one key prefix. A path that is not in use is `None`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Paths {
     /// `certPath` and `keyPath`.
@@ -158,14 +162,14 @@ impl Settings {
                 10_000,
                 100..=600_000,
             ),
-            // In every mode, because of `secureListenPort`.
+            // Loaded in every mode, because `secureListenPort` needs the certificate.
             server: Paths::read(read, SERVER, true, need != Need::None),
             internal: Paths::read(read, INTERNAL, is_member, is_member),
             client: Paths::read(read, CLIENT, encrypts_calls, encrypts_calls && verifies_servers),
         }
     }
 
-    /// Refuses what is switched on without the paths that it needs.
+    /// Reports an error for each missing path that an enabled feature needs.
     pub fn check_complete(&self, read: &mut Reader<'_>) {
         let serves = self.listener_modes.values().chain([&self.mode]).any(|mode| *mode != Mode::Disabled);
         let presents = self.encrypts_calls && CLIENT[..2].iter().any(|key| read.optional(key).is_some());

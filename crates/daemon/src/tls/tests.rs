@@ -15,7 +15,7 @@ fn read(text: &str) -> Result<Config, String> {
     Ok(config)
 }
 
-/// A watch that looks when it is told to.
+/// A watcher that reloads only when the test calls `after`.
 struct Rig(TempDir, Watch);
 
 impl Rig {
@@ -27,7 +27,7 @@ impl Rig {
         Rig(folder, Watch::new(&config).unwrap())
     }
 
-    /// Writes files, looks, and returns the problems.
+    /// Writes the files, reloads, and returns the problems.
     fn after(&mut self, files: &[(&str, &str)]) -> String {
         files.iter().for_each(|(name, text)| fs::write(self.0.path().join(name), text).unwrap());
         let found = self.1.look_at_settings();
