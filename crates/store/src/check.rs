@@ -1,4 +1,4 @@
-//! Offline inspection of a store: are all records intact, do the index files agree. Reads only.
+//! Read-only offline check of a store: verifies all records and compares them with the index files.
 
 use std::path::Path;
 
@@ -9,25 +9,25 @@ use crate::index::sealed::IndexFile;
 use crate::scan::scan;
 use crate::segment::{self, Segment};
 
-/// What a check found.
+/// Result of a store check.
 #[derive(Debug, Default, Serialize, PartialEq, Eq)]
 pub struct Report {
-    /// One line per segment.
+    /// One entry per segment.
     pub segments: Vec<SegmentReport>,
-    /// What is wrong; empty for a sound store. An unsealed last segment is no fault.
+    /// Empty for a healthy store. An unsealed last segment is not a problem.
     pub problems: Vec<String>,
 }
 
-/// What a check found in a segment.
+/// Result of checking one segment.
 #[derive(Debug, Serialize, PartialEq, Eq)]
 pub struct SegmentReport {
     /// Physical offset of its first byte.
     pub base: u64,
-    /// Intact records.
+    /// Number of intact records.
     pub records: u64,
-    /// Physical offset behind the last one.
+    /// Physical offset after the last intact record.
     pub end: u64,
-    /// What stands there.
+    /// Description of the data at `end`.
     pub ends_with: String,
     /// State of its index file.
     pub index: String,

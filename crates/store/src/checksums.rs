@@ -8,8 +8,9 @@
 //! | 2 | `length`, 1 to 4,096 |
 //! | 2 | low half of the CRC-32C of the file's seed (8), n (8) and the six bytes before |
 //!
-//! An entry is written only after the bytes that it describes are durable. So a mismatch is damage, never a torn write,
-//! and the last entry tells how long the file once was. A missing or invalid entry means that the block is unverified.
+//! An entry is written only after the bytes that it describes are durable. A mismatch is therefore damage, never a torn
+//! write, and the last entry gives the length that the file once had. A missing or invalid entry means that the block
+//! is unverified.
 
 use std::io;
 use std::ops::Range;
@@ -26,10 +27,10 @@ use crate::disk::{Create, Disk, File, is_bad_sector};
 /// Bytes that one checksum covers.
 pub(crate) const BLOCK: u64 = 4096;
 const ENTRY: usize = 8;
-/// Bytes that are read at once where a long range is processed.
+/// Read size for processing long ranges.
 pub(crate) const CHUNK: u64 = 256 << 10;
 
-/// Returns the directory of checksum files, given that of the segments or of the index files.
+/// Returns the checksum directory, given the segment or index directory next to it.
 pub(crate) fn dir(sibling: &Path) -> PathBuf {
     sibling.with_file_name("checksums")
 }
@@ -76,9 +77,9 @@ impl Sum {
 
 /// The checksums of one file. Positions are relative to that file.
 pub(crate) struct Checksums {
-    /// `None` if it neither exists nor could be created; new checksums then stay in memory.
+    /// `None` if the file is missing and could not be created. New checksums then stay in memory.
     file: Option<Arc<dyn File>>,
-    /// Ties the entries to one file, so that those of another are unknown rather than wrong.
+    /// Binds the entries to one file, so that another file's entries decode as unknown instead of as mismatches.
     seed: u64,
     entries: AtomicU64,
     recent: Mutex<Recent>,
@@ -86,27 +87,29 @@ pub(crate) struct Checksums {
     writing: Mutex<()>,
 }
 
-/// The checksums from a block on that may not be in the file yet. The last one always stays: appends continue it.
+/// Checksums from block `first` on, which may not be in the file yet. The last one is always retained, because appends
+/// extend it.
 #[derive(Clone, Default)]
 struct Recent {
     first: u64,
     sums: Vec<Sum>,
 }
 
-/// What [`Checksums::read`] found.
+/// Result of [`Checksums::read`].
 pub(crate) struct Span {
-    /// Bytes that it appended in front of the requested range.
+    /// Bytes that precede the requested range in the output, due to block alignment.
     pub skip: usize,
-    /// Where the file ends, or the position behind what was read.
+    /// Position after the last byte read. Less than requested if the file ends early.
     pub end: u64,
     /// The blocks that cannot be read or do not match their checksums, in order.
     pub damaged: Vec<Range<u64>>,
-    /// Up to where the range is covered by checksums without a gap.
+    /// Position up to which checksums cover the range without a gap.
     pub covered: u64,
 }
 
 impl Checksums {
-    /// Opens the file. Unless it is to be [`Create::Fresh`], a failure only leaves the blocks unverified.
+    /// Opens the checksum file. Failing to create it is an error only with [`Create::Fresh`]; otherwise the blocks stay
+    /// unverified.
     pub fn open(disk: &dyn Disk, path: &Path, seed: u64, create: Create) -> io::Result<Checksums> {
         // The directory is missing in a store of an older release, and cannot be created while the disk is full.
         let make =
@@ -122,12 +125,12 @@ impl Checksums {
         Ok(Checksums { file, seed, entries: entries.into(), recent, writing })
     }
 
-    /// Says whether they are kept in a file.
+    /// Returns whether the checksums are backed by a file.
     pub fn has_file(&self) -> bool {
         self.file.is_some()
     }
 
-    /// Returns the position up to which the file was durable once.
+    /// Returns the position up to which the data file is known to have been durable.
     pub fn durable_end(&self) -> io::Result<u64> {
         let mut end = self.entries.load(Ordering::Acquire);
         while end > 0 {
@@ -141,7 +144,7 @@ impl Checksums {
         Ok(0)
     }
 
-    /// Covers bytes that were just written behind those that are covered.
+    /// Extends the checksums over bytes that were just appended to the data file.
     pub fn append(&self, mut bytes: &[u8]) {
         let sums = &mut self.recent.lock().sums;
         if let Some(last) = sums.last_mut() {
@@ -154,7 +157,7 @@ impl Checksums {
         sums.extend((!rest.is_empty()).then(|| Sum::of(rest)));
     }
 
-    /// Prepares for appends at the end of `trusted`, and covers what is not covered of that range with what `data` holds.
+    /// Prepares for appends at the end of `trusted`. Computes missing checksums for that range from `data`.
     pub fn resume(&self, data: &dyn File, trusted: Range<u64>) -> io::Result<()> {
         let first = self.durable_end()?.clamp(trusted.start, trusted.end) / BLOCK;
         let mut sums = self.stored(first..first + 1, true)?;
@@ -175,7 +178,7 @@ impl Checksums {
         let _one = self.writing.lock();
         let Recent { first, sums } = self.recent.lock().clone();
         sync()?;
-        // They stay in memory after a failure, and the next sync writes them.
+        // After a failed write the checksums stay in memory, and the next sync writes them.
         if sums.is_empty() || self.write(first, &sums).is_err() {
             return Ok(());
         }
@@ -193,7 +196,7 @@ impl Checksums {
         self.file.as_ref().map_or(Ok(()), |file| file.sync())
     }
 
-    /// Forgets what stands from a position on, durably. Must precede the truncation of `data`.
+    /// Durably removes the checksums from position `to` on. Call before truncating `data`.
     pub fn truncate(&self, data: &dyn File, to: u64) -> io::Result<()> {
         let _one = self.writing.lock();
         let number = to / BLOCK;
@@ -203,7 +206,7 @@ impl Checksums {
             self.entries.store(number, Ordering::Release);
             file.set_len(number * ENTRY as u64)?;
         }
-        // Also when it is short already: an earlier attempt may have failed here.
+        // Sync even if the file is already short: an earlier attempt may have failed at this point.
         self.sync()?;
         let mut recent = self.recent.lock();
         if !(recent.first..=recent.first + recent.sums.len() as u64).contains(&number) {
@@ -215,7 +218,7 @@ impl Checksums {
         Ok(())
     }
 
-    /// Replaces the checksums of durable blocks, from the one with a number on.
+    /// Replaces the checksums of durable blocks, starting at block `first`.
     pub fn replace(&self, first: u64, sums: &[Sum]) -> io::Result<()> {
         let _one = self.writing.lock();
         self.write(first, sums)?;
@@ -243,7 +246,8 @@ impl Checksums {
         Ok(sums)
     }
 
-    /// Appends the blocks of `data` that hold a range to `out`, and verifies them. Bytes behind the file's end are zeros.
+    /// Appends the blocks of `data` that overlap `range` to `out` and verifies them. Bytes past the end of the file
+    /// read as zeros.
     pub fn read(
         &self,
         data: &dyn File,
@@ -252,7 +256,7 @@ impl Checksums {
         out: &mut Vec<u8>,
     ) -> io::Result<Span> {
         let blocks = range.start / BLOCK..range.end.div_ceil(BLOCK);
-        // Before the data, which by then holds everything that they cover.
+        // Load the checksums before the data, so that the data includes everything they cover.
         let sums = self.sums(blocks.clone(), wait)?;
         let start = blocks.start * BLOCK;
         let end = sums.last().map_or(0, |last| (blocks.end - 1) * BLOCK + u64::from(last.len)).max(range.end);
@@ -292,7 +296,7 @@ impl Checksums {
         Ok(span)
     }
 
-    /// Covers the blocks of a range that have no checksum, or too short a one. The caller vouches that `data` is durable
+    /// Computes missing or partial checksums for the blocks in `range`. The caller guarantees that `data` is durable
     /// and intact there.
     pub fn adopt(&self, data: &dyn File, range: Range<u64>) -> io::Result<()> {
         let first = range.start.div_ceil(BLOCK);
@@ -317,7 +321,7 @@ impl Checksums {
         if let Some(file) = self.file.as_ref().filter(|_| present > 0) {
             let (buffer, at) = (entries[..present as usize].as_flattened_mut(), blocks.start * ENTRY as u64);
             match if wait { file.read_at(buffer, at) } else { file.try_read_at(buffer, at) } {
-                // The scrub writes them again.
+                // The scrub rewrites unreadable entries.
                 Err(e) if is_bad_sector(&e) => buffer.fill(0),
                 read => _ = read?,
             }
@@ -329,7 +333,7 @@ impl Checksums {
         let file = self.file.as_ref().ok_or(io::ErrorKind::NotFound)?;
         let entries: Vec<_> =
             (first..).zip(sums).map(|(number, sum)| sum.encode(self.seed, number)).collect();
-        // First: a write that fails may have left entries, which a truncation must remove.
+        // Update the count first: a failed write may leave entries that a truncation must remove.
         self.entries.fetch_max(first + sums.len() as u64, Ordering::AcqRel);
         file.write_at(entries.as_flattened(), first * ENTRY as u64)
     }

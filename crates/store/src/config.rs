@@ -5,36 +5,38 @@ use std::time::Duration;
 
 use crate::retention::RetentionPolicy;
 
-/// Settings of a store. Names in brackets are the broker's configuration keys.
+/// Settings of a store. Names in parentheses are broker configuration keys.
 #[derive(Debug, Clone)]
 pub struct StoreConfig {
-    /// Folder of everything (`storePathRootDir`).
+    /// Root directory (`storePathRootDir`).
     pub dir: PathBuf,
-    /// Bytes of a commit-log segment (`mappedFileSizeCommitLog`); only for segments still to be made.
+    /// Size of new commit log segments (`mappedFileSizeCommitLog`). Existing segments keep their size.
     pub segment_bytes: u64,
-    /// Bytes of a record at most: the body limit plus 64 KiB (`maxMessageSize`).
+    /// Maximum record size: the body limit (`maxMessageSize`) plus 64 KiB.
     pub max_record_bytes: usize,
-    /// Bytes of the log's end kept in memory (`tailCacheBytes`); a quarter as many again are for blocks of a backlog.
+    /// Size of the cache of the log's tail (`tailCacheBytes`). The block cache for backlog reads takes another quarter
+    /// of this.
     pub cache_bytes: usize,
-    /// How often what was written is flushed when nobody asks (`flushIntervalCommitLog`).
+    /// Flush interval when no flush is requested (`flushIntervalCommitLog`).
     pub flush_interval: Duration,
-    /// Written bytes after which the kernel is told to start writing back (`flushStartBytes`).
+    /// Written bytes after which kernel writeback is started.
     pub writeback_bytes: u64,
-    /// Zeros written ahead of the log's end at a time, while small flushes are waited for; with 0, writes are not padded
-    /// either (`flushPrewriteBytes`).
+    /// Zeros written ahead of the log's end at a time, while callers wait for small flushes (`flushPrewriteBytes`). 0
+    /// also disables write padding.
     pub prewrite_bytes: u64,
-    /// Bytes of the log's end that stay in the page cache while older pages are recycled; 0 for all (`pageCacheKeepBytes`).
+    /// Bytes of the log's tail that stay in the page cache while older pages are evicted; 0 evicts nothing
+    /// (`pageCacheKeepBytes`).
     pub page_cache_keep_bytes: u64,
-    /// Bytes that everything in the folder may take, where that is less than the file system has (`storeSpaceBytes`).
+    /// Limit on the size of the root directory, if lower than the file system's capacity (`storeSpaceBytes`).
     pub space_bytes: Option<u64>,
-    /// When segments may go and when writes stop.
+    /// When segments are deleted and when writes are rejected.
     pub retention: RetentionPolicy,
-    /// The clock that store times are from and are compared with, ms since 1970.
+    /// Source of store timestamps and of the current time, in ms since the Unix epoch.
     pub clock: fn() -> i64,
 }
 
 impl StoreConfig {
-    /// Returns the defaults for a folder.
+    /// Returns the default settings for a root directory.
     pub fn new(dir: impl Into<PathBuf>) -> StoreConfig {
         StoreConfig {
             dir: dir.into(),

@@ -1,6 +1,6 @@
-//! Up to where clients may read, where a record counts only once enough members have it. Until somebody confirms, that is
-//! all there is, and costs nothing. The offset is also kept in the file `confirmed`, a [`Marker`], so that a replica knows
-//! after a restart which part of its log no master may lack.
+//! The confirm offset: clients may read only records that enough members have. Until [`Store::confirm`] is first
+//! called, the whole log is readable and nothing is tracked. The offset is persisted in the [`Marker`] file
+//! `confirmed`, so that after a restart a replica knows which part of its log every master must have.
 
 use std::collections::VecDeque;
 use std::io;
@@ -15,7 +15,7 @@ use crate::disk::marker::Marker;
 use crate::index::queue::Queue;
 use crate::store::Store;
 
-/// Records that are listed at most; of more than that only the queues are known for which somebody waits.
+/// Maximum number of tracked unconfirmed records. Beyond it, a confirmation notifies every queue that has waiters.
 const MOST_LISTED: usize = 1 << 18;
 
 /// The confirmed offset, which all queues of a store share.
@@ -62,7 +62,7 @@ impl Persisted {
         self.offset.load(Ordering::Acquire)
     }
 
-    /// Goes back with a log that is to end earlier. Durable on return.
+    /// Lowers the offset to `end` before the log is truncated. Durable on return.
     pub fn end_at(&self, end: u64) -> io::Result<()> {
         if let Some(marker) = self.marker.lock().as_ref().filter(|_| self.get() > end) {
             marker.write([end, 0]).and_then(|()| marker.sync())?;
@@ -72,10 +72,10 @@ impl Persisted {
     }
 }
 
-/// What is written and not confirmed, in the order of the log.
+/// Records that are written but not confirmed, in log order.
 pub(crate) struct Unconfirmed {
     records: VecDeque<Listed>,
-    /// Records that end here or before are not listed.
+    /// Records that end at or before this offset are not tracked.
     from: u64,
 }
 
@@ -90,7 +90,7 @@ impl Unconfirmed {
         Unconfirmed { records: VecDeque::new(), from: end }
     }
 
-    /// Adds a record that can be read, by its end.
+    /// Tracks a record that ends at the physical offset `end`.
     pub fn push(&mut self, end: u64, queue: &Arc<Queue>, tags_code: i64) {
         if self.records.len() < MOST_LISTED {
             self.records.push_back(Listed { end, queue: queue.clone(), tags_code });
@@ -99,7 +99,7 @@ impl Unconfirmed {
         }
     }
 
-    /// Forgets what stood behind an offset.
+    /// Drops the records that end after `to`.
     pub fn cut(mut self, to: u64) -> Unconfirmed {
         while self.records.pop_back_if(|record| record.end > to).is_some() {}
         Unconfirmed { from: self.from.min(to), ..self }
@@ -112,14 +112,14 @@ impl Unconfirmed {
 }
 
 impl Store {
-    /// Lets clients read up to a physical offset, at most to the log's end, and no further before the next call:
-    /// [`Queue::bounds`] end there. The offset never goes back but with the log.
+    /// Lets clients read up to the physical offset `to`, capped at the log's end. [`Queue::bounds`] ends there until
+    /// the next call. The offset decreases only when the log is truncated.
     ///
-    /// `each` is called for what they may read now and could not before, holding no lock: in order with the queue of every
-    /// record and the hash of its tags; or, where that is not known, with each queue for which somebody waits and `None`.
+    /// Calls `each` without holding a lock for every newly readable record, in order, with its queue and tag hash. If
+    /// the records were not tracked, calls it with `None` for each queue that has waiters.
     pub fn confirm(&self, to: u64, each: &mut dyn FnMut(&Arc<Queue>, Option<i64>)) {
         let confirmed = &self.queues.confirmed;
-        // With the lock, what is written can be found.
+        // Under this lock, every written record is also indexed.
         let mut tail = self.tail.lock();
         let (to, end) = (to.min(tail.write), tail.write);
         let Some(before) = confirmed.get() else {
@@ -139,24 +139,25 @@ impl Store {
         listed.iter().for_each(|record| each(&record.queue, Some(record.tags_code)));
     }
 
-    /// Writes the confirmed offset to its file, without a sync: an earlier one is still true.
+    /// Writes the confirm offset to its file. No sync is needed, because an older value remains valid.
     pub fn persist_confirmed(&self) {
         let _no_cut = self.flushing.lock();
         let offset = self.queues.confirmed.get().unwrap_or(0).min(self.flushed_offset());
         if let Some(marker) = self.persisted.marker.lock().as_ref().filter(|_| offset > self.persisted.get())
         {
-            // First: a write that fails may have reached the file.
+            // Update the offset first: a failed write may still have reached the file.
             self.persisted.offset.store(offset, Ordering::Release);
             let _ = marker.write([offset, 0]);
         }
     }
 
-    /// Returns the highest offset that is known to have been confirmed, also before the store was opened.
+    /// Returns the highest offset known to have been confirmed, including before the store was opened.
     pub fn ever_confirmed(&self) -> u64 {
         self.queues.confirmed.get().unwrap_or(0).max(self.persisted.get())
     }
 
-    /// Returns the physical offset up to which clients may read: the log's end until somebody confirms.
+    /// Returns the physical offset up to which clients may read. This is the log's end until [`Store::confirm`] is
+    /// first called.
     pub fn confirmed(&self) -> u64 {
         self.queues.confirmed.get().unwrap_or_else(|| self.written())
     }

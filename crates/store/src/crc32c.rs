@@ -1,12 +1,12 @@
-//! CRC-32C of the store's blocks. Every byte that is sent passes through here, and the crates for it take more than three
-//! times the instructions on x86-64, so they serve only as the fallback.
+//! CRC-32C of the store's blocks. Every produced byte is checksummed here. The available crates need over three times
+//! as many instructions on x86-64, so the `crc32c` crate is only the fallback.
 
 use crate::checksums::BLOCK;
 
-/// Blocks that are processed side by side. The instruction takes three cycles, and one can start in each.
+/// Blocks processed in parallel. The CRC instruction has a latency of three cycles and a throughput of one per cycle.
 const LANES: usize = 3;
 
-/// Returns the checksum of what `crc` covers, followed by `bytes`. That of nothing is 0.
+/// Extends the checksum `crc` over `bytes`. Pass 0 to start a new checksum.
 pub(crate) fn append(crc: u32, bytes: &[u8]) -> u32 {
     append_each([crc], [bytes])[0]
 }
@@ -19,7 +19,7 @@ pub(crate) fn of_blocks(blocks: &[[u8; BLOCK as usize]]) -> impl Iterator<Item =
     grouped.chain(rest.iter().map(|block| append(0, block)))
 }
 
-/// All parts have the same length.
+/// Extends each checksum over its part. All parts must have the same length.
 fn append_each<const N: usize>(crcs: [u32; N], parts: [&[u8]; N]) -> [u32; N] {
     // Without optimization the loops below would slow every test down.
     #[cfg(all(target_arch = "x86_64", any(test, not(debug_assertions))))]
@@ -35,7 +35,7 @@ fn append_each<const N: usize>(crcs: [u32; N], parts: [&[u8]; N]) -> [u32; N] {
 #[target_feature(enable = "sse4.2")]
 fn append_with_sse42<const N: usize>(mut crcs: [u32; N], parts: [&[u8]; N]) -> [u32; N] {
     use std::arch::x86_64::{_mm_crc32_u8, _mm_crc32_u64};
-    /// Words of each part in one pass of the loop, which is unrolled.
+    /// Words of each part per iteration of the unrolled loop.
     const STRIDE: usize = 32;
 
     // No `map` on the arrays: it is not inlined into a function with a target feature.

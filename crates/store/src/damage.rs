@@ -1,5 +1,5 @@
-//! Ranges of the log that do not match their checksums, and their repair with another replica's bytes. How those are
-//! fetched is not known here.
+//! Tracks ranges of the commit log that do not match their checksums, and repairs them with another replica's bytes.
+//! The caller fetches those bytes.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -18,9 +18,9 @@ use crate::segment::Segment;
 use crate::store::Store;
 use crate::torn;
 
-/// Separate damaged ranges that are remembered. Further ones are found again when these are repaired.
+/// Maximum number of tracked damaged ranges. Further ranges are detected again after these are repaired.
 const MAX_RANGES: usize = 4096;
-/// How long a read waits for the first attempt to repair what it needs.
+/// How long a read of damaged data waits for the first repair attempt.
 const MAX_REPAIR_WAIT: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
@@ -37,23 +37,23 @@ pub(crate) struct Damage {
 #[derive(Default)]
 struct State {
     damaged: Ranges,
-    /// The part for which an attempt has found no copy.
+    /// Damaged ranges for which a repair attempt found no intact copy.
     failed: Ranges,
 }
 
 /// Messages of one queue that cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unreadable {
-    /// Topic.
+    /// Topic name.
     pub topic: Arc<str>,
-    /// Queue.
+    /// Queue id.
     pub queue: u32,
     /// Queue offsets.
     pub offsets: Range<u64>,
 }
 
 impl Store {
-    /// Returns the ranges that are known to be damaged, in order. Each begins with a block and lies within one segment.
+    /// Returns the known damaged ranges, in order. Each starts at a block boundary and lies within one segment.
     pub fn damaged(&self) -> Vec<Range<u64>> {
         let log = self.begin()..self.written();
         let mut state = self.damage.state.lock();
@@ -70,7 +70,7 @@ impl Store {
         ranges.into_iter().flat_map(by_segment).collect()
     }
 
-    /// Returns those of [`Store::damaged`] for which an attempt to repair has failed.
+    /// Returns the damaged ranges for which a repair attempt has failed.
     pub fn damaged_without_copy(&self) -> Vec<Range<u64>> {
         let mut damaged = self.damaged();
         let state = self.damage.state.lock();
@@ -78,7 +78,7 @@ impl Store {
         damaged
     }
 
-    /// Says whether any range is known to be damaged.
+    /// Returns whether any range is known to be damaged.
     pub fn is_damaged(&self) -> bool {
         !self.damaged().is_empty()
     }
@@ -94,10 +94,11 @@ impl Store {
         self.damage.repaired_bytes.load(Ordering::Relaxed)
     }
 
-    /// Returns the front of a range for another replica, as far as checksums prove it intact. Waits for the device.
+    /// Reads the longest prefix of `range` that checksums prove intact, for the repair of another replica. Blocks on
+    /// disk I/O.
     ///
     /// # Errors
-    /// Those of the disk.
+    /// Disk errors.
     pub fn read_verified(&self, range: Range<u64>) -> io::Result<Vec<u8>> {
         self.again_if_cut(|| {
             let Ok(segment) = self.segment_of(range.start) else { return Ok(Vec::new()) };
@@ -112,12 +113,12 @@ impl Store {
         })
     }
 
-    /// Repairs the blocks of a range of [`Store::damaged`] with `copy`, the verified bytes of a replica of the same log from
-    /// the range's start on. Blocks that the copy does not restore stay damaged; with an empty one the range is only
-    /// verified again. Durable on return.
+    /// Repairs a range returned by [`Store::damaged`]. `copy` holds another replica's verified bytes from the start of
+    /// the range. Blocks that it does not restore stay damaged. An empty `copy` only verifies the range again. Durable
+    /// on return.
     ///
     /// # Errors
-    /// Those of the disk.
+    /// Disk errors.
     pub fn repair(&self, range: Range<u64>, copy: &[u8]) -> io::Result<()> {
         let _no_cut = self.upkeep.lock();
         let Ok(segment) = self.segment_of(range.start) else { return Ok(()) };
@@ -140,7 +141,7 @@ impl Store {
             let stop = |e: &io::Error| self.stop_for_good(format!("sync segment {:020}: {e}", segment.base));
             segment.file.sync().inspect_err(stop)?;
             sums.into_iter().try_for_each(|(number, sum)| segment.checksums.replace(number, &[sum]))?;
-            // Cached blocks may hold bytes that had no checksum.
+            // Invalidate cached blocks, which may hold bytes that had no checksum.
             self.cuts.fetch_add(1, Ordering::AcqRel);
             self.damage.repaired_bytes.fetch_add(rewritten, Ordering::Relaxed);
         }
@@ -153,14 +154,14 @@ impl Store {
         Ok(())
     }
 
-    /// Notes that no copy of what is damaged now was found: reads fail at once instead of waiting.
+    /// Records that no intact copy of `ranges` was found, so that reads fail immediately instead of waiting.
     pub fn note_failed_repair(&self, ranges: &[Range<u64>]) {
         let mut state = self.damage.state.lock();
         ranges.iter().for_each(|range| state.failed.insert(range));
         self.damage.changed.notify_all();
     }
 
-    /// Returns at most `max` runs of messages that cannot be read. Waits for the device.
+    /// Returns at most `max` ranges of messages that cannot be read. Blocks on disk I/O.
     pub fn unreadable(&self, max: usize) -> Vec<Unreadable> {
         let (damaged, has_holes) = (self.damaged(), self.first_hole().is_some());
         let mut found = Vec::new();
@@ -186,7 +187,7 @@ impl Store {
         }
     }
 
-    /// Reads, and does so again when the log was cut meanwhile, or when what it found damaged has been repaired.
+    /// Runs `read`, and retries if the log was truncated meanwhile or if the damage that it hit has been repaired.
     pub(crate) fn read_repaired<T>(
         &self,
         wait: bool,
@@ -224,7 +225,7 @@ impl Store {
         false
     }
 
-    /// Decides what the block at a physical offset must hold; `None` if that is not known.
+    /// Determines the correct content of the block at physical offset `at`; `None` if it is unknown.
     fn decide_block(&self, segment: &Segment, at: u64, copy: &[u8]) -> io::Result<Option<Block>> {
         let number = (at - segment.base) / BLOCK;
         let sum = segment.checksums.sums(number..number + 1, true)?[0];
@@ -244,7 +245,7 @@ impl Store {
         } else if sum.len > 0 && sum.matches(&bytes) {
             Some(Block { bytes, differs, is_new_sum: false })
         } else {
-            // Where two replicas agree, the checksum is stale: a release without checksums has rewritten the block.
+            // If both replicas agree, the checksum is stale: a release without checksums rewrote the block.
             (copy.len() >= len && (sum.len == 0 || !differs)).then_some(Block {
                 bytes,
                 differs,
@@ -256,12 +257,12 @@ impl Store {
 
 struct Block {
     bytes: Vec<u8>,
-    /// The file holds other bytes.
+    /// The file's content differs from `bytes` or is unreadable.
     differs: bool,
     is_new_sum: bool,
 }
 
-/// Ranges that neither overlap nor touch: the end of each, by its start.
+/// Disjoint, non-adjacent ranges, stored as a map from start to end.
 #[derive(Default)]
 struct Ranges(BTreeMap<u64, u64>);
 

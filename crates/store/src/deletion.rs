@@ -1,5 +1,5 @@
-//! Deleted topics in an open store: a deletion of our own, which ends where the log ends, and a master's, which may
-//! reach us early or late.
+//! Topic deletion in an open store. A local deletion takes effect at the log's end. A deletion replicated from the
+//! master may arrive before or after the log reaches its offset.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -16,13 +16,14 @@ use crate::scan::scan;
 use crate::store::Store;
 
 impl Store {
-    /// Deletes a topic: its messages belong to nobody from now on, and a new topic of the name begins empty. Durable
-    /// on return; the bytes go with their segments. On error the topic is as it was, or the store has stopped.
+    /// Deletes a topic. Its messages become unreachable, and a new topic with the same name starts empty. Durable on
+    /// return; disk space is freed when the segments expire. On error the topic is unchanged or the store has failed.
     pub fn delete_topic(&self, topic: &str) -> io::Result<()> {
-        // Their index files name the topic then: a cut that undoes the deletion need not scan their segments.
+        // Seal first, so that the index files list the topic and a truncation that undoes the deletion need not scan
+        // their segments.
         self.seal_pending();
-        // Appends wait until the note is durable: a message of the new topic acknowledged before that would repeat
-        // offsets of the old one after a crash, and be lost.
+        // Block appends until the deletion is durable. Otherwise, after a crash, an acknowledged message of the new
+        // topic would repeat queue offsets of the old one and be lost.
         let mut tail = self.tail.lock();
         self.erase_failed_write(&mut tail)?;
         self.note_deletion(topic, tail.write)
@@ -40,12 +41,12 @@ impl Store {
         Ok(())
     }
 
-    /// Deletes a topic as its master did when its log ended at `end`: messages before that belong to nobody, whether
-    /// they are here or still to come, and those behind it to a new topic of the name. Durable on return. Returns
-    /// false when there was nothing to do: this or a later deletion is noted, or the log begins behind it.
+    /// Applies a deletion that the master made when its log ended at `end`. Messages before `end` become unreachable,
+    /// including those not replicated yet. Later messages belong to a new topic with the same name. Durable on return.
+    /// Returns false if this or a later deletion is already recorded, or if the log starts after `end`.
     ///
     /// # Errors
-    /// As [`Store::delete_topic`].
+    /// See [`Store::delete_topic`].
     pub fn drop_topic_at(&self, topic: &str, end: u64) -> io::Result<bool> {
         let _one = self.upkeep.lock();
         self.seal_complete();
@@ -65,23 +66,23 @@ impl Store {
         Ok(true)
     }
 
-    /// Has deletions that a master told ahead of its log end where this log does, as a start would: what a follower appends
-    /// after its promotion is not covered by them. Durable on return.
+    /// Lowers deletion offsets that lie past the log's end to that end, as a restart would. They then do not cover
+    /// records that a slave appends after its promotion. Durable on return.
     pub fn end_deletions(&self) -> io::Result<()> {
         self.dropped.end_at(&*self.disk, self.tail.lock().write)
     }
 
-    /// Returns the deleted topics, each with the physical offset up to which its messages belong to nobody.
+    /// Returns the deleted topics, each with the physical offset before which its messages are unreachable.
     pub fn dropped(&self) -> BTreeMap<String, u64> {
         self.dropped.all()
     }
 
-    /// Says whether a topic of this name was deleted, as far as the log still knows.
+    /// Returns whether a deletion of a topic with this name is still recorded.
     pub fn was_deleted(&self, topic: &str) -> bool {
         self.dropped.end_of(topic).is_some()
     }
 
-    /// Says whether a record at a physical offset was for a topic that has been deleted since.
+    /// Returns whether the record at a physical offset belongs to a topic that has since been deleted.
     pub fn is_dropped(&self, topic: &str, physical: u64) -> bool {
         self.dropped.covers(topic, physical)
     }
@@ -93,13 +94,13 @@ impl Store {
         Ok(())
     }
 
-    /// Gives up the index files that reach beyond an offset; complete segments are sealed again later. The caller
-    /// holds `upkeep`.
+    /// Removes the index files that extend past `end`. Complete segments are sealed again later. The caller holds
+    /// the `maintenance` lock.
     fn unseal_behind(&self, end: u64) -> io::Result<()> {
         let behind: Vec<_> = self.segments.read().iter().filter(|s| s.end() > end).cloned().collect();
         for segment in behind.into_iter().rev() {
-            // That of the last segment is of the last clean end, mostly before the deletion. It stays then, because it
-            // may be the only one to tell the next offsets of idle queues.
+            // The last segment's index file dates from the last clean shutdown, usually before the deletion. Keep it in
+            // that case: it may be the only source of the next offsets of idle queues.
             let index = IndexFile::open(&*self.disk, &self.index_dir, segment.base);
             if index.is_ok_and(|index| index.is_some_and(|(file, _)| file.covers <= end)) {
                 continue;
@@ -116,7 +117,7 @@ impl Store {
         Ok(())
     }
 
-    /// Finds the messages of a topic behind its deletion, which were taken for the old topic's.
+    /// Reindexes the topic's messages after the deletion offset, which were attributed to the old topic.
     fn index_again(&self, topic: &str, end: u64, tail: &Tail) -> io::Result<()> {
         let behind: Vec<_> = self.segments.read().iter().filter(|s| s.end() > end).cloned().collect();
         for segment in behind {
@@ -130,7 +131,7 @@ impl Store {
                 }
             })?;
             if found.damaged.is_some() {
-                // The next start skips it, or has it repaired.
+                // The next start skips or repairs the damage.
                 return Err(io::Error::other(format!("the log is damaged at {}", found.end)));
             }
             if !found.full && found.end != tail.write {

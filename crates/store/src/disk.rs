@@ -1,5 +1,5 @@
-//! The only access to files. The traits carry the promises; [`real`] keeps them on a file system, [`memory`] in
-//! memory with power loss, [`faulty`] breaks them on demand.
+//! File system abstraction for all of the store's I/O. [`real`] uses the operating system, `memory` simulates power
+//! loss, and `faulty` injects errors. The traits document the durability guarantees.
 
 use std::io;
 use std::path::Path;
@@ -15,21 +15,21 @@ pub mod watch;
 
 /// A file system.
 pub trait Disk: Send + Sync {
-    /// Makes a folder and those above it; their names are durable on return, its own content is another matter.
+    /// Creates a directory and its parents. The directories are durable on return; their content is not.
     fn create_dir_all(&self, dir: &Path) -> io::Result<()>;
-    /// Opens a file for reading and writing; makes it when `create` says so.
+    /// Opens a file for reading and writing, and creates it according to `create`.
     fn open(&self, path: &Path, create: Create) -> io::Result<Arc<dyn File>>;
-    /// Lists the names in a folder, in no order.
+    /// Lists the names in a directory, in unspecified order.
     fn list(&self, dir: &Path) -> io::Result<Vec<String>>;
-    /// Removes a file. Open handles go on working.
+    /// Removes a file. Open handles remain usable.
     fn remove(&self, path: &Path) -> io::Result<()>;
-    /// Puts a file in another's place; after [`Disk::sync_dir`] this survives power loss.
+    /// Renames a file, replacing `to`. Durable after [`Disk::sync_dir`].
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
-    /// Makes names made, changed or removed in a folder durable.
+    /// Makes creations, renames and removals in a directory durable.
     fn sync_dir(&self, dir: &Path) -> io::Result<()>;
-    /// Tells the space of the file system that holds a folder.
+    /// Returns the capacity and free space of the file system that holds `dir`.
     fn space(&self, dir: &Path) -> io::Result<Space>;
-    /// Takes a lock that only one process can hold, until the guard is dropped or the process ends.
+    /// Takes an exclusive inter-process lock, which lasts until the guard is dropped or the process exits.
     fn lock(&self, path: &Path) -> io::Result<Box<dyn Send + Sync>>;
 }
 
@@ -39,66 +39,67 @@ pub trait File: Send + Sync {
     /// Writes all bytes at a position; visible to reads when it returns, durable only after [`File::sync`]. After
     /// an error any part of the range may have been written.
     fn write_at(&self, bytes: &[u8], at: u64) -> io::Result<()>;
-    /// As [`File::write_at`], with `padding` behind the bytes in the same write.
+    /// Writes `bytes` followed by `padding` in a single [`File::write_at`].
     fn write_padded_at(&self, bytes: &[u8], padding: &[u8], at: u64) -> io::Result<()> {
         self.write_at(&[bytes, padding].concat(), at)
     }
-    /// Reads until the buffer is full or the file ends; returns how much it read. May wait for the device.
+    /// Reads until the buffer is full or the file ends, and returns the byte count. May block on disk I/O.
     fn read_at(&self, buffer: &mut [u8], at: u64) -> io::Result<usize>;
-    /// Reads like [`File::read_at`], but fails with `WouldBlock` instead of waiting for the device.
+    /// Reads like [`File::read_at`], but fails with `WouldBlock` instead of blocking on disk I/O.
     fn try_read_at(&self, buffer: &mut [u8], at: u64) -> io::Result<usize>;
-    /// Makes all that was written durable, with the length. A failure means: what was written is lost or not,
-    /// nobody knows; never go on.
+    /// Makes all written data and the length durable. After a failure the state of that data is unknown, so the caller
+    /// must not continue.
     fn sync(&self) -> io::Result<()>;
-    /// Reserves space up to `len` and makes the file that long; new bytes read as zeros.
+    /// Reserves space up to `len` and extends the file to that length; new bytes read as zeros.
     fn allocate(&self, len: u64) -> io::Result<()>;
-    /// Cuts or extends the file; new bytes read as zeros.
+    /// Truncates or extends the file; new bytes read as zeros.
     fn set_len(&self, len: u64) -> io::Result<()>;
     /// Returns the length.
     fn len(&self) -> io::Result<u64>;
-    /// Lets the kernel begin to write back a range. A hint.
+    /// Hints that the kernel should start writing back a range.
     fn start_writeback(&self, _at: u64, _len: u64) {}
-    /// Lets the kernel drop a range from the page cache, as far as it is written back. A hint.
+    /// Hints that the kernel should drop the clean pages of a range from the page cache.
     fn evict(&self, _at: u64, _len: u64) {}
 }
 
-/// Whether [`Disk::open`] makes the file.
+/// Whether [`Disk::open`] creates the file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Create {
-    /// It must be there.
+    /// The file must exist.
     No,
-    /// It is made if it is not there.
+    /// Create the file if it does not exist.
     IfMissing,
-    /// It is made; content that was there goes.
+    /// Create the file, or truncate it if it exists.
     Fresh,
 }
 
-/// Space of a file system, bytes.
+/// Space of a file system, in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Space {
-    /// What is taken and what an ordinary user can still take.
+    /// Used space plus `free`.
     pub total: u64,
-    /// What an ordinary user can still take.
+    /// Space available to an unprivileged user.
     pub free: u64,
 }
 
 impl Space {
-    /// Returns how full it is, 0 to 100.
+    /// Returns the usage, from 0 to 100.
     pub fn used_percent(&self) -> u8 {
         ((self.total - self.free.min(self.total)) * 100).checked_div(self.total).unwrap_or(0) as u8
     }
 }
 
-/// Writes a whole file so that after a crash either the old or the new content is there.
+/// Atomically replaces a file: after a crash it has either the old or the new content.
 pub fn replace(disk: &dyn Disk, path: &Path, content: &[u8]) -> io::Result<()> {
     put_in_place(disk, path, content)?;
     disk.sync_dir(path.parent().unwrap_or(Path::new(".")))
 }
 
-/// As [`replace`], but the new content is certain to be found only once the folder is synced. Returns the new file.
+/// Atomically replaces a file and returns the new one. Unlike with [`replace`], the change is durable only after the
+/// directory is synced.
 pub fn put_in_place(disk: &dyn Disk, path: &Path, content: &[u8]) -> io::Result<Arc<dyn File>> {
     let temp = path.with_extension("tmp");
-    // After a rename that power loss tore, as it can without a journal, this is a second name of the file itself.
+    // Without a journal, a power loss during a rename can leave the temporary name as a hard link to the file itself.
     if disk.open(&temp, Create::No).is_ok() {
         disk.remove(&temp)?;
     }
@@ -124,12 +125,13 @@ pub fn list_if_there(disk: &dyn Disk, dir: &Path) -> io::Result<Vec<String>> {
     }
 }
 
-/// Says whether a read has failed because the device cannot read the range. Writing it again lets the device replace it.
+/// Returns whether a read failed because the device cannot read the range. Rewriting the range lets the device remap
+/// it.
 pub(crate) fn is_bad_sector(error: &io::Error) -> bool {
     error.raw_os_error() == Some(rustix::io::Errno::IO.raw_os_error())
 }
 
-/// Reads a whole file; `None` when it is not there.
+/// Reads a whole file; `None` if it does not exist.
 pub fn read_all(disk: &dyn Disk, path: &Path) -> io::Result<Option<Vec<u8>>> {
     let file = match disk.open(path, Create::No) {
         Ok(file) => file,

@@ -1,6 +1,6 @@
-//! Deleted topics: records below a physical offset belong to nobody, though the log still holds them. Without this,
-//! a scan would bring an old topic's messages back into a new one of the same name. `dropped.json`, replaced as a
-//! whole: `{"topic": offset}`.
+//! Records deleted topics, each with the physical offset before which its records are ignored. Without this, a scan
+//! would add a deleted topic's messages to a new topic with the same name. Stored in `dropped.json` as
+//! `{"topic": offset}` and replaced atomically.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -23,13 +23,13 @@ impl Dropped {
         Ok(Dropped { topics: RwLock::new(noted::load(disk, &path)?), path })
     }
 
-    /// Says whether the record at an offset belongs to a deleted topic.
+    /// Returns whether the record at a physical offset belongs to a deleted topic.
     pub fn covers(&self, topic: &str, physical: u64) -> bool {
         let topics = self.topics.read();
         !topics.is_empty() && topics.get(topic).is_some_and(|end| physical < *end)
     }
 
-    /// Returns the topics that are deleted at an offset.
+    /// Returns the topics whose deletion covers a physical offset.
     pub fn topics_at(&self, physical: u64) -> Vec<String> {
         self.topics
             .read()
@@ -39,27 +39,27 @@ impl Dropped {
             .collect()
     }
 
-    /// Returns up to where a topic is deleted.
+    /// Returns the physical offset at which a topic was deleted.
     pub fn end_of(&self, topic: &str) -> Option<u64> {
         self.topics.read().get(topic).copied()
     }
 
-    /// Returns all deleted topics and up to where they are.
+    /// Returns all deleted topics with their deletion offsets.
     pub fn all(&self) -> BTreeMap<String, u64> {
         self.topics.read().clone()
     }
 
-    /// Notes that a topic is deleted up to `end`; forgets what the log no longer holds. Durable once the folder is
-    /// synced.
+    /// Records that a topic was deleted at `end`, and prunes deletions before `log_begin`. Durable once the directory
+    /// is synced.
     pub fn drop_topic(&self, disk: &dyn Disk, topic: &str, end: u64, log_begin: u64) -> io::Result<()> {
         let mut next = self.topics.read().clone();
-        // What ends where the log begins is still in the newest index file of a removed segment.
+        // Retain a deletion at exactly `log_begin`: the topic is still in the newest index file of a removed segment.
         next.retain(|_, end| *end >= log_begin);
         next.insert(topic.to_owned(), end);
         self.put(disk, next)
     }
 
-    /// Copies another replica's deletions in a range of the log that is being added in front. Durable on return.
+    /// Copies another replica's deletions within `range`, a part of the log that is being prepended. Durable on return.
     pub fn add_older(
         &self,
         disk: &dyn Disk,
@@ -73,7 +73,8 @@ impl Dropped {
         self.sync(disk)
     }
 
-    /// The log ends here: what comes next is not covered, wherever a deletion stood that power loss has outlived.
+    /// Lowers deletion offsets to `log_end`, so that new records are not covered. A deletion can survive a power loss
+    /// that truncated the log before it.
     pub fn end_at(&self, disk: &dyn Disk, log_end: u64) -> io::Result<()> {
         let mut next = self.topics.read().clone();
         if next.values().all(|end| *end <= log_end) {
@@ -84,7 +85,7 @@ impl Dropped {
         self.sync(disk)
     }
 
-    /// Forgets what was deleted of a log that is given up. What lies beyond its end is of the log to come.
+    /// Removes the deletions of a log that is being discarded. Those after `log_end` apply to the log that replaces it.
     pub fn forget_up_to(&self, disk: &dyn Disk, log_end: u64) -> io::Result<()> {
         let mut next = self.topics.read().clone();
         let before = next.len();
@@ -96,12 +97,12 @@ impl Dropped {
         self.sync(disk)
     }
 
-    /// Says whether a deletion is noted for a place behind `log_end`.
+    /// Returns whether any deletion offset is greater than `log_end`.
     pub fn is_any_behind(&self, log_end: u64) -> bool {
         self.topics.read().values().any(|end| *end > log_end)
     }
 
-    /// Forgets deletions behind a place where the log is cut: they are undone. Durable once the folder is synced.
+    /// Undoes the deletions after `log_end` when the log is truncated there. Durable once the directory is synced.
     pub fn forget_behind(&self, disk: &dyn Disk, log_end: u64) -> io::Result<()> {
         let mut next = self.topics.read().clone();
         next.retain(|_, end| *end <= log_end);

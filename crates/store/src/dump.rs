@@ -1,4 +1,4 @@
-//! Offline reading of records in the order of the log, for people who look into a store. Reads only.
+//! Read-only offline iteration over a store's records in log order, for inspection.
 
 use std::io;
 use std::path::Path;
@@ -9,8 +9,8 @@ use crate::disk::{Create, Disk};
 use crate::scan::scan;
 use crate::segment::{self, Segment};
 
-/// Visits intact records from a physical offset on, until `each` returns false. Returns where the log ends or breaks,
-/// with the reason, or `None` when `each` had enough.
+/// Visits intact records from the physical offset `from` until `visit` returns false. Returns the offset where the log
+/// ends or is damaged, with the reason, or `None` if `visit` stopped the iteration.
 pub fn dump(
     disk: &dyn Disk,
     dir: &Path,
@@ -27,7 +27,7 @@ pub fn dump(
         if segment.end() <= from {
             continue;
         }
-        // A scan must begin at a record, so it begins with the segment.
+        // A scan must start at a record boundary, so start at the segment's base.
         let found = scan(&segment, base, |record| {
             if more && record.physical_offset >= from as i64 {
                 more = each(record);

@@ -1,5 +1,5 @@
-//! Which masters wrote the log, where they are elected: `epochs.json`, replaced as a whole. What follows from two such
-//! histories is decided elsewhere.
+//! Persists which master epoch wrote each range of the log in controller mode. The replication crate compares these
+//! histories. The file `epochs.json` is replaced atomically:
 //!
 //! ```json
 //! {"promised": 7, "epochs": [{"epoch": 5, "begin": 0}, {"epoch": 7, "begin": 123456}]}
@@ -14,46 +14,47 @@ use crate::disk::Disk;
 use crate::noted::Noted;
 use crate::store::Store;
 
-/// The name of the file.
+/// File name within the store directory.
 pub(crate) const FILE: &str = "epochs.json";
 
-/// Where the records of a master begin.
+/// A master's epoch and the start of its records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Epoch {
-    /// Its number; they only grow.
+    /// Epoch number. Later epochs have higher numbers.
     pub epoch: u64,
-    /// Physical offset of its first record, also when there is none yet.
+    /// Physical offset of the epoch's first record, even if it is not written yet.
     pub begin: u64,
 }
 
-/// What a store knows of epochs.
+/// The epoch history of a store.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Epochs {
-    /// The newest epoch it has to do with; it follows no master of an older one.
+    /// The newest epoch that this store has accepted. It does not replicate from masters of older epochs.
     pub promised: u64,
-    /// Those of its records, oldest first. What is before the first is of epoch 0: nobody was elected then.
+    /// Epochs of the log's records, oldest first. Data before the first entry belongs to epoch 0, which had no elected
+    /// master.
     pub epochs: Vec<Epoch>,
 }
 
-/// Why an epoch was not noted; nothing has changed.
+/// Why an epoch was not recorded. The history is unchanged.
 #[derive(Debug, thiserror::Error)]
 pub enum EpochError {
-    /// A newer one is promised or noted.
+    /// A newer epoch is already promised or recorded.
     #[error("epoch {epoch} is over: this store has to do with epoch {newest}")]
     Older {
-        /// The one to be noted.
+        /// The rejected epoch.
         epoch: u64,
-        /// The newer one.
+        /// The store's newest epoch.
         newest: u64,
     },
-    /// The log, or what is noted of it, says otherwise.
+    /// The start offset conflicts with the log or with the recorded epochs.
     #[error("epoch {epoch} cannot begin at {begin}: {why}")]
     Misplaced {
-        /// The one to be noted.
+        /// The rejected epoch.
         epoch: u64,
-        /// Where it was to begin.
+        /// The requested start offset.
         begin: u64,
-        /// In words, with numbers.
+        /// Description of the conflict.
         why: String,
     },
     /// The disk failed.
@@ -62,7 +63,7 @@ pub enum EpochError {
 }
 
 impl Epochs {
-    /// Adds an epoch; `begin` and `end` are those of the log. Returns whether it is new.
+    /// Adds an epoch to the history of a log that spans `begin..end`. Returns whether the epoch is new.
     fn note(&mut self, new: Epoch, begin: u64, end: u64) -> Result<bool, EpochError> {
         let misplaced = |why| Err(EpochError::Misplaced { epoch: new.epoch, begin: new.begin, why });
         if new.begin > end {
@@ -83,13 +84,13 @@ impl Epochs {
         }
         self.epochs.push(new);
         self.promised = self.promised.max(new.epoch);
-        // Of what the log no longer holds nothing needs to be known.
+        // Prune the epochs whose records have all been deleted.
         let gone = self.epochs.iter().skip(1).take_while(|next| next.begin <= begin).count();
         self.epochs.drain(..gone);
         Ok(true)
     }
 
-    /// Forgets the epochs of which the log has no record. Returns whether there were any.
+    /// Removes the epochs that start at or after `end`. Returns whether there were any.
     fn end_at(&mut self, end: u64) -> bool {
         let before = self.epochs.len();
         self.epochs.retain(|epoch| epoch.begin < end);
@@ -97,8 +98,8 @@ impl Epochs {
     }
 }
 
-/// Forgets the epochs that begin where the log ends, or behind: what is appended there next may be of an older one. Durable
-/// on return.
+/// Removes the epochs that start at or after the log's end, because the next record may belong to an older epoch.
+/// Durable on return.
 pub(crate) fn end_at(noted: &Noted<Epochs>, disk: &dyn Disk, dir: &Path, end: u64) -> io::Result<()> {
     match noted.change(disk, |epochs| Ok::<_, io::Error>(epochs.end_at(end)))? {
         true => disk.sync_dir(dir),
@@ -107,16 +108,16 @@ pub(crate) fn end_at(noted: &Noted<Epochs>, disk: &dyn Disk, dir: &Path, end: u6
 }
 
 impl Store {
-    /// Returns what the store knows of epochs.
+    /// Returns the promised epoch and the epoch history.
     pub fn epochs(&self) -> Epochs {
         self.epochs.now()
     }
 
-    /// Promises to have to do with no master of an epoch before this one; durable on return. Before the first report to
-    /// its master.
+    /// Records that the store rejects masters of epochs before `epoch`. Durable on return. Call before the first report
+    /// to that epoch's master.
     ///
     /// # Errors
-    /// [`EpochError::Older`] when a newer one is promised, [`EpochError::Io`].
+    /// [`EpochError::Stale`] if a newer epoch is promised, or [`EpochError::Io`].
     pub fn promise_epoch(&self, epoch: u64) -> Result<(), EpochError> {
         self.change_epochs(|epochs| match epochs.promised {
             newest if epoch < newest => Err(EpochError::Older { epoch, newest }),
@@ -127,8 +128,8 @@ impl Store {
         })
     }
 
-    /// Notes where an epoch begins, and promises it; durable on return. Before its first record is appended: by its master
-    /// with the log's end, by a follower with what the master tells.
+    /// Records where an epoch starts, and promises it. Durable on return. Call before appending the epoch's first
+    /// record: a master passes its log's end, a slave the offset received from the master.
     ///
     /// # Errors
     /// See [`EpochError`].
@@ -139,7 +140,7 @@ impl Store {
         self.change_epochs(|epochs| epochs.note(new, begin, tail.write))
     }
 
-    /// Copies another replica's epochs of records before the first epoch that is known here. Durable on return.
+    /// Prepends another replica's epochs that precede the first local epoch. Durable on return.
     pub(crate) fn add_older_epochs(&self, theirs: &[Epoch]) -> io::Result<()> {
         let add = |own: &mut Epochs| {
             let older = own.epochs.first().and_then(|first| theirs.iter().position(|epoch| epoch == first));

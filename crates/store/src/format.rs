@@ -1,25 +1,25 @@
-//! The format of a broker's folder as a whole: log, indexes and tables. Pure; `store.json` in the folder tells it.
+//! Format version of a broker's store directory (log, indexes and tables), as recorded in `store.json`.
 //!
-//! A change that an earlier version would misread, or by which it would lose something, raises [`FORMAT`]. Records that it
-//! does not know would look to it like a torn end of the log, fields that it does not know would go with its next write.
+//! Increment [`FORMAT`] for any change that an earlier release would misread or lose data on. Such a release treats
+//! unknown records as a torn write, and drops unknown fields on its next write.
 
 use serde::Deserialize;
 
-/// What this version writes, and the highest that it reads.
+/// The format that this release writes, and the highest that it reads.
 pub const FORMAT: u32 = 1;
 
-/// A later version wrote the folder.
+/// The store was written in a newer format than this release supports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
     "this store has format {0}, this version knows up to {FORMAT}; use the version that wrote it, or a later one"
 )]
 pub struct Later(pub u32);
 
-/// Checks what `store.json` says. One that says nothing is of the first format; whether the rest of it can be read is not
-/// looked at.
+/// Checks the format version in the content of `store.json`. A missing or unparsable version counts as format 1. Other
+/// fields are not validated.
 ///
 /// # Errors
-/// The folder must not be opened, not even to look at it.
+/// The format is newer. The store must not be opened, not even for reading.
 pub fn check(store_json: &[u8]) -> Result<(), Later> {
     #[derive(Deserialize)]
     struct Text {

@@ -1,5 +1,6 @@
-//! Damage in a part of the log that no index file covers. Recovery skips it and keeps what follows, so the records in such
-//! a *hole* are in no queue. A segment with a hole gets no index file: every start finds the hole again.
+//! Handles holes: damaged ranges of the log that no index file covers. Recovery skips a hole and keeps the records
+//! after it, so the records inside it are in no queue. A segment with a hole gets no index file, so that every start
+//! detects the hole again.
 
 use std::io;
 use std::ops::Range;
@@ -17,12 +18,12 @@ impl Store {
         self.holes.lock().iter().map(|hole| hole.start).find(|start| *start >= begin)
     }
 
-    /// Indexes the holes that have been repaired since the store was opened, and skips the others: the log is
-    /// doubtful then, and a hole at its end is set aside and truncated. Must precede the first append.
-    /// `has_master` says that another replica can supply that end again.
+    /// Indexes the holes repaired since the store was opened. If any remain, records an unclean
+    /// shutdown, and sets aside and truncates a hole at the log's end. Call before the first append. Set `has_master`
+    /// if another replica can supply that end again.
     ///
     /// # Errors
-    /// Those of the disk.
+    /// Disk errors.
     pub fn settle_holes(&self, has_master: bool) -> io::Result<()> {
         if self.first_hole().is_some() && (self.repaired_bytes() > 0 || !self.is_damaged()) {
             self.reindex(&self.upkeep.lock(), |_| Ok(()))?;
@@ -36,7 +37,7 @@ impl Store {
                 to = last.end,
                 "the end of the commit log is damaged or missing, and is truncated"
             );
-            // A replica of an elected master gets it back, and its controllers report it if none has it.
+            // In controller mode the data is replicated again, and the controllers report it if no member has it.
             let is_replicated = has_master || self.epochs().promised > 0;
             self.set_aside(to, if is_replicated { Kind::Tail } else { Kind::Lost })?;
             self.cut(to).map_err(io::Error::other)?;
@@ -44,7 +45,7 @@ impl Store {
         Ok(())
     }
 
-    /// Says whether a queue offset is missing because its record is in a hole.
+    /// Returns whether a queue offset is missing because its record is in a hole.
     pub fn is_in_hole(&self, queue: &Queue, offset: u64) -> bool {
         self.first_hole().is_some() && queue.gaps().iter().any(|gap| gap.contains(&offset))
     }

@@ -1,5 +1,5 @@
-//! Where the messages of a queue, or with a key, are. Derived from the log: built in the append, sealed with its
-//! segment into one file for all queues, rebuilt by a scan where that file is missing.
+//! Queue and key indexes, derived from the commit log. They are built in memory on append, sealed into one file per
+//! segment for all queues, and rebuilt by a scan if that file is missing.
 //!
 //! | kind | file | layout |
 //! |---|---|---|

@@ -1,21 +1,22 @@
-//! What stands at a position of the log. Recovery and a follower's append judge by this alone, so that nothing is
-//! taken over that the next start would cut.
+//! Parses and validates the item at a position of the log. Recovery and replication share this check, so a slave never
+//! accepts data that its next start would truncate.
 
 use protocol::message::{self, Decoded, Record};
 
-/// What stands at a position.
+/// The content at a position of the log.
 pub(crate) enum Item<'a> {
-    /// An intact record that belongs there.
+    /// An intact record whose physical offset matches its position.
     Record(Record<'a>),
-    /// A blank of this size.
+    /// An end-of-segment blank of this size.
     Blank(usize),
-    /// Only a part of it is in the buffer; this many bytes are needed.
+    /// The item is incomplete and needs this many bytes.
     NeedMore(usize),
-    /// Nothing that belongs there.
+    /// Invalid data, with the reason.
     Broken(&'static str),
 }
 
-/// Judges the front of `bytes`, which stands at a physical offset; records are at most `max_size` long.
+/// Parses the item at the start of `bytes`, which is at the physical `offset`. Records may be at most `max_size`
+/// bytes long.
 pub(crate) fn item(bytes: &[u8], here: u64, max_size: usize) -> Item<'_> {
     match message::decode(bytes, max_size) {
         Decoded::Record(r) if r.physical_offset != here as i64 => Item::Broken("record of another position"),

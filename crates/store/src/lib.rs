@@ -1,22 +1,19 @@
-//! Messages on disk: bytes, offsets, queues. Nothing here knows sockets or what a topic means.
+//! Message store: the commit log and its indexes on disk. Networking and topic semantics are outside this crate.
 //!
-//! - [`disk`]: the only access to files; real, memory (can lose power) and faulty ones
-//! - `log`: the commit log: `tail` appends, `follow` appends what a master appended, `roll` goes on in the next
-//!   segment, `flush` makes durable; `prewrite` and `page_cache` make new pages cheaper;
-//!   `read` and `find` give records back, from the tail `cache` or from `blocks` where they can; `range` gives bytes to replicas, and
-//!   `whole` finds the records in them
-//! - [`index`]: where the messages of a queue or with a key are; derived from the log, one file per sealed segment
-//! - `recover`: opens what is there, `scan`s what no index covers, and cuts the `torn` tail; an `item` is what stands
-//!   at a position of the log
-//! - `checksums` of blocks; `damage`: what does not match them, and its repair; `holes`: damage that recovery skips; the
-//!   `scrub` looks for it; `reindex` recovers an open store; [`set_aside`] keeps what is truncated
-//! - `deletion`: topics that go, noted in `dropped`; `cut`: the log's end goes; `start_over`: the whole log goes
-//! - for elected masters: `confirmed`, up to where clients may read; `epochs`, who wrote what; `doubt`, whether the end may
-//!   be lost; `starts`, where idle queues go on; the last three are `noted` beside the log
-//! - `seal`: index files of complete segments; `space`: which segments go, decided in [`retention`] (pure)
-//! - [`time`]: store times under a clock that may have been wrong
-//! - [`store`]: all of it together: open, bounds, failing, close; `threads` keep it up
-//! - [`check`], [`dump`]: offline inspection; [`format`](mod@format): what a later version wrote is not opened
+//! - [`store`]: opens, closes and ties together the parts below; `threads` runs the background work
+//! - [`disk`]: all file access, with real, in-memory and fault-injecting implementations
+//! - `log`: the commit log: appends, segment rolling, flushes, reads, caches and replication
+//! - [`index`]: queue and key indexes, derived from the log; `seal` writes one index file per complete segment
+//! - Recovery: `recover` opens a store, `scan` and `item` parse unindexed data, `torn` removes a torn write, `holes`
+//!   skips damage, and `reindex` recovers an open store
+//! - Integrity: `checksums` covers blocks, `scrub` verifies them, `damage` repairs them, and [`set_aside`] saves
+//!   truncated data
+//! - Deletion: `deletion` and `dropped` (topics), `truncate` (the log's end), `reset` (the whole log), `space` and
+//!   [`retention`] (old segments)
+//! - Controller mode: `confirmed` (confirm offset), and `epochs`, `unclean_shutdown` and `starts` (offsets of idle
+//!   queues), which persist through `meta_file`
+//! - [`time`]: store timestamps that tolerate a wrong clock
+//! - [`check`], [`dump`]: offline inspection; [`format`](mod@format): rejects stores written in a newer format
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 #![warn(missing_docs)]
 

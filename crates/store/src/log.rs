@@ -1,4 +1,4 @@
-//! The commit log: bytes in the order they were acknowledged in.
+//! The commit log: an append-only sequence of records, stored in segment files.
 
 pub(crate) mod blocks;
 pub(crate) mod cache;

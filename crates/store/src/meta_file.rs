@@ -1,4 +1,4 @@
-//! What is noted beside the log: a small file of JSON, replaced as a whole, with a [`mirror`].
+//! Small JSON metadata files next to the log, replaced atomically and backed up by a [`mirror`].
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -12,12 +12,12 @@ use crate::disk::{Disk, mirror};
 pub(crate) struct Noted<T> {
     path: PathBuf,
     now: Mutex<T>,
-    /// Held while it is written. Readers do not wait for that: heartbeats must continue while the disk hangs.
+    /// Held during a write. Readers do not take it, because heartbeats must continue while the disk is stalled.
     changing: Mutex<()>,
 }
 
 impl<T: Clone + Default + Serialize + DeserializeOwned> Noted<T> {
-    /// Reads the file; one that is not there says what `T` is by default.
+    /// Reads the file. A missing file yields `T::default()`.
     pub fn load(disk: &dyn Disk, dir: &Path, name: &str) -> io::Result<Noted<T>> {
         let path = dir.join(name);
         Ok(Noted { now: Mutex::new(load(disk, &path)?), path, changing: Mutex::default() })
@@ -27,8 +27,8 @@ impl<T: Clone + Default + Serialize + DeserializeOwned> Noted<T> {
         self.now.lock().clone()
     }
 
-    /// Changes what is noted; `edit` says whether it did anything, and so does this. Durable once the folder is synced.
-    /// On error everything is as it was.
+    /// Applies `edit` and writes the file if it reports a change. Returns whether it did. Durable once the directory is
+    /// synced. On error the value is unchanged.
     pub fn change<E: From<io::Error>>(
         &self,
         disk: &dyn Disk,
@@ -46,7 +46,7 @@ impl<T: Clone + Default + Serialize + DeserializeOwned> Noted<T> {
     }
 }
 
-/// Reads a mirrored file, and restores whichever of the two is missing or damaged.
+/// Reads a mirrored file, and restores the file or its copy if one is missing or damaged.
 pub(crate) fn load<T: Default + DeserializeOwned>(disk: &dyn Disk, path: &Path) -> io::Result<T> {
     let Some((text, is_mirrored)) = mirror::find(disk, path)? else { return Ok(T::default()) };
     let value = serde_json::from_slice(&text)

@@ -1,6 +1,7 @@
-//! Opening what is there: indexes are loaded, and only what none of them covers is scanned. The scan ends at the
-//! first thing that is no intact record at its own position; from there on the segment is zeros again. Unless checksums or
-//! index files prove that the log was durable beyond that place: then it is damage, and the scan resumes after it.
+//! Recovery of a store from its files. Loads the index files and scans only the data that they do not cover.
+//!
+//! The scan stops at the first invalid record, and the rest of the segment is zeroed. If checksums or index files prove
+//! that the log was durable past that point, the record is treated as damage and the scan resumes after it.
 
 use std::io;
 use std::ops::Range;
@@ -24,7 +25,6 @@ use crate::store::OpenError;
 use crate::time::next_store_time;
 use crate::torn::{end_here, reserve};
 
-/// What a store begins with.
 pub(crate) struct Recovered {
     pub segments: Vec<Arc<Segment>>,
     pub queues: QueueTable,
@@ -42,28 +42,30 @@ pub(crate) struct Recovered {
     pub holes: Vec<Range<u64>>,
     /// Blocks that have to be repaired.
     pub damaged: Vec<Range<u64>>,
-    /// Where the first record of the last segment begins that no checksum covered.
+    /// Physical offset of the first record in the last segment that had no checksum.
     pub unverified: Option<u64>,
 }
 
+/// The directories and other inputs of a recovery.
 pub(crate) struct Folders<'d> {
     pub disk: &'d dyn Disk,
     pub log: &'d Path,
     pub index: &'d Path,
-    /// The store has had an elected master, so other replicas can supply what is missing.
+    /// The store has run in controller mode, so other replicas can supply missing data.
     pub is_replicated: bool,
-    /// Called with every step, so that somebody can tell a long recovery from one that hangs.
+    /// Called at every step, so that the caller can distinguish a long recovery from a stalled one.
     pub progress: &'d dyn Fn(),
 }
 
-/// Opens all segments and indexes; makes the first segment of an empty store.
+/// Opens all segments and indexes. Creates the first segment of an empty store.
 pub(crate) fn recover(
     at: &Folders<'_>,
     config: &StoreConfig,
     dropped: &Dropped,
 ) -> Result<Recovered, OpenError> {
     remove_leftovers(at)?;
-    // What a killed process made or removed must not change back under what is decided on it now.
+    // A killed process may have left unsynced creations and removals. Make them durable before deciding anything based
+    // on them.
     at.disk.sync_dir(at.log)?;
     at.disk.sync_dir(at.index)?;
     let mut damaged = Vec::new();
@@ -107,7 +109,8 @@ pub(crate) fn recover(
     Ok(r)
 }
 
-/// Returns up to where the log was durable once. Segments are flushed and sealed in order.
+/// Returns the offset up to which the log is known to have been durable. Relies on segments being flushed and sealed in
+/// order.
 fn durable_end(at: &Folders<'_>, segments: &[Arc<Segment>]) -> io::Result<u64> {
     for segment in segments.iter().rev() {
         let end = segment.durable_end()?;
@@ -118,10 +121,12 @@ fn durable_end(at: &Folders<'_>, segments: &[Arc<Segment>]) -> io::Result<u64> {
     Ok(0)
 }
 
-/// Looks whether the last segment's file is shorter than it was made, before [`recover`] extends it with zeros. Calls
-/// `found` then, and afterwards removes an index file that covers more than is left, so that the rest is scanned.
+/// Detects a last segment file that is shorter than its allocated size. Call before [`recover`] extends it with zeros.
+/// If it is short, calls `found`, then removes an index file that covers more than remains, so that the segment is
+/// scanned.
 ///
-/// A crash in the middle of a cut leaves such a file too; an empty one without an index was just being made.
+/// A crash during a truncation also leaves a short file. An empty file without an index was just being created and is
+/// ignored.
 pub(crate) fn notice_truncation(
     at: &Folders<'_>,
     config: &StoreConfig,
@@ -132,13 +137,13 @@ pub(crate) fn notice_truncation(
         && Segment::open(at.disk, at.log, previous, Create::No)?.end() < last
         && is_spare(at, last)?
     {
-        // It would be a gap in the log, and holds nothing.
+        // An unused spare after a short segment would look like a gap in the log.
         at.disk.remove(&segment::path(at.log, last))?;
         bases.pop();
     }
     let Some(&base) = bases.last() else { return Ok(()) };
     let last = Segment::open(at.disk, at.log, base, Create::No)?;
-    // What its checksums cover is repaired instead.
+    // If checksums cover the missing range, it is repaired instead.
     if last.size >= config.segment_bytes || last.checksums.durable_end()? > last.size {
         return Ok(());
     }
@@ -153,7 +158,7 @@ pub(crate) fn notice_truncation(
     at.disk.remove(&sealed::path(at.index, base))
 }
 
-/// Says whether a segment was created ahead of time and never written.
+/// Returns whether a segment was preallocated and never written.
 fn is_spare(at: &Folders<'_>, base: u64) -> io::Result<bool> {
     let (segment, mut head) = (Segment::open(at.disk, at.log, base, Create::No)?, [0; 8]);
     Ok(segment.durable_end()? == base && segment.file.read_at(&mut head, 0).is_ok() && head == [0; 8])
@@ -206,8 +211,8 @@ fn remove_leftovers(at: &Folders<'_>) -> Result<(), OpenError> {
     Ok(())
 }
 
-/// Opens the segments and checks that they follow each other. One that is missing or too short, while its checksums tell
-/// what it held, is filled up with zeros, which are `damaged`.
+/// Opens the segments and checks that they are contiguous. A missing or short segment whose checksums show its former
+/// length is padded with zeros, and that range is added to `damaged`.
 fn open_segments(
     at: &Folders<'_>,
     config: &StoreConfig,
@@ -223,7 +228,7 @@ fn open_segments(
         let held = found.checksums.durable_end()?;
         let size = match bases.get(i + 1) {
             Some(next) if next - base <= found.size.max(held) => next - base,
-            // Its checksums may have lost their end in a power cut.
+            // A power loss may have truncated the checksum file too.
             Some(next) if held > found.size && next - base <= config.segment_bytes => next - base,
             Some(next) => return Err(OpenError::Gap { end: base + found.size, next: *next }),
             None => found.size.max(held).max(config.segment_bytes),
@@ -233,7 +238,7 @@ fn open_segments(
             damaged.push(Segment::resized(&found, size).blocks_of(base + found.size..base + held));
         }
         if size > found.size {
-            // Also after a crash between cutting and extending the last segment.
+            // This also covers a crash between truncating and extending the last segment.
             reserve(&found, size)?;
         }
         segments.push(if size == found.size { found } else { Segment::resized(&found, size) });
@@ -241,8 +246,9 @@ fn open_segments(
     Ok(segments)
 }
 
-/// Creates empty files for the segments of which only checksums are left. For those before the first segment only where a
-/// replica can supply them: the log is whole without them, and people remove them to make room.
+/// Creates empty files for segments of which only the checksums remain, and returns their bases. Segments before the
+/// first one are recreated only if a replica can supply them: the log is valid without them, and administrators delete
+/// them to free space.
 fn lost_segments(at: &Folders<'_>, present: &[u64]) -> io::Result<Vec<u64>> {
     let first = present.iter().min().copied().unwrap_or(0);
     let (indexed, mut lost) = (index_bases(at)?, Vec::new());
@@ -266,8 +272,9 @@ fn lost_segments(at: &Folders<'_>, present: &[u64]) -> io::Result<Vec<u64>> {
     Ok(lost)
 }
 
-/// The index file of the segment before the first tells the next offsets of idle queues; an older one may have been
-/// brought back by power loss, and tell of topics that were deleted since. Returns where an empty log begins.
+/// Restores the next offsets of idle queues from the index file of the segment just before the first one. Older index
+/// files are ignored: a power loss may have restored them, and they may list topics that were deleted since. Returns
+/// the offset at which an empty log starts.
 fn load_orphans(
     at: &Folders<'_>,
     first: Option<u64>,
@@ -292,13 +299,13 @@ fn load_orphans(
     Ok(0)
 }
 
-/// A row is of a deleted topic when all it covers lies before the deletion.
+/// Returns whether a row belongs to a deleted topic, which means that its file covers only data before the deletion.
 fn is_dropped(row: &DirectoryRow, file: &IndexFile, dropped: &Dropped) -> bool {
     dropped.covers(&row.topic, file.covers.saturating_sub(1))
 }
 
-/// An index file is outdated when a cut has emptied it, or when it leaves out a topic that is no longer deleted. What the log
-/// says counts then.
+/// Returns whether the segment must be scanned instead: a truncation emptied the index file, or it omits a topic whose
+/// deletion was undone.
 fn is_outdated(file: &IndexFile, dropped: &Dropped) -> bool {
     file.covers == file.base || file.left_out.iter().any(|topic| !dropped.covers(topic, file.base))
 }
@@ -314,7 +321,8 @@ fn is_possible(row: &DirectoryRow) -> bool {
     row.queue < MAX_QUEUES
 }
 
-/// Recovers one segment that was durable up to a physical offset. Returns where its scan ended, if it had to be scanned.
+/// Recovers one segment that was durable up to the physical offset `durable`. Returns where its scan ended, if it was
+/// scanned.
 fn take_segment(
     at: &Folders<'_>,
     dropped: &Dropped,
@@ -371,7 +379,8 @@ fn take_segment(
     Ok(Some(scan))
 }
 
-/// Indexes the records from the start of `durable` on, skipping damage within that range, and has checksums cover them.
+/// Indexes the records from `durable.start` on and computes their missing checksums. Damage within `durable` is skipped
+/// as a hole.
 fn index_records(
     at: &Folders<'_>,
     dropped: &Dropped,
@@ -421,7 +430,7 @@ fn usable_index(at: &Folders<'_>, segment: &Segment) -> Option<sealed::Opened> {
     }
 }
 
-/// Loads the index of a segment that is still written to; into memory, all of it or nothing.
+/// Loads the index file of a partly written segment into memory. Loads nothing on error.
 fn load_partial(
     file: &Arc<IndexFile>,
     rows: &[DirectoryRow],

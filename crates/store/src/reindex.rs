@@ -1,5 +1,5 @@
-//! Recovering an open store from its files again, after one of them was restored, added or found damaged. Appends wait
-//! meanwhile, for as long as it takes to scan what no index file covers.
+//! Reruns recovery on an open store after a file was restored, added or found damaged. Appends are blocked while data
+//! without an index file is scanned.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -21,19 +21,20 @@ use crate::segment::{self, Segment};
 use crate::store::Store;
 
 impl Store {
-    /// Writes a part of the segment before the log's first one, which begins at `base`, into a temporary file.
+    /// Writes `bytes` at the physical offset `at` into a temporary file for the segment at `base`, which precedes the
+    /// log's first segment.
     ///
     /// # Errors
-    /// Those of the disk.
+    /// Disk errors.
     pub fn write_older(&self, base: u64, at: u64, bytes: &[u8]) -> io::Result<()> {
         let create = if at == base { Create::Fresh } else { Create::No };
         let file = self.disk.open(&self.temporary_path(), create)?;
-        // One sync of a whole segment could last so long that the disk counts as hanging.
+        // Sync each part: syncing a whole segment at once could take long enough to count as a disk stall.
         file.write_at(bytes, at - base).and_then(|()| file.sync())
     }
 
-    /// Makes what [`Store::write_older`] wrote the log's first segment. `dropped` and `epochs` are those of the replica that
-    /// it came from: this store has forgotten what concerned only older segments.
+    /// Makes the file written by [`Store::write_older`] the log's first segment. `dropped` and `epochs` come from the
+    /// source replica, because this store has pruned its entries for older segments.
     ///
     /// # Errors
     /// The file is not a whole segment that ends where the log begins, or the disk failed.
@@ -83,7 +84,7 @@ impl Store {
         if missing.is_empty() && indexes.is_empty() && !lacks_checksums {
             return Ok(());
         }
-        // What is damaged would become a hole, so it has to be repaired first.
+        // Damage would become a hole during reindexing, so it must be repaired first.
         for segment in indexes.iter().chain(&self.unindexed()) {
             self.verify(segment, segment.base..segment.end().min(self.written()))?;
         }
@@ -105,7 +106,7 @@ impl Store {
         })
     }
 
-    /// Runs `change` on the files while nothing is appended, giving it the log's end, and recovers from them.
+    /// Blocks appends, calls `change` with the log's end to modify the files, then reruns recovery.
     pub(crate) fn reindex(
         &self,
         _upkeep: &MutexGuard<'_, ()>,
@@ -113,7 +114,7 @@ impl Store {
     ) -> io::Result<()> {
         let mut tail = self.tail.lock();
         self.check_alive(&tail).map_err(io::Error::other)?;
-        // Recovery must find the checksums, and nothing that a failed write has left.
+        // Recovery must find all checksums and no leftovers of a failed write.
         tail.repair().map_err(io::Error::other)?;
         self.flush_now();
         let mut spare = self.spare.lock();

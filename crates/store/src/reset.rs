@@ -1,8 +1,12 @@
-//! Giving up the whole log to begin an empty one elsewhere: a follower that fell behind what its master still holds.
+//! Discards the whole log and starts an empty one at another offset, for a slave that has fallen behind the start of
+//! its master's log.
 //!
-//! A crash leaves a beginning of the old log, or none of it. Segments go from the newest to the oldest, so that no hole
-//! comes to be. Index files go before the oldest segment: one without any segment would make an empty log with the next
-//! offsets of the old one. Then the notes on deleted topics go, which say nothing of another log, and the new segment is made.
+//! The order of the steps ensures that a crash leaves a prefix of the old log, or nothing:
+//!
+//! 1. Remove the segments from newest to second oldest, so that no gap appears.
+//! 2. Remove the index files, then the oldest segment. An index file without any segment would give an empty log the
+//!    old queue offsets.
+//! 3. Remove the old log's topic deletions and create the new segment.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -19,13 +23,13 @@ use crate::segment::{self, Segment};
 use crate::store::Store;
 
 impl Store {
-    /// Gives up all segments, indexes and queues; the log is empty and begins at `begin`, durable on return. Queues
-    /// are removed as by [`Store::delete_topic`], and the written and the flushed offset become `begin`, wherever they
-    /// were. Deletions noted for offsets behind the old log's end stay.
+    /// Discards all segments, indexes and queues, leaving an empty log that starts at `begin`. Durable on return.
+    /// Queues are removed as by [`Store::delete_topic`], and the written and flushed offsets become `begin`. Topic
+    /// deletions after the old log's end are retained.
     ///
     /// # Errors
-    /// Either nothing has changed, or the store has stopped, and opened again holds a beginning of the old log or
-    /// nothing.
+    /// Either nothing has changed, or the store has stopped and holds a prefix of the old log, or nothing, when
+    /// reopened.
     pub fn start_over(&self, begin: u64) -> io::Result<()> {
         let _one = self.upkeep.lock();
         let mut tail = self.tail.lock();
@@ -46,16 +50,17 @@ impl Store {
         Ok(())
     }
 
-    /// Removes all files and makes the first segment.
+    /// Removes all files and creates the first segment.
     fn replace_files(&self, begin: u64, old_end: u64) -> io::Result<Arc<Segment>> {
         let files = self.files_in_order_of_removal()?;
-        // First, or the next start would take the segments for lost. Without them the log is only unverified.
+        // Remove the checksums first, or the next start would consider the segments lost. Without checksums the log is
+        // only unverified.
         self.persisted.end_at(0)?;
         self.remove_checksums(|_| true)?;
         if let Some(first) = files.first() {
             self.disk.remove(first)?;
         }
-        // From here on there is no way back.
+        // Any later failure leaves a partly removed log, so it stops the store.
         self.replace_rest(&files, begin, old_end)
             .inspect_err(|e| self.stop_for_good(format!("start over at {begin}: {e}")))
     }
@@ -72,13 +77,13 @@ impl Store {
         Ok(segments.rev().chain(indexes).chain(oldest).collect())
     }
 
-    /// Goes on when the first of `files` is removed.
+    /// Completes the replacement after the first of `files` has been removed.
     fn replace_rest(&self, files: &[PathBuf], begin: u64, old_end: u64) -> io::Result<Arc<Segment>> {
         for (i, file) in files.iter().enumerate() {
             if i > 0 {
                 self.disk.remove(file)?;
             }
-            // Each by itself, or power loss might change the order.
+            // Sync after each removal, or a power loss could reorder them.
             self.sync_dir(file.parent().unwrap_or(&self.log_dir))?;
         }
         self.dropped.forget_up_to(&*self.disk, old_end)?;
@@ -88,10 +93,10 @@ impl Store {
         Ok(first)
     }
 
-    /// Makes an empty segment the whole log.
+    /// Resets the in-memory state to a log that consists of one empty segment.
     fn begin_with(&self, segment: Arc<Segment>, tail: &mut Tail) {
         let begin = segment.base;
-        // First, so that whoever finds nothing any more also finds the reason.
+        // Mark the queues first, so that a reader whose data has disappeared sees that its queue was removed.
         self.queues.clear().iter().for_each(|q| q.remove());
         let keys = Arc::new(ActiveKeys::default());
         *self.keys.write() = BTreeMap::from([(begin, Keys::Active(keys.clone()))]);
@@ -103,7 +108,7 @@ impl Store {
         self.queues.confirmed.end_at(begin);
         let mut segments = self.segments.write();
         *segments = [segment].into();
-        // Within the lock, so that nobody measures the new segment by the old end.
+        // Update under the lock, so that no reader pairs the new segment with the old end.
         self.written.store(begin, Ordering::Release);
         drop(segments);
         self.cuts.fetch_add(1, Ordering::AcqRel);

@@ -1,18 +1,19 @@
-//! What may go, decided from facts (P§5.9): segments past their time at the hour of deletion, segments past their
-//! time at once when the disk is full, any but the last when it is very full. Pure.
+//! Decides which segments to delete; see "Retention" in docs/protocol.md. Expired segments are deleted at the
+//! configured hours, or immediately when disk usage is high. When it is very high, unexpired segments are deleted too,
+//! except the last. Does no I/O.
 
-/// When segments may go and when writes stop.
+/// When segments are deleted and when writes are rejected.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RetentionPolicy {
-    /// How long a segment is kept after its last record, ms (`fileReservedTime`, given in hours).
+    /// How long a segment is retained after its last record, in ms (`fileReservedTime`, given in hours).
     pub reserved_ms: i64,
-    /// Hours of the day, UTC, at which segments past their time go (`deleteWhen`).
+    /// Hours of the day, in UTC, at which expired segments are deleted (`deleteWhen`).
     pub delete_hours: Vec<u8>,
-    /// Disk use, percent, from which they go at once (`diskMaxUsedSpaceRatio`).
+    /// Disk usage at which expired segments are deleted immediately (`diskMaxUsedSpaceRatio`).
     pub max_used_percent: u8,
-    /// Disk use, percent, from which any segment but the last goes, oldest first (`diskSpaceCleanForciblyRatio`).
+    /// Disk usage at which any segment but the last is deleted, oldest first (`diskSpaceCleanForciblyRatio`).
     pub force_percent: u8,
-    /// Disk use, percent, from which writes are refused (`diskSpaceWarningLevelRatio`).
+    /// Disk usage at which writes are rejected (`diskSpaceWarningLevelRatio`).
     pub refuse_percent: u8,
 }
 
@@ -28,34 +29,36 @@ impl Default for RetentionPolicy {
     }
 }
 
-/// What the replica's group wants it to keep beyond its policy, so that one wrong clock or one full disk costs no message.
+/// Extra data that a replica retains for its broker group, so that a wrong clock or a full disk on one member loses no
+/// messages.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Keep {
-    /// Nothing.
+    /// Only the retention policy applies.
     #[default]
     Nothing,
-    /// What its master has, from this physical offset on, unless the disk is very full.
+    /// Retain everything from this physical offset, the start of the master's log, unless deletion is forced by disk
+    /// usage.
     From(u64),
-    /// What has not expired, however full the disk: another replica has room and can take over.
+    /// Retain unexpired segments at any disk usage, because another replica has space and can become the master.
     Unexpired,
 }
 
-/// Segments that one pass removes at most, as in Java; the next pass is 10 s later.
+/// Maximum segments deleted per pass, as in Java RocketMQ. Passes are 10 s apart.
 pub const BATCH: usize = 10;
 
-/// What is known of a sealed segment, oldest first.
+/// The properties of a sealed segment that retention depends on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SegmentFacts {
     /// Physical offset of its first byte.
     pub base: u64,
-    /// Physical offset behind its last byte.
+    /// Physical offset after its last byte.
     pub end: u64,
-    /// The latest store time of its records, ms since 1970.
+    /// The latest store time of its records, in ms since the Unix epoch.
     pub last_store_time: i64,
 }
 
 impl SegmentFacts {
-    /// Says whether it has been kept for as long as the policy asks.
+    /// Returns whether the segment's retention time has passed.
     pub fn is_expired(&self, now_ms: i64, policy: &RetentionPolicy) -> bool {
         now_ms - self.last_store_time > policy.reserved_ms
     }
@@ -71,8 +74,8 @@ pub fn correct_future_times(sealed: &mut [SegmentFacts], now_ms: i64) {
     }
 }
 
-/// Returns the segments to remove now, oldest first. `sealed` never holds the segment being written. From `hold` on
-/// everything stays, however old it is and however full the disk: messages wait there for their time.
+/// Returns the bases of the segments to delete now, oldest first. `sealed` must exclude the active segment. Data from
+/// the offset `hold` on is retained at any age and disk usage, because it holds scheduled messages.
 pub fn decide_removal(
     sealed: &[SegmentFacts],
     (hold, keep): (u64, Keep),
@@ -101,8 +104,9 @@ pub fn decide_removal(
         .collect()
 }
 
-/// Returns up to which physical offset segments are to go soon: those in the last eighth of their time, and the oldest
-/// sixteenth of them when the disk fills. What must outlive them is to be copied now.
+/// Returns the physical offset up to which segments will soon be deleted, so that records that must outlive them can be
+/// copied. This covers segments in the last eighth of their retention time, and the oldest sixteenth of all segments
+/// when disk usage is high.
 pub fn decide_expiring(
     sealed: &[SegmentFacts],
     now_ms: i64,
@@ -115,12 +119,13 @@ pub fn decide_expiring(
     sealed[..count].last().map_or(0, |s| s.end)
 }
 
-/// Says whether writes must be refused.
+/// Returns whether disk usage is too high for writes.
 pub fn decide_refusal(used_percent: u8, policy: &RetentionPolicy) -> bool {
     used_percent >= policy.refuse_percent
 }
 
-/// Says whether even those writes must be refused that let old segments go: they have half of what others leave.
+/// Returns whether disk usage is too high even for writes that free old segments. These may use half of the space above
+/// the normal limit.
 pub fn decide_last_refusal(used_percent: u8, policy: &RetentionPolicy) -> bool {
     used_percent >= policy.refuse_percent + (100 - policy.refuse_percent.min(100)).div_ceil(2)
 }

@@ -1,4 +1,4 @@
-//! Reading a segment from the front: which records are intact, and what stands behind the last one.
+//! Sequential scan of a segment: visits its intact records and reports why they end.
 
 use std::io;
 use std::ops::Range;
@@ -12,25 +12,25 @@ use crate::segment::Segment;
 /// Where a scan ended.
 #[derive(Debug)]
 pub(crate) struct ScanEnd {
-    /// Physical offset behind the last intact record.
+    /// Physical offset after the last intact record.
     pub end: u64,
-    /// The segment's blank was reached: the log goes on in the next one.
+    /// Whether the segment is complete, so that the log continues in the next one.
     pub full: bool,
-    /// What stopped it.
+    /// Why the scan stopped.
     pub reason: &'static str,
-    /// The blocks that stopped it, if they do not match their checksums.
+    /// The blocks with a checksum mismatch, if they stopped the scan.
     pub damaged: Option<Range<u64>>,
 }
 
 const EVICTED_AT_ONCE: u64 = 8 << 20;
 
-/// Visits the intact records of a segment from a physical offset on. Any size that fits the segment is possible: the
-/// limit of today's configuration says nothing about what was stored under yesterday's.
+/// Visits the intact records of a segment from a physical offset on. Accepts any record size that fits the segment,
+/// because the configured limit may have been higher when the record was stored.
 pub(crate) fn scan(segment: &Segment, from: u64, each: impl FnMut(&Record<'_>)) -> io::Result<ScanEnd> {
     scan_until(segment, from, u64::MAX, each)
 }
 
-/// As [`scan`], for the records that begin before `until`.
+/// Visits the intact records of a segment that start in `from..until`.
 pub(crate) fn scan_until(
     segment: &Segment,
     from: u64,
@@ -39,8 +39,8 @@ pub(crate) fn scan_until(
 ) -> io::Result<ScanEnd> {
     let ended = |end, full, reason| Ok(ScanEnd { end, full, reason, damaged: None });
     let (mut at, mut wanted, mut window) = (from, 0, Vec::new());
-    // What has to come from the disk leaves the page cache again, so that the next reads reuse its memory: new pages can cost
-    // more than the whole scan.
+    // Evict data that had to be read from disk, so that the next reads reuse its pages. Allocating new pages can cost
+    // more than the scan itself.
     let is_cold = segment.is_cold(from);
     let mut evicted = from - segment.base;
     loop {
@@ -83,8 +83,8 @@ pub(crate) fn scan_until(
     }
 }
 
-/// Looks behind a place where a scan stopped. Returns where the next intact record begins, if one does before `until`, and
-/// the blocks up to there that have to be repaired.
+/// Searches past the offset `from` where a scan stopped. Returns the start of the next intact record before `until`, if
+/// any, and the blocks up to there that need repair.
 pub(crate) fn skip_damage(
     segment: &Segment,
     from: u64,
@@ -117,7 +117,7 @@ pub(crate) fn skip_damage(
         start = end;
     }
     if damaged.is_empty() {
-        // Without checksums nothing tells which of the bytes are wrong.
+        // Without checksums, the damage could be anywhere in the range.
         damaged.push(segment.blocks_of(from..next.unwrap_or(until)));
     }
     Ok((next, damaged))

@@ -1,5 +1,5 @@
-//! The scrub reads the log and its index files in small steps, newest segment first, so that damage is found and repaired
-//! before a second replica has it too. It also computes the checksums that files of older releases lack.
+//! Background scrub: verifies the log and its index files in small steps, newest segment first, so that damage is
+//! repaired before a second replica is damaged too. Also computes the checksums that files of older releases lack.
 
 use std::io;
 use std::ops::Range;
@@ -18,14 +18,14 @@ use crate::store::Store;
 /// Bytes read in one step. Sends on the same CPU wait for a step, so it is kept well below their latency.
 pub(crate) const STEP: u64 = 64 << 10;
 
-/// How far one pass over the store has come.
+/// Progress of one scrub pass over the store.
 #[derive(Debug, Default)]
 pub struct Scrub {
     /// Base of the segment; `None` before the first step.
     base: Option<u64>,
     /// Physical offset of the next record.
     next: u64,
-    /// Where the intact records begin whose blocks may still lack checksums.
+    /// Start of the intact records whose blocks may still lack checksums.
     intact_from: u64,
     /// Position in the segment's index file.
     index_at: u64,
@@ -35,17 +35,17 @@ pub struct Scrub {
 }
 
 impl Store {
-    /// Takes the next step of a pass, and returns the bytes that it read; `None` when the pass is complete. What it finds
-    /// shows in [`Store::damaged`]. Waits for the device.
+    /// Runs the next step of a pass and returns the number of bytes read, or `None` when the pass is complete. Damage
+    /// is reported through [`Store::damaged`]. Blocks on disk I/O.
     ///
     /// # Errors
-    /// Those of the disk; the next step continues after the failed one.
+    /// Disk errors. The next step continues after the failed one.
     pub fn scrub(&self, pass: &mut Scrub) -> io::Result<Option<u64>> {
         if pass.base.is_none() {
             pass.begin(self.written(), self);
             self.restore_files()?;
         }
-        // A cut would change the bytes between their reading and the writing of their checksums.
+        // A truncation could change the bytes between reading them and writing their checksums.
         let _no_cut = self.upkeep.lock();
         let found = self.segments.read().iter().rev().find(|s| Some(s.base) <= pass.base).cloned();
         let Some(segment) = found else { return Ok(None) };
@@ -86,12 +86,12 @@ impl Store {
         self.scrubbed_bytes.load(Ordering::Relaxed)
     }
 
-    /// Says whether a read has found an index file damaged.
+    /// Returns whether a read has found a damaged index file.
     pub(crate) fn has_damaged_index(&self) -> bool {
         self.keys.read().values().any(|keys| matches!(keys, Keys::Sealed(file) if file.is_damaged()))
     }
 
-    /// Notes the blocks of a range that do not match their checksums.
+    /// Records the blocks of a range that do not match their checksums as damaged.
     pub(crate) fn verify(&self, segment: &Segment, range: Range<u64>) -> io::Result<()> {
         let mut bytes = Vec::new();
         for at in range.clone().step_by(CHUNK as usize) {
@@ -109,13 +109,13 @@ impl Store {
         if reached.full {
             self.verify(segment, reached.end.min(end)..end)?;
         }
-        // Only whole blocks: the one in which the log ends belongs to the appends.
+        // Only whole blocks: appends maintain the checksum of the log's last block.
         let whole = if pass.next == segment.end() {
             segment.size
         } else {
             (pass.next - segment.base) / BLOCK * BLOCK
         };
-        // A failure, as on a full disk, is no damage of the log; the next pass tries again.
+        // A failure, such as on a full disk, does not mean that the log is damaged. The next pass retries.
         if segment.checksums.has_file()
             && let Err(e) = segment.checksums.adopt(&*segment.file, pass.intact_from - segment.base..whole)
         {

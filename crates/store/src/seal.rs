@@ -1,5 +1,5 @@
-//! Sealing: the index of a complete segment goes from memory into its file, once the segment is durable. In the
-//! order of the segments, so an index file proves that the log before it is durable too.
+//! Seals complete segments: once a segment is durable, its in-memory index is written to an index file. Segments are
+//! sealed in order, so an index file also proves that the log before it is durable.
 
 use std::io;
 use std::time::Duration;
@@ -11,9 +11,9 @@ use crate::index::sealed::{self, Content, DirectoryRow};
 use crate::segment::Segment;
 use crate::store::Store;
 
-/// Complete segments that may be without an index file before appends are held back.
+/// Number of complete, unsealed segments at which appends are delayed.
 const MAX_UNSEALED: usize = 2;
-/// How long an append is held back at most.
+/// Maximum delay of an append that waits for sealing.
 const MAX_SEAL_WAIT: Duration = Duration::from_secs(1);
 
 impl Store {
@@ -23,7 +23,7 @@ impl Store {
         self.seal_complete();
     }
 
-    /// As [`Store::seal_pending`], for the holder of `upkeep`.
+    /// Writes the index files of complete segments. The caller holds the `maintenance` lock.
     pub(crate) fn seal_complete(&self) {
         while !self.is_stopped() {
             let first = self.pending_seals.lock().front().cloned();
@@ -39,8 +39,8 @@ impl Store {
         }
     }
 
-    /// Holds an append back while too many complete segments wait for their index files: a start scans what has none,
-    /// and until then their index is in memory. Never for long, because a full disk may keep them waiting.
+    /// Delays an append while too many complete segments are unsealed, because they use memory and lengthen recovery.
+    /// The wait is bounded, because a full disk may prevent sealing.
     pub(crate) fn wait_for_seals(&self) {
         let mut pending = self.pending_seals.lock();
         if pending.len() >= MAX_UNSEALED && self.threads.are_running() {
@@ -48,8 +48,8 @@ impl Store {
         }
     }
 
-    /// Writes the index file of a segment that is durable up to `covers`, and lets reads use it when it is complete.
-    /// The caller holds `upkeep`.
+    /// Writes the index file of a segment that is durable up to `covers`. If the segment is complete, reads switch to
+    /// that file. The caller holds the `maintenance` lock.
     pub(crate) fn seal(&self, segment: &Segment, keys: &ActiveKeys, covers: u64) -> io::Result<()> {
         segment.checksums.sync()?;
         if self.has_hole_in(segment.base..covers) {
@@ -63,7 +63,8 @@ impl Store {
                 queues.push(queue);
             }
         }
-        // After the queues: a deletion is noted before its queues go, so no topic is missing from both.
+        // Read the deletions after the queues. A deletion is recorded before its queues are removed, so no topic is
+        // missing from both.
         let left_out = self.dropped.topics_at(segment.base);
         let last_store_time = segment.last_store_time();
         let mut content =

@@ -1,4 +1,5 @@
-//! One fixed-size file of the commit log, named by the physical offset of its first byte in twenty digits (P§5.1).
+//! One fixed-size file of the commit log, named after the physical offset of its first byte; see "Segments" in
+//! docs/protocol.md.
 
 use std::io;
 use std::ops::Range;
@@ -13,38 +14,37 @@ use crate::disk::{Create, Disk, File};
 pub(crate) struct Segment {
     /// Physical offset of its first byte.
     pub base: u64,
-    /// Bytes it holds.
+    /// Capacity in bytes.
     pub size: u64,
-    /// The file.
     pub file: Arc<dyn File>,
-    /// Of its blocks; positions there are relative to `base`.
+    /// Block checksums. Their positions are relative to `base`.
     pub checksums: Arc<Checksums>,
 
-    /// The latest store time of its records, ms since 1970.
+    /// The latest store time of its records, in ms since the Unix epoch.
     last_store_time: AtomicI64,
     /// Bytes from its start that have been synced.
     synced: AtomicU64,
 }
 
 impl Segment {
-    /// Makes the file of a segment and reserves its space; its length is durable before its name can be. The caller
-    /// syncs the folder.
+    /// Creates and preallocates a segment file. Its length is made durable before its name can be. The caller syncs the
+    /// directory.
     pub fn create(disk: &dyn Disk, dir: &Path, base: u64, size: u64) -> io::Result<Arc<Segment>> {
         let path = path(dir, base);
         let file = disk.open(&path, Create::Fresh)?;
         let made = file.allocate(size).and_then(|()| file.sync());
         made.and_then(|()| Segment::of_file(disk, dir, base, file, Create::Fresh)).inspect_err(|_| {
-            // Half a segment is in the way on a full disk; made again, it begins empty all the same.
+            // Free the space of the partial file. A retry starts with an empty file anyway.
             let _ = disk.remove(&path);
         })
     }
 
-    /// Opens the file of a segment; `checksums` says whether theirs is created.
+    /// Opens a segment file. `checksums` controls whether its checksum file is created.
     pub fn open(disk: &dyn Disk, dir: &Path, base: u64, checksums: Create) -> io::Result<Arc<Segment>> {
         Segment::of_file(disk, dir, base, disk.open(&path(dir, base), Create::No)?, checksums)
     }
 
-    /// As [`Segment::open`], for a file that is open already.
+    /// Builds a segment from an open file. `checksums` controls whether its checksum file is created.
     pub fn of_file(
         disk: &dyn Disk,
         dir: &Path,
@@ -66,12 +66,12 @@ impl Segment {
         Arc::new(Segment { base, size, file, checksums, last_store_time, synced })
     }
 
-    /// Returns the physical offset behind its last byte.
+    /// Returns the physical offset after its last byte.
     pub fn end(&self) -> u64 {
         self.base + self.size
     }
 
-    /// As [`Checksums::read`], in physical offsets.
+    /// Reads and verifies blocks like [`Checksums::read`], with physical offsets instead of file positions.
     pub fn read_blocks(&self, range: Range<u64>, wait: bool, out: &mut Vec<u8>) -> io::Result<Span> {
         let base = self.base;
         let mut span = self.checksums.read(&*self.file, range.start - base..range.end - base, wait, out)?;
@@ -85,12 +85,12 @@ impl Segment {
         range.start - (range.start - self.base) % BLOCK..end.min(self.end())
     }
 
-    /// Says whether a read at a physical offset would wait for the device.
+    /// Returns whether a read at a physical offset would block on disk I/O.
     pub fn is_cold(&self, at: u64) -> bool {
         self.file.try_read_at(&mut [0], at - self.base).is_err()
     }
 
-    /// Returns the physical offset up to which its checksums say that it was durable once.
+    /// Returns the physical offset up to which the checksums prove that the segment was durable.
     pub fn durable_end(&self) -> io::Result<u64> {
         Ok(self.base + self.checksums.durable_end()?.min(self.size))
     }
@@ -99,8 +99,8 @@ impl Segment {
         self.last_store_time.load(Ordering::Relaxed)
     }
 
-    /// Keeps the maximum, so that a record from a clock that was behind does not expire its neighbours. Only the holder of
-    /// the tail calls it.
+    /// Records a store time, keeping the maximum, so that a record from a slow clock does not make its neighbours
+    /// expire early. The caller holds the tail lock.
     pub fn note_store_time(&self, ms: i64) {
         self.set_last_store_time(ms.max(self.last_store_time()));
     }
@@ -109,12 +109,12 @@ impl Segment {
         self.last_store_time.store(ms, Ordering::Relaxed);
     }
 
-    /// Bytes that were synced are gone, and others may come to stand there.
+    /// Resets the synced position after a truncation, because new data may replace synced bytes.
     pub fn forget_synced(&self) {
         self.synced.store(0, Ordering::Release);
     }
 
-    /// Makes it durable up to a physical offset, unless that has happened.
+    /// Syncs the segment, unless it is already durable up to the physical offset `end`.
     pub fn sync_to(&self, end: u64) -> io::Result<()> {
         let wanted = end.min(self.end()) - self.base;
         if self.synced.load(Ordering::Acquire) >= wanted {

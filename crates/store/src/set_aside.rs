@@ -1,5 +1,5 @@
-//! Copies of what is truncated from the log: `set-aside/<kind>-<time>-<physical offset>`, the bytes as they stood there.
-//! `time` is the store time of the log's last record. The copies expire like segments.
+//! Saves raw copies of data truncated from the log, as `set-aside/<kind>-<time>-<physical offset>`. `time` is the store
+//! time of the log's last record. The copies expire like segments.
 
 use std::io;
 use std::ops::Range;
@@ -14,17 +14,17 @@ use crate::disk::{self, Create, Disk};
 use crate::segment::Segment;
 use crate::store::Store;
 
-/// Copies of kind [`Kind::Tail`] that are kept.
+/// Maximum number of [`Kind::Tail`] copies.
 const MAX_TAILS: usize = 16;
-/// Bytes of such a copy.
+/// Maximum size of a [`Kind::Tail`] copy.
 const MAX_TAIL_BYTES: u64 = 64 << 20;
 
-/// What a truncated range is worth.
+/// How important a truncated range is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
-    /// It was never confirmed, or another replica has it. Copied as far as that is cheap and possible.
+    /// The data was never confirmed, or another replica has it. Copied on a best-effort basis, up to a size limit.
     Tail,
-    /// It may hold the only copy of acknowledged messages. Copied completely and durably.
+    /// The data may be the only copy of acknowledged messages. Copied completely and durably.
     Lost,
 }
 
@@ -37,12 +37,12 @@ impl Kind {
     }
 }
 
-/// Returns the directory of the copies, given that of the segments.
+/// Returns the set-aside directory, given the segment directory.
 pub(crate) fn dir(log_dir: &Path) -> PathBuf {
     log_dir.with_file_name("set-aside")
 }
 
-/// Copies a range of `segments`, and returns how many bytes. Only the failure to copy a [`Kind::Lost`] one is an error.
+/// Copies a range of `segments` and returns the number of bytes copied. A failure is an error only for [`Kind::Lost`].
 pub(crate) fn copy(
     disk: &dyn Disk,
     dir: &Path,
@@ -61,7 +61,7 @@ pub(crate) fn copy(
             let end = range.end.min(segment.end());
             for at in (range.start.max(segment.base)..end).step_by(CHUNK as usize) {
                 let mut bytes = Vec::new();
-                // Damaged blocks as they are, unreadable ones as zeros.
+                // Copy damaged blocks unchanged, and unreadable ones as zeros.
                 let span = segment.read_blocks(at..end.min(at + CHUNK), true, &mut bytes)?;
                 file.write_at(&bytes[span.skip..][..(end - at).min(CHUNK) as usize], at - range.start)?;
             }
@@ -73,7 +73,7 @@ pub(crate) fn copy(
         tails.iter().rev().skip(MAX_TAILS).try_for_each(|name| disk.remove(&dir.join(name)))
     };
     let Err(e) = write() else { return Ok(range.end - range.start) };
-    // Half a copy only takes space.
+    // Free the space of the partial copy.
     let _ = disk.remove(&path);
     let why = format!("set {} bytes of the log aside in {}: {e}", range.end - range.start, path.display());
     match kind {
@@ -95,7 +95,7 @@ impl Store {
     /// Copies the log from a physical offset to its end, before that is truncated.
     ///
     /// # Errors
-    /// A copy of kind [`Kind::Lost`] could not be made; the log must stay then.
+    /// A [`Kind::Lost`] copy failed. The caller must not truncate the log.
     pub fn set_aside(&self, from: u64, kind: Kind) -> io::Result<()> {
         let range = from.max(self.begin())..self.written();
         if !range.is_empty() {
@@ -111,7 +111,7 @@ impl Store {
         self.set_aside_bytes.load(Ordering::Relaxed)
     }
 
-    /// Returns the copies of kind [`Kind::Lost`]. Waits for the device.
+    /// Returns the paths of the [`Kind::Lost`] copies. Blocks on disk I/O.
     pub fn lost_copies(&self) -> Vec<PathBuf> {
         let dir = dir(&self.log_dir);
         names(&*self.disk, &dir, Kind::Lost).unwrap_or_default().iter().map(|name| dir.join(name)).collect()

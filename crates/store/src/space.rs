@@ -1,4 +1,4 @@
-//! Keeping the disk from filling: old segments go, and writes are refused before there is no space at all.
+//! Disk space management: deletes old segments, and rejects writes before the disk is completely full.
 
 use std::io;
 use std::sync::Arc;
@@ -14,9 +14,9 @@ use crate::set_aside;
 use crate::store::Store;
 
 impl Store {
-    /// Removes segments that may go and decides whether writes are refused.
+    /// Deletes the segments that the retention policy allows, and updates whether writes are rejected.
     pub fn look_after_space(&self, now_ms: i64) {
-        // Flushes leave the checksums to the kernel; this bounds how many a power cut takes.
+        // Flushes do not sync the checksums. Syncing them here bounds how many a power loss can discard.
         let active = self.segment_of(self.flushed_offset().saturating_sub(1));
         if let Ok(Err(e)) = active.map(|segment| segment.checksums.sync()) {
             warn!("sync the checksums of the commit log: {e}");
@@ -25,7 +25,7 @@ impl Store {
         self.remove_by(now_ms, keep, || self.retention.lock().clone());
     }
 
-    /// Does the same as if this were an hour of deletion. Waits for the device.
+    /// Deletes expired segments regardless of the hour. Blocks on disk I/O.
     pub fn remove_expired(&self, now_ms: i64) {
         let any_hour =
             || RetentionPolicy { delete_hours: (0..24).collect(), ..self.retention.lock().clone() };
@@ -61,24 +61,24 @@ impl Store {
         self.look_at_use();
     }
 
-    /// Returns when a full disk last took a segment before its time, ms since 1970; `None` if not since the store was opened.
+    /// Returns when an unexpired segment was last deleted for lack of space, in ms since the Unix epoch. `None` if that
+    /// has not happened since the store was opened.
     pub fn removed_early_ms(&self) -> Option<i64> {
         *self.removed_early_ms.lock()
     }
 
-    /// Keeps everything from a physical offset on, until told another one: something there is still needed. `u64::MAX`
-    /// holds nothing.
+    /// Protects all data from a physical offset on from deletion, until the next call. `u64::MAX` protects nothing.
     pub fn hold_from(&self, at: u64) {
         self.hold.store(at, Ordering::Relaxed);
     }
 
-    /// Changes what is kept for the sake of the replica's group.
+    /// Sets the extra data to retain for the broker group.
     pub fn set_keep(&self, keep: Keep) {
         *self.keep.lock() = keep;
     }
 
-    /// Says whether the disk stays below every threshold of retention with so many more bytes. Waits for the device unless
-    /// there are none.
+    /// Returns whether disk usage would stay below all retention thresholds after adding `bytes`. Blocks on disk I/O
+    /// unless `bytes` is 0.
     pub fn has_room(&self, bytes: u64) -> bool {
         let less = |space: Space| Space { free: space.free.saturating_sub(bytes), ..space }.used_percent();
         let used = if bytes == 0 { self.used_percent() } else { self.space().map_or(100, less) };
@@ -86,21 +86,22 @@ impl Store {
         used < policy.max_used_percent.min(policy.force_percent).min(policy.refuse_percent)
     }
 
-    /// Returns up to which physical offset the log is to go soon; see [`retention::decide_expiring`].
+    /// Returns the physical offset up to which segments will soon be deleted; see [`retention::decide_expiring`].
     pub fn expiring_end(&self, now_ms: i64) -> u64 {
         let sealed = self.sealed_facts(now_ms);
         retention::decide_expiring(&sealed, now_ms, self.used_percent(), &self.retention.lock())
     }
 
-    /// Says whether the oldest segment would have to stay, whatever its age.
+    /// Returns whether [`Store::hold_from`] protects the oldest segment.
     pub(crate) fn holds_oldest(&self) -> bool {
         let hold = self.hold.load(Ordering::Relaxed);
         self.segments.read().front().is_some_and(|oldest| oldest.end() > hold)
     }
 
-    /// Notes how full the disk is and whether writes are refused; `None` when nobody can tell.
+    /// Measures disk usage and updates whether writes are rejected. Returns `None` if the usage cannot be read.
     pub(crate) fn look_at_use(&self) -> Option<u8> {
-        // Not while a segment is made: a reservation that fails fills the disk for a moment, and old segments would go for it.
+        // Wait for any preallocation: a failing one briefly fills the disk, which would cause old segments to be
+        // deleted.
         let _no_reservation = self.spare.lock();
         let space = self.space().inspect_err(|e| warn!("disk use is not known: {e}")).ok()?;
         let used = space.used_percent();
@@ -112,7 +113,7 @@ impl Store {
         Some(used)
     }
 
-    /// Returns the space of the file system, or what the folder may take of it, whichever is fuller.
+    /// Returns the space of the file system or of the configured quota, whichever is fuller.
     pub fn space(&self) -> io::Result<Space> {
         let all = self.disk.space(&self.log_dir)?;
         let Some(total) = self.config.space_bytes else { return Ok(all) };
@@ -129,7 +130,7 @@ impl Store {
     }
 
     fn sealed_facts(&self, now_ms: i64) -> Vec<SegmentFacts> {
-        // The segments first: one that is complete by then is among the pending ones unless it is sealed.
+        // Read the segments first: any that is complete by then is either sealed or in `pending_seals`.
         let mut segments: Vec<_> = self.segments.read().iter().cloned().collect();
         segments.pop();
         let first_unsealed = self.pending_seals.lock().front().map_or(u64::MAX, |(s, _)| s.base);
@@ -146,15 +147,16 @@ impl Store {
 
     fn remove_segment(&self, base: u64) -> io::Result<()> {
         self.remove_checksums(|older| older <= base)?;
-        // Not there when it was removed by hand.
+        // An administrator may have removed the file.
         disk::remove_if_there(&*self.disk, &segment::path(&self.log_dir, base))?;
-        // One at a time: with the next one gone and this one back after power loss, the log would have a hole.
+        // Sync each removal. If a power loss restored this segment but not the next one, the log would have a gap.
         self.sync_dir(&self.log_dir)?;
         self.segments.write().retain(|s| s.base != base);
         self.keys.write().remove(&base);
         let begin = self.begin();
         self.queues.sorted().iter().for_each(|q| q.forget_before(begin));
-        // Its index file stays and tells the next offsets of idle queues. Newer ones do too, but a failover may rewrite them.
+        // Retain this segment's index file for the next offsets of idle queues. Newer index files have them too, but a
+        // failover may rewrite those.
         for name in self.disk.list(&self.index_dir)? {
             if name.strip_suffix(".idx").and_then(segment::base_of).is_some_and(|older| older < base) {
                 self.disk.remove(&self.index_dir.join(name))?;

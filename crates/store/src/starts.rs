@@ -1,11 +1,12 @@
-//! Where queues stood at the beginning of a master's log. A follower that begins there never sees the older records, and
-//! as a master it would give out the offsets of an idle queue a second time. `starts.json`, replaced as a whole:
+//! Persists the queue offsets at the start of the master's log. A slave that starts there never sees the older records,
+//! and after a promotion it would otherwise reuse the offsets of idle queues. The file `starts.json` is replaced
+//! atomically:
 //!
 //! ```json
 //! {"physical": 1073741824, "queues": [["Orders", 3, 5120]]}
 //! ```
 //!
-//! It counts until its segment is removed; from then on index files tell the same.
+//! It applies until its segment is deleted. From then on, the index files hold the same information.
 
 use std::io;
 
@@ -16,31 +17,31 @@ use crate::store::Store;
 /// The first offsets of queues that do not begin at 0.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Starts {
-    /// Where the log begins.
+    /// Physical offset of the log's start.
     pub physical: u64,
-    /// Topic, queue and offset.
+    /// Topic, queue id and first queue offset.
     pub queues: Vec<(String, u32, u64)>,
 }
 
 impl Store {
-    /// Returns where the queues of this store begin.
+    /// Returns the first offsets of this store's queues.
     pub fn starts(&self) -> Starts {
         let physical = self.begin();
         let queues = self.queues.sorted().into_iter().map(|q| (q.topic.to_string(), q.id, q.bounds().0));
         Starts { physical, queues: queues.filter(|(_, _, first)| *first > 0).collect() }
     }
 
-    /// Has queues that never had a message here begin where the master's do. Durable on return.
+    /// Makes queues that never had a message in this store start at the master's first offsets. Durable on return.
     ///
     /// # Errors
-    /// Those of the disk; nothing has changed.
+    /// Disk errors. Nothing has changed.
     pub fn note_starts(&self, starts: Starts) -> io::Result<()> {
         let is_unused = |topic, id| self.queue(topic, id).is_none_or(|queue| queue.next() == 0);
         if !starts.queues.iter().any(|(topic, id, _)| is_unused(topic, *id)) {
             return Ok(());
         }
         self.starts.change(&*self.disk, |noted| {
-            // This log may begin later than the master's; what is idle there is idle here.
+            // This log may start later than the master's. A queue that is idle there is idle here too.
             *noted = Starts { physical: starts.physical.max(self.begin()), ..starts };
             io::Result::Ok(true)
         })?;

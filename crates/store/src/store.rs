@@ -1,8 +1,8 @@
-//! A store: the log, its indexes and its threads, on one folder that nobody else may use.
+//! The [`Store`]: the commit log, its indexes and its background threads, in a directory that it locks exclusively.
 //!
 //! | path | content |
 //! |---|---|
-//! | `commitlog/<base>` | segments, record bytes as of P§4.1 |
+//! | `commitlog/<base>` | segments, see "Record" in docs/protocol.md |
 //! | `index/<base>.idx` | [`crate::index::sealed`] |
 //! | `checksums/` | `checksums.rs` |
 //! | `set-aside/` | [`crate::set_aside`] |
@@ -10,10 +10,10 @@
 //! | `<name>.json.copy` | [`crate::disk::mirror`] |
 //! | `timers/` | the broker's index of timers; derived from the log |
 //! | `dropped.json` | `dropped.rs` |
-//! | `epochs.json`, `doubt.json`, `starts.json` | `epochs.rs`, `doubt.rs`, `starts.rs`; where masters are elected |
+//! | `epochs.json`, `doubt.json`, `starts.json` | `epochs.rs`, `unclean_shutdown.rs`, `starts.rs`; in controller mode |
 //! | `lock` | held while the store is open |
 //!
-//! Locks are taken in this order, never in another: `upkeep`, `tail`, `spare`, `flushing`, then any one of the rest.
+//! Lock order: `maintenance`, `tail`, `spare`, `flushing`, then at most one of the others.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -53,7 +53,7 @@ use crate::threads::Threads;
 /// Why a store cannot be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// Another process uses the folder.
+    /// Another process has locked the directory.
     #[error("{0} is in use by another process; stop it, or give this broker a storePathRootDir of its own")]
     Locked(PathBuf),
     /// A segment is missing in the middle of the log.
@@ -61,9 +61,9 @@ pub enum OpenError {
         "commit log is not complete: a segment ends at {end}, the next begins at {next}; restore the file {end:020}, or move all older segments away to give them up"
     )]
     Gap {
-        /// End of the segment before.
+        /// End of the segment before the gap.
         end: u64,
-        /// Begin of the segment behind.
+        /// Start of the segment after the gap.
         next: u64,
     },
 
@@ -72,33 +72,34 @@ pub enum OpenError {
     Io(#[from] io::Error),
 }
 
-/// What opening found; for the log and the tests.
+/// Summary of the recovery at open, for logging and tests.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Opened {
-    /// Segments there are.
+    /// Number of segments.
     pub segments: usize,
     /// Bytes of the log that had to be scanned.
     pub scanned: u64,
     /// End of the log.
     pub end: u64,
-    /// Where the records begin that had no checksums yet when the last process ended, if there are any.
+    /// Start of the records that had no checksums when the previous process exited, if there are any.
     pub unverified: Option<u64>,
 }
 
-/// A store, open.
+/// An open message store.
 pub struct Store {
     pub(crate) config: StoreConfig,
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) log_dir: PathBuf,
     pub(crate) index_dir: PathBuf,
     pub(crate) tail: Mutex<Tail>,
-    /// Number of the present term; changes only under the tail's lock.
+    /// The current role generation. Changes only under the tail lock.
     pub(crate) term: AtomicU64,
     pub(crate) written: AtomicU64,
-    /// How often the log was cut back or given up.
+    /// Incremented when existing log data changes (truncation, reset, repair, reindexing), so that readers retry and
+    /// cached blocks are invalidated.
     pub(crate) cuts: AtomicU64,
     appended: Notify,
-    /// Somebody has asked for `appended`; set under the tail's lock.
+    /// Whether `appended` has ever been requested. Set under the tail lock.
     watched: AtomicBool,
     pub(crate) flushed: watch::Sender<u64>,
     pub(crate) awaited_flushes: AwaitedFlushes,
@@ -111,13 +112,13 @@ pub struct Store {
     pub(crate) keys: RwLock<BTreeMap<u64, Keys>>,
     /// Complete segments without an index file, oldest first.
     pub(crate) pending_seals: Mutex<VecDeque<(Arc<Segment>, Arc<ActiveKeys>)>>,
-    /// Notified when one of them is sealed.
+    /// Notified when a pending segment is sealed.
     pub(crate) sealed: Condvar,
-    /// The file behind the last segment, made ahead.
+    /// The preallocated file for the next segment.
     pub(crate) spare: Mutex<Option<Arc<Segment>>>,
-    /// Sealing and removing go one at a time.
+    /// Serializes sealing, deletion, truncation and repair.
     pub(crate) upkeep: Mutex<()>,
-    /// Flushes go one at a time.
+    /// Serializes flushes.
     pub(crate) flushing: Mutex<()>,
     pub(crate) starts: Noted<Starts>,
     pub(crate) dropped: Dropped,
@@ -129,12 +130,12 @@ pub struct Store {
     pub(crate) scrubbed_bytes: AtomicU64,
     pub(crate) set_aside_bytes: AtomicU64,
     pub(crate) retention: Mutex<RetentionPolicy>,
-    /// From here on no segment goes.
+    /// Segments with data at or after this offset are not deleted.
     pub(crate) hold: AtomicU64,
     pub(crate) keep: Mutex<Keep>,
     pub(crate) full: AtomicBool,
     pub(crate) used_percent: AtomicU8,
-    /// When a full disk last took a segment before its time, ms since 1970.
+    /// When an unexpired segment was last deleted for lack of space, in ms since the Unix epoch.
     pub(crate) removed_early_ms: Mutex<Option<i64>>,
     stopped: watch::Sender<Option<String>>,
     pub(crate) threads: Arc<Threads>,
@@ -143,15 +144,15 @@ pub struct Store {
 }
 
 impl Store {
-    /// Opens a folder, recovers what is in it and takes its lock. No thread runs yet; see [`Store::start`].
+    /// Locks the store directory and recovers its content. Starts no threads; see [`Store::start`].
     pub fn open(config: StoreConfig, disk: Arc<dyn Disk>) -> Result<Arc<Store>, OpenError> {
         let store = Store::open_watched(config, disk, &|| ())?;
         store.settle_holes(false)?;
         Ok(store)
     }
 
-    /// Opens a folder as [`Store::open`] does; `progress` is called with every record that is read and every file that
-    /// is opened. The caller may [repair](Store::repair) what is damaged, and then has to call [`Store::settle_holes`].
+    /// Opens a store like [`Store::open`], calling `progress` for every record read and every file opened. The caller
+    /// may [repair](Store::repair) damage, and must then call [`Store::resolve_holes`].
     pub fn open_watched(
         config: StoreConfig,
         disk: Arc<dyn Disk>,
@@ -252,14 +253,15 @@ impl Store {
         Ok(store)
     }
 
-    /// Starts the threads.
+    /// Starts the background threads for flushing, file maintenance and scrubbing.
     pub fn start(self: &Arc<Self>) -> io::Result<()> {
         Threads::start(self)
     }
 
-    /// Refuses appends, stops the threads, flushes, and seals what is there, so that the next start scans nothing.
+    /// Rejects further appends, stops the threads, flushes, and writes all index files, so that the next start needs no
+    /// scan.
     pub fn close(&self) {
-        // Appends end first, or the threads would find work for ever; whoever holds the tail finishes its batch.
+        // Stop appends first, or the threads might never run out of work. An append in progress finishes its batch.
         let (segment, keys, end) = {
             let mut tail = self.tail.lock();
             tail.closed = true;
@@ -281,7 +283,7 @@ impl Store {
         }
     }
 
-    /// Changes how often what was written is flushed when nobody asks.
+    /// Sets the interval of periodic flushes.
     pub fn set_flush_interval(&self, interval: Duration) {
         self.threads.set_flush_interval(interval);
     }
@@ -291,23 +293,23 @@ impl Store {
         self.threads.set_scrub_rate(bytes_per_second);
     }
 
-    /// Changes when segments may go and when writes stop. The store's threads look at it at once.
+    /// Replaces the retention policy and triggers an immediate retention check.
     pub fn set_retention(&self, policy: RetentionPolicy) {
         *self.retention.lock() = policy;
         self.threads.want_look();
     }
 
-    /// Returns what opening found.
+    /// Returns the summary of the recovery at open.
     pub fn opened(&self) -> &Opened {
         &self.opened
     }
 
-    /// Returns the disk that it is on.
+    /// Returns the store's file system.
     pub fn disk(&self) -> &dyn Disk {
         &*self.disk
     }
 
-    /// Returns the folder for the broker's index of timers, which counts towards the store's space.
+    /// Returns the directory for the broker's timer index, which counts towards the store's space.
     pub fn timers_dir(&self) -> PathBuf {
         self.config.dir.join("timers")
     }
@@ -319,7 +321,7 @@ impl Store {
         self.queues.get(topic, id)
     }
 
-    /// Returns a queue, made if it does not exist. Numbers from 65,536 on are not possible.
+    /// Returns a queue, creating it if needed. `None` if `id` is 65,536 or higher.
     pub fn queue_or_create(&self, topic: &str, id: u32) -> Option<Arc<Queue>> {
         (id < MAX_QUEUES).then(|| self.queues.get_or_create(topic, id))
     }
@@ -329,7 +331,7 @@ impl Store {
         self.queues.of_topic(topic)
     }
 
-    /// Returns the topics that have queues, each with its highest queue number.
+    /// Returns the topics that have queues, each with its highest queue id.
     pub fn topics(&self) -> Vec<(Arc<str>, u32)> {
         self.queues.topics()
     }
@@ -346,24 +348,24 @@ impl Store {
         self.written.load(Ordering::Acquire)
     }
 
-    /// Says whether the log holds nothing.
+    /// Returns whether the log has no data.
     pub fn is_empty_log(&self) -> bool {
         let segments = self.segments.read();
         segments.front().is_none_or(|s| s.base == self.written())
     }
 
-    /// Returns what wakes all who wait for it after the log's end has moved: ask for `notified()`, then look at
-    /// [`Store::written`], then wait.
+    /// Returns the notifier for changes of the log's end. To avoid a missed wakeup, call `notified()`, then check
+    /// [`Store::written`], then await.
     pub fn appended(&self) -> &Notify {
         if !self.watched.load(Ordering::Relaxed) {
-            // With the lock, an append that does not see this yet is one whose end the caller sees.
+            // The lock ensures that an append either sees the flag, or has published its end to the caller.
             let _tail = self.tail.lock();
             self.watched.store(true, Ordering::Relaxed);
         }
         &self.appended
     }
 
-    /// Resolves when the log ends at a physical offset or behind it.
+    /// Resolves when the log's end is at or after the physical offset `end`.
     pub async fn reaches(&self, end: u64) {
         loop {
             let appended = self.appended().notified();
@@ -374,7 +376,7 @@ impl Store {
         }
     }
 
-    /// Wakes who waits for appends. Costs a load until somebody has asked for it.
+    /// Wakes the tasks that wait for appends. Costs only an atomic load if [`Store::appended`] was never called.
     pub(crate) fn tell_appended(&self) {
         if self.watched.load(Ordering::Relaxed) {
             self.appended.notify_waiters();
@@ -387,24 +389,24 @@ impl Store {
         (self.config.clock)()
     }
 
-    /// Returns the store time of the last record, ms since 1970; 0 without one.
+    /// Returns the store time of the last record, in ms since the Unix epoch; 0 for an empty log.
     pub fn last_store_time(&self) -> i64 {
         self.tail.lock().last_time
     }
 
-    /// Returns how full the disk is, percent, as last looked at.
+    /// Returns the last measured disk usage.
     pub fn used_percent(&self) -> u8 {
         self.used_percent.load(Ordering::Relaxed)
     }
 
-    /// Returns the bytes of the log's end that are in memory.
+    /// Returns the size of the tail cache.
     pub fn cached_bytes(&self) -> usize {
         self.cache.read().bytes()
     }
 
-    // ---- failing ----
+    // ---- failures ----
 
-    /// Becomes `Some` when the store has failed and the process must end.
+    /// Subscribes to the failure reason, which becomes `Some` when the store has failed and the process must exit.
     pub fn stopped(&self) -> watch::Receiver<Option<String>> {
         self.stopped.subscribe()
     }
@@ -413,7 +415,8 @@ impl Store {
         self.stopped.borrow().is_some()
     }
 
-    /// A sync failed: nobody knows what is on the disk, so nothing goes on from here. Takes no lock.
+    /// Stops the store permanently after a failure, such as of a sync, that leaves the disk state unknown. Takes no
+    /// lock.
     pub(crate) fn stop_for_good(&self, why: String) {
         error!("store stops: {why}");
         self.stopped.send_if_modified(|s| {
@@ -423,7 +426,7 @@ impl Store {
         });
     }
 
-    /// Makes the names in a folder durable; a failure stops the store.
+    /// Syncs a directory. A failure stops the store.
     pub(crate) fn sync_dir(&self, dir: &Path) -> io::Result<()> {
         self.disk
             .sync_dir(dir)
@@ -443,7 +446,7 @@ impl Store {
         Ok(())
     }
 
-    /// Says why nothing may be changed any more, if so.
+    /// Returns an error if the store is closed or has failed.
     pub(crate) fn check_alive(&self, tail: &Tail) -> Result<(), AppendError> {
         if tail.closed {
             return Err(AppendError::Stopped("closed".to_owned()));
@@ -454,7 +457,7 @@ impl Store {
         }
     }
 
-    /// Says whether writes are refused because the disk is too full.
+    /// Returns whether writes are rejected because disk usage is too high.
     pub fn is_full(&self) -> bool {
         self.full.load(Ordering::Relaxed)
     }
@@ -462,7 +465,7 @@ impl Store {
 
 impl Drop for Store {
     fn drop(&mut self) {
-        // Without `close`; its threads must not find that out only at their next look.
+        // If `close` was not called, wake the threads so that they exit now instead of at their next timeout.
         self.threads.leave();
     }
 }

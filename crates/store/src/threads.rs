@@ -1,5 +1,5 @@
-//! The store's threads: one flushes, one looks after files (seals, makes the next segment ready, removes old ones), one
-//! scrubs. Nothing on the way of a message waits for any, and none keeps a store alive while it waits.
+//! The store's background threads: flushing, file maintenance (sealing, preallocation and retention) and scrubbing.
+//! They are off the hot path, and hold only a weak reference to the store while they wait.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
@@ -12,14 +12,13 @@ use crate::log::page_cache::Recycler;
 use crate::scrub::Scrub;
 use crate::store::Store;
 
-/// How often disk use and the age of segments are looked at.
+/// Interval between checks of disk usage and segment age.
 const LOOK: Duration = Duration::from_secs(10);
-/// How often the confirmed offset is written, and damaged index files are looked for.
+/// Interval for persisting the confirm offset and checking for damaged index files.
 const TICK: Duration = Duration::from_millis(500);
-/// Between two passes of the scrub lies this many times the duration of one, and at least [`LOOK`].
+/// The pause between scrub passes is this multiple of a pass's duration, and at least [`RETENTION_INTERVAL`].
 const SCRUB_PAUSE: u32 = 4;
 
-/// What the threads are asked to do.
 pub(crate) struct Threads {
     flush: Mutex<FlushWork>,
     flush_wake: Condvar,
@@ -27,7 +26,7 @@ pub(crate) struct Threads {
     files_wake: Condvar,
     scrub: Mutex<ScrubWork>,
     scrub_wake: Condvar,
-    /// The spare was asked for; not again before the next roll or look.
+    /// Suppresses repeated requests for a spare until the next roll or retention check.
     spare_asked: AtomicBool,
     handles: Mutex<Vec<JoinHandle<()>>>,
 }
@@ -102,14 +101,14 @@ impl Threads {
         }
     }
 
-    /// Has disk use and the age of segments looked at now.
+    /// Triggers an immediate check of disk usage and segment age.
     pub fn want_look(&self) {
         self.files.lock().look = true;
         self.files_wake.notify_one();
     }
 
     pub fn want_seal(&self) {
-        // The spare was used up; the next one is wanted when the new segment fills.
+        // The spare was consumed. Allow a new request when the new segment fills.
         self.spare_asked.store(false, Ordering::Relaxed);
         self.files.lock().seal = true;
         self.files_wake.notify_one();
@@ -128,7 +127,7 @@ impl Threads {
         Ok(())
     }
 
-    /// Tells the threads to end.
+    /// Signals the threads to exit, without waiting.
     pub fn leave(&self) {
         self.flush.lock().stop = true;
         self.files.lock().stop = true;
@@ -138,10 +137,10 @@ impl Threads {
         self.files_wake.notify_all();
     }
 
-    /// Tells the threads to end and waits until they have.
+    /// Signals the threads to exit and joins them.
     pub fn stop(&self) {
         self.leave();
-        // Not in the loop's head, which would hold the lock while it waits.
+        // Not in the `for` expression, which would hold the lock while joining.
         let handles = std::mem::take(&mut *self.handles.lock());
         for handle in handles {
             if handle.join().is_err() {
@@ -150,7 +149,7 @@ impl Threads {
         }
     }
 
-    /// Waits until there is something to flush, or to tell the kernel, or until a flush is due, an interval after `last`.
+    /// Waits for a flush or writeback request, or until the flush interval since `last` has passed.
     fn flush_work(&self, flushed: u64, last: Instant) -> FlushWork {
         let mut work = self.flush.lock();
         if !work.stop && !work.writeback && work.requested <= flushed {
@@ -158,12 +157,12 @@ impl Threads {
             self.flush_wake.wait_until(&mut work, due);
         }
         let taken = *work;
-        // Whoever takes the request flushes all that is written, and nobody asks for more than that.
+        // Safe to clear: the flush covers everything written, and no request exceeds that.
         (work.requested, work.writeback) = (0, false);
         taken
     }
 
-    /// Waits until there is something to do with files, or `until`.
+    /// Waits for a file maintenance request, or until the deadline `until`.
     fn file_work(&self, until: Instant) -> FileWork {
         let mut work = self.files.lock();
         if !work.stop && !work.seal && !work.spare && !work.look {
@@ -232,7 +231,7 @@ fn run_flush(threads: &Threads, store: &Weak<Store>) {
         if work.stop {
             return;
         }
-        // Hints come often under load and must not keep the interval from being kept.
+        // Check the interval first: writeback hints are frequent under load and must not delay periodic flushes.
         if work.requested > store.flushed_offset() || Instant::now() >= last + work.interval {
             store.flush_now();
             last = Instant::now();

@@ -1,17 +1,17 @@
-//! Store times under a clock that may have been wrong. Pure but for [`wall_ms`].
+//! Store timestamps that tolerate a wrong clock.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// Clocks that differ by at most this count as agreeing, ms.
+/// Maximum difference at which two clocks still count as agreeing.
 pub const MAX_SKEW_MS: i64 = 60_000;
 
-/// Returns the operating system's wall clock, ms since 1970.
+/// Returns the wall clock time in ms since the Unix epoch.
 #[inline]
 pub fn wall_ms() -> i64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |d| d.as_millis() as i64)
 }
 
-/// Says whether a stored time is so far ahead of the clock that one of the two is wrong.
+/// Returns whether a stored time is so far ahead of the clock that one of them must be wrong.
 #[inline]
 pub fn is_future(stored_ms: i64, now_ms: i64) -> bool {
     stored_ms > now_ms.saturating_add(MAX_SKEW_MS)

@@ -1,4 +1,5 @@
-//! The end of the log after a crash: what is not an intact prefix goes, so that it can never be taken for data.
+//! Removes a torn write after a crash: discards everything after the log's intact prefix, so that it can never be
+//! mistaken for records.
 
 use std::io;
 use std::sync::Arc;
@@ -12,11 +13,11 @@ use crate::scan::ScanEnd;
 use crate::segment::{self, Segment};
 use crate::set_aside::{self, Kind};
 
-/// Zeros after which nothing more is expected behind the log's end.
+/// After this many consecutive zeros, no further data is expected after the log's end.
 const LONGEST_GAP: u64 = 1 << 20;
 
-/// Makes the end of an intact prefix the end of the log: segments behind it go, then the bytes behind it. In this
-/// order, because a file that is being cut is shorter than the distance to the next one.
+/// Ends the log where `scan` stopped. Removes the later segments before truncating this one, because a file is briefly
+/// short during truncation and would look like a gap.
 pub(crate) fn end_here(
     at: &Folders<'_>,
     segments: &[Arc<Segment>],
@@ -24,7 +25,7 @@ pub(crate) fn end_here(
     last_time: i64,
 ) -> io::Result<()> {
     let [segment, behind @ ..] = segments else { return Ok(()) };
-    // Usually a torn write. But nothing has told it from damage, if it was not flushed yet.
+    // Usually a torn write, but unflushed data has no checksums to distinguish it from damage, so save a copy.
     let end = end_of_data(segments, scan.end)?;
     if end > scan.end {
         let dir = set_aside::dir(at.log);
@@ -33,7 +34,7 @@ pub(crate) fn end_here(
         let kind = if scan.damaged.is_some() { Kind::Lost } else { Kind::Tail };
         set_aside::copy(at.disk, &dir, segments, scan.end..end, (kind, last_time))?;
     }
-    // From the back, so that a crash in between leaves no hole.
+    // Newest first, so that a crash in between leaves no gap.
     for later in behind.iter().rev() {
         drop_behind(at, later)?;
     }
@@ -41,7 +42,7 @@ pub(crate) fn end_here(
     cut(segment, scan.end)
 }
 
-/// Returns the physical offset behind the last byte that is not zero.
+/// Returns the physical offset after the last non-zero byte.
 fn end_of_data(segments: &[Arc<Segment>], from: u64) -> io::Result<u64> {
     let (mut end, zeros) = (from, vec![0; CHUNK.min(segments[0].size) as usize]);
     for segment in segments {
@@ -61,16 +62,16 @@ fn end_of_data(segments: &[Arc<Segment>], from: u64) -> io::Result<u64> {
     Ok(end)
 }
 
-/// Makes everything behind the end zeros, so that nothing stale can be taken for data later. Always: a page that was
-/// lost reads as zeros, and behind it may stand records that were never promised.
+/// Zeroes the segment from `end` on, so that stale bytes cannot be mistaken for records later. Needed even if `end` is
+/// followed by zeros: a lost page reads as zeros, and unflushed records may follow it.
 pub(crate) fn cut(segment: &Segment, end: u64) -> io::Result<()> {
     segment.file.set_len(end - segment.base)?;
     reserve(segment, segment.size)?;
     segment.file.sync()
 }
 
-/// Makes a file as long as its segment. On a full disk without reserving the space, so that reads go on; then a
-/// write that finds none is refused.
+/// Extends a segment file to `size`. On a full disk it does not reserve the space, so that reads still work and only
+/// writes fail.
 pub(crate) fn reserve(segment: &Segment, size: u64) -> io::Result<()> {
     match segment.file.allocate(size) {
         Err(e) if matches!(e.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) => {
@@ -81,7 +82,7 @@ pub(crate) fn reserve(segment: &Segment, size: u64) -> io::Result<()> {
     }
 }
 
-/// A segment behind the log's end: a spare, or, after power loss, data behind a hole, which nobody was promised.
+/// Removes a segment after the log's end: a spare, or unflushed data that follows a gap left by a power loss.
 fn drop_behind(at: &Folders<'_>, segment: &Segment) -> io::Result<()> {
     disk::remove_if_there(at.disk, &checksums::of_segment(at.log, segment.base))?;
     at.disk.remove(&segment::path(at.log, segment.base))?;

@@ -1,8 +1,8 @@
-//! Cutting the log back: what follows a place goes, because another master's log goes on differently there.
+//! Truncates the log at the point where it diverges from another master's log.
 //!
-//! A crash leaves a longer log than was asked for, never a hole, and the next cut goes on. Index files behind the place go
-//! first, then segments from the newest, then the rest of the segment that holds the place. Where only the segment that
-//! is written to gets shorter, so does its index in memory; otherwise the log is recovered as at a start.
+//! Later index files are removed first, then later segments from newest to oldest, then the rest of the segment that
+//! holds the new end. A crash therefore leaves a longer log than requested, never a gap, and the truncation can be
+//! repeated. If only the active segment shrinks, its in-memory index is truncated; otherwise recovery is rerun.
 
 use std::collections::VecDeque;
 use std::io;
@@ -24,25 +24,25 @@ use crate::segment::{self, Segment};
 use crate::store::Store;
 use crate::torn;
 
-/// Why a log was not cut back.
+/// Why a truncation failed.
 #[derive(Debug, thiserror::Error)]
 pub enum CutError {
-    /// The log does not reach that far, or begins behind it.
+    /// The offset is outside the log.
     #[error("cut the log back to {to}: it holds {begin} to {end}")]
     Outside {
-        /// Where it was to end.
+        /// The requested end.
         to: u64,
         /// First offset of the log.
         begin: u64,
         /// End of the log.
         end: u64,
     },
-    /// Only whole records can stay.
+    /// The offset is not at a record boundary.
     #[error("cut the log back to {to}: no record ends there, the last one before it ends at {before}")]
     InRecord {
-        /// Where it was to end.
+        /// The requested end.
         to: u64,
-        /// Where it could.
+        /// The nearest record boundary before it.
         before: u64,
     },
     /// The disk failed, or the store is stopped.
@@ -50,34 +50,33 @@ pub enum CutError {
     Io(#[from] io::Error),
 }
 
-/// Where a log is to end.
+/// The new end of the log and its segment.
 struct Place {
     to: u64,
     segment: Arc<Segment>,
-    /// Store time of the last record before.
+    /// Store time of the last record before `to`.
     last_time: i64,
 }
 
 impl Store {
-    /// Cuts the log back: it ends at `to`, where a record ends, durable on return, and what stood behind never comes back.
-    /// Queues end where they ended then. Returns those that end elsewhere now: whoever waits for their messages has to
-    /// hear so.
+    /// Truncates the log and its queues to `to`, which must be a record boundary. Durable on return. Returns the queues
+    /// whose end changed, so that the caller can wake their waiters.
     ///
-    /// Deletions of topics that were noted for places behind `to` are undone, also when the log ends there already: those
-    /// that hold for the log to come are to be told afterwards, by [`Store::drop_topic_at`]. So are epochs of which no record
-    /// is left, by [`Store::note_epoch`].
+    /// Also removes the topic deletions after `to`, even if the log already ends there, and the epochs that have no
+    /// records left. The caller reapplies those of the new master with [`Store::drop_topic_at`] and
+    /// [`Store::record_epoch`].
     ///
     /// # Errors
-    /// See [`CutError`]. Either nothing has changed, or the store has stopped, and opened again holds a log that ends at
-    /// `to` or behind it.
+    /// See [`TruncateError`]. Either nothing has changed, or the store has stopped and its log ends at or after `to` when
+    /// reopened.
     pub fn cut(&self, to: u64) -> Result<Vec<Arc<Queue>>, CutError> {
         self.cut_undoing(to, u64::MAX)
     }
 
-    /// As [`Store::cut`], and also undoes the deletions that were noted for `undone_from` or behind it.
+    /// Truncates like [`Store::truncate`], and also undoes the topic deletions at or after `undone_from`.
     ///
     /// # Errors
-    /// As [`Store::cut`].
+    /// See [`Store::truncate`].
     pub fn cut_undoing(&self, to: u64, undone_from: u64) -> Result<Vec<Arc<Queue>>, CutError> {
         let kept = to.min(undone_from.saturating_sub(1));
         let _one = self.upkeep.lock();
@@ -92,13 +91,13 @@ impl Store {
         if to < tail.write || undone {
             info!(from = tail.write, to, "cutting the log back");
             self.shorten_index_file(&place)?;
-            // First, or the next start would take the shorter log for a damaged one.
+            // Do this first, or the next start would consider the shorter log damaged.
             self.persisted.end_at(to).and_then(|()| self.cut_checksums(&place)).inspect_err(stop)?;
             if undone {
                 self.dropped.forget_behind(&*self.disk, kept).inspect_err(stop)?;
                 self.sync_dir(&self.config.dir)?;
             }
-            // From here on there is no way back. Nobody finds any more what goes, and who reads it already reads again.
+            // Point of no return: hide the removed range from new readers, and make current readers retry.
             self.end_with(|segments| segments.retain(|s| s.base <= place.segment.base), to);
             self.cuts.fetch_add(1, Ordering::AcqRel);
             *spare = None;
@@ -113,7 +112,7 @@ impl Store {
             let unflushed = self.segments_of(&(self.flushed_offset().min(to.saturating_sub(1))..to));
             unflushed.iter().try_for_each(|segment| segment.sync_to(to)).inspect_err(stop)?;
         }
-        // Last, or after a crash an older epoch would have what is left of a newer one.
+        // Do this last, or a crash would attribute the remaining records of a newer epoch to an older one.
         epochs::end_at(&self.epochs, &*self.disk, &self.config.dir, to).inspect_err(stop)?;
         self.flushed.send_if_modified(|flushed| {
             let is_less = to < *flushed;
@@ -128,10 +127,10 @@ impl Store {
         Ok(moved)
     }
 
-    /// Returns the last place up to `to` where the log can be cut: where a record ends, in an intact block.
+    /// Returns the highest offset up to `to` at which the log can be truncated: a record boundary in an intact block.
     ///
     /// # Errors
-    /// Those of the disk.
+    /// Disk errors.
     pub fn intact_end(&self, mut to: u64) -> io::Result<u64> {
         let tail = self.tail.lock();
         loop {
@@ -169,7 +168,7 @@ impl Store {
         }
         let mut last_time = segments[..i].last().map_or(0, |s| s.last_store_time());
         if to > segment.base {
-            // From a record that is known, or a gigabyte might have to be read.
+            // Scan from a nearby known record, to avoid reading the whole segment.
             let near = self.queues.sorted().iter().filter_map(|q| q.last_before(segment.base, to)).max();
             let kept = Segment::resized(&segment, to - segment.base);
             let found = scan(&kept, near.unwrap_or(segment.base), |record| {
@@ -182,8 +181,8 @@ impl Store {
         Ok(Place { to, segment, last_time })
     }
 
-    /// Takes what is behind the place out of the index file of its segment. Of idle queues that file may be the only one to
-    /// tell the next offset, so it does not go; it covers nothing then, and the next start scans the segment.
+    /// Empties the index file of the truncated segment if it covers data past the new end, so that the next start scans
+    /// the segment. The file is not removed, because it may be the only source of the next offsets of idle queues.
     fn shorten_index_file(&self, place: &Place) -> io::Result<()> {
         let base = place.segment.base;
         let rows = match IndexFile::open(&*self.disk, &self.index_dir, base) {
@@ -204,7 +203,7 @@ impl Store {
         self.sync_dir(&self.index_dir)
     }
 
-    /// Cuts the segment that is written to.
+    /// Truncates within the active segment.
     fn cut_last(&self, place: &Place, tail: &mut Tail) -> io::Result<Vec<Arc<Queue>>> {
         let Place { to, segment, last_time } = place;
         let mut moved = self.queues.sorted();
@@ -213,13 +212,13 @@ impl Store {
         tail.go_on_at(Tail::new(segment.clone(), *to, *last_time, tail.keys.clone()));
         segment.set_last_store_time(*last_time);
         segment.forget_synced();
-        // A file that is being cut is short for a moment. With the spare behind it, a start would find a gap.
+        // The file is briefly short during truncation. With the spare after it, recovery would find a gap.
         self.remove_segments_behind(segment.base)?;
         torn::cut(segment, *to)?;
         Ok(moved)
     }
 
-    /// Removes the segments behind the place, cuts its own, and recovers what is left.
+    /// Removes the later segments, truncates the one that holds the new end, and reruns recovery.
     fn cut_through(&self, place: &Place, tail: &mut Tail) -> io::Result<Vec<Arc<Queue>>> {
         let folders = self.folders();
         self.remove_behind(place.segment.base, &folders)?;
@@ -235,7 +234,7 @@ impl Store {
     }
 
     fn remove_behind(&self, base: u64, at: &Folders<'_>) -> io::Result<()> {
-        // An index file says that the log before it was whole once, so it must not outlive that.
+        // An index file proves that the log before it was complete, so remove it before that stops being true.
         for later in index_bases(at)?.into_iter().rev().take_while(|b| *b > base) {
             self.disk.remove(&sealed::path(&self.index_dir, later))?;
         }
@@ -249,13 +248,14 @@ impl Store {
         bases.sort_unstable();
         for later in bases.into_iter().rev().take_while(|b| *b > base) {
             self.disk.remove(&segment::path(&self.log_dir, later))?;
-            // Each by itself, or power loss might bring a newer one back without an older one.
+            // Sync each removal, or a power loss could restore a newer segment without an older one.
             self.sync_dir(&self.log_dir)?;
         }
         Ok(())
     }
 
-    /// Goes on with a recovered log. Queues stay the ones that others hold.
+    /// Installs the result of a recovery. Existing `Queue` objects are updated in place, because other components hold
+    /// references to them.
     pub(crate) fn go_on_with(&self, found: Recovered, tail: &mut Tail) -> io::Result<Vec<Arc<Queue>>> {
         let last = found.segments.last().cloned().ok_or_else(|| io::Error::from(io::ErrorKind::NotFound))?;
         let moved = self.queues.take_over(&found.queues);
@@ -269,7 +269,7 @@ impl Store {
         Ok(moved)
     }
 
-    /// Changes the segments and the end of the log, so that nobody measures one by the other's past.
+    /// Changes the segment list and the log's end under one lock, so that readers see them consistently.
     fn end_with(&self, change: impl FnOnce(&mut VecDeque<Arc<Segment>>), to: u64) {
         let mut segments = self.segments.write();
         change(&mut segments);

@@ -1,5 +1,6 @@
-//! Whether the log may have lost its end: the machine went down while answers did not wait for the flush. Others must not
-//! cut their logs back to such a one. `doubt.json`, made when somebody first says how the store is used:
+//! Detects an unclean shutdown: the machine went down while sends were acknowledged without a flush, so the log may
+//! have lost its end. Other replicas must not truncate their logs to match such a log. The state is in `doubt.json`,
+//! created by the first [`Store::record_run`]:
 //!
 //! ```json
 //! {"bootId": "0f2d8b1c-…", "safe": false, "doubtful": false}
@@ -16,13 +17,13 @@ use tracing::warn;
 use crate::disk::{self, Disk};
 use crate::store::Store;
 
-/// How a store was used last.
+/// The persisted state of the store's latest run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Use {
-    /// The start of the machine in which it was.
+    /// The kernel's boot id during that run.
     boot_id: String,
-    /// Power loss takes nothing that was answered: every answer waits for the flush, or the store was closed.
+    /// A power loss cannot lose acknowledged data: every acknowledgement waits for the flush, or the store was closed.
     safe: bool,
     doubtful: bool,
 }
@@ -34,18 +35,19 @@ impl Use {
     }
 }
 
-/// The file needs no copy: when it is damaged or missing, the log is doubtful.
+/// Tracks whether the log may have lost its end. The file needs no mirror, because a damaged or missing file counts as
+/// an unclean shutdown.
 pub(crate) struct Doubt {
     path: PathBuf,
     last: Mutex<Option<Use>>,
-    /// Held while the file is written. Readers do not wait for that: heartbeats must continue while the disk hangs.
+    /// Held during a write. Readers do not take it, because heartbeats must continue while the disk is stalled.
     changing: Mutex<()>,
-    /// The last use is that of this process.
+    /// Whether `last` was recorded by this process.
     is_own: AtomicBool,
 }
 
 impl Doubt {
-    /// `has_epochs` says whether the store has had an elected master, so that the file must exist.
+    /// Loads the state. Set `has_epochs` if the store has run in controller mode, in which case the file must exist.
     pub fn load(disk: &dyn Disk, dir: &Path, has_epochs: bool) -> io::Result<Doubt> {
         let path = dir.join("doubt.json");
         let last = match disk::read_all(disk, &path)?.map(|text| serde_json::from_slice(&text)) {
@@ -79,15 +81,15 @@ impl Doubt {
 }
 
 impl Store {
-    /// Notes how the store is used from now on: since which start of the machine ([`crate::disk::real::boot_id`]), and
-    /// whether every answer waits for the flush. To be called before the first answer, and before one leaves that does not
-    /// wait any more. Returns whether the log may have lost its end; durable on return.
+    /// Records the current [boot id](crate::disk::real::boot_id) and whether every acknowledgement waits for the flush.
+    /// Call before the first acknowledgement, and again before switching to asynchronous flush. Returns whether the log
+    /// may have lost its end. Durable on return.
     ///
     /// # Errors
-    /// Those of the disk; what was noted before stays.
+    /// Disk errors. The previous state is retained.
     pub fn note_use(&self, boot_id: &str, flushes: bool) -> io::Result<bool> {
         if flushes {
-            // What was answered before did perhaps not wait.
+            // Earlier acknowledgements may not have waited for a flush.
             self.flush_now();
         }
         self.change_doubt(|last| Some(Use::next(last, boot_id, flushes)))?;
@@ -95,28 +97,28 @@ impl Store {
         Ok(self.is_doubtful())
     }
 
-    /// Says whether the log may have lost its end, as far as somebody has noted how it is used.
+    /// Returns whether the log may have lost its end. False if no run was ever recorded.
     pub fn is_doubtful(&self) -> bool {
         self.doubt.last.lock().as_ref().is_some_and(|last| last.doubtful)
     }
 
-    /// Makes the store doubtful because something beside the log is lost. Durable on return.
+    /// Records an unclean shutdown, because data was found to be lost. Durable on return.
     ///
     /// # Errors
-    /// Those of the disk.
+    /// Disk errors.
     pub fn raise_doubt(&self) -> io::Result<()> {
         self.doubt.raise(&*self.disk, &self.config.dir)
     }
 
-    /// The log has again all that it may have lost. Durable on return.
+    /// Clears the unclean shutdown state once the log has regained all data that it may have lost. Durable on return.
     ///
     /// # Errors
-    /// Those of the disk; it is as doubtful as before.
+    /// Disk errors. The state is unchanged.
     pub fn clear_doubt(&self) -> io::Result<()> {
         self.change_doubt(|last| last.map(|last| Use { doubtful: false, ..last.clone() }))
     }
 
-    /// The store is closed, and all of it durable.
+    /// Records a clean shutdown. The whole log must be durable.
     pub(crate) fn note_close(&self) -> io::Result<()> {
         match self.doubt.is_own.load(Ordering::Relaxed) {
             true => self.change_doubt(|last| last.map(|last| Use { safe: true, ..last.clone() })),

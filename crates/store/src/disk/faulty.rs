@@ -1,4 +1,4 @@
-//! A disk that breaks its promises on demand. Every fault has a name; tests ask for it and look what the store does.
+//! A disk wrapper that injects faults, for tests.
 
 use std::io;
 use std::path::Path;
@@ -8,10 +8,10 @@ use parking_lot::Mutex;
 
 use super::{Create, Disk, File, Space};
 
-/// What goes wrong.
+/// A fault to inject.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
-    /// Writes and allocations find no space.
+    /// Writes and allocations fail because the disk is full.
     NoSpace,
     /// A write writes its first half and fails.
     ShortWrite,
@@ -23,11 +23,11 @@ pub enum Fault {
     FailedRename,
     /// Removing a file fails.
     FailedRemove,
-    /// Reads would have to wait for the device.
+    /// Non-blocking reads fail with `WouldBlock`.
     ColdReads,
 }
 
-/// A disk around another one.
+/// Wraps another disk and injects faults into its operations.
 #[derive(Clone)]
 pub struct FaultyDisk {
     inner: Arc<dyn Disk>,
@@ -37,7 +37,7 @@ pub struct FaultyDisk {
 #[derive(Default)]
 struct Trouble {
     faults: Vec<Fault>,
-    /// Changes that still happen before the process is dead.
+    /// Mutating operations left before the simulated crash.
     changes_left: Option<u64>,
 }
 
@@ -69,27 +69,28 @@ impl FaultyDisk {
         FaultyDisk { inner, trouble: Arc::default() }
     }
 
-    /// Begins a fault.
+    /// Enables a fault.
     pub fn begin(&self, fault: Fault) {
         self.trouble.lock().faults.push(fault);
     }
 
-    /// Ends a fault.
+    /// Disables a fault.
     pub fn end(&self, fault: Fault) {
         self.trouble.lock().faults.retain(|f| *f != fault);
     }
 
-    /// Ends all faults, also death.
+    /// Disables all faults, including the simulated crash.
     pub fn heal(&self) {
         *self.trouble.lock() = Trouble::default();
     }
 
-    /// Lets `changes` more changes happen, the last by half if it is a write, and none after it, as if the process
-    /// had been killed there.
+    /// Simulates a process kill after `changes` more mutating operations. If the last one is a write, only half of it
+    /// is written.
     pub fn die_after(&self, changes: u64) {
         self.trouble.lock().changes_left = Some(changes);
     }
 
+    /// Counts a mutating operation. Fails if `fault` is enabled, and after the simulated crash.
     fn change(&self, fault: Option<Fault>) -> io::Result<()> {
         let mut trouble = self.trouble.lock();
         if let Some(fault) = fault {

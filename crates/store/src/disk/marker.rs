@@ -1,4 +1,4 @@
-//! A file of two numbers that is overwritten in place, for what changes too often to be replaced atomically.
+//! A file of two numbers that is overwritten in place, for values that change too often for an atomic replace.
 //!
 //! | Bytes | Content, big-endian |
 //! |---|---|
@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use super::{Create, Disk, File};
 
-/// See the module.
+/// An open marker file: two numbers and their checksum.
 pub struct Marker(Arc<dyn File>);
 
 impl Marker {
@@ -25,7 +25,7 @@ impl Marker {
         Ok((Marker(file), is_intact.then(|| numbers.map(u64::from_be_bytes))))
     }
 
-    /// Overwrites the numbers. After a power loss the file may hold earlier ones, back to the last [`Marker::sync`].
+    /// Overwrites the numbers. A power loss may revert them to any value written since the last [`Marker::sync`].
     pub fn write(&self, numbers: [u64; 2]) -> io::Result<()> {
         let mut bytes = numbers.map(u64::to_be_bytes).concat();
         bytes.extend(crc32fast::hash(&bytes).to_be_bytes());

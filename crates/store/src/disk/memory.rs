@@ -1,5 +1,5 @@
-//! A disk in memory that can lose power: of what was not synced, any 4 KiB page may be there or not, and any name.
-//! Pages are chosen by a seed, so a failure can be replayed.
+//! An in-memory disk that simulates power loss: each unsynced 4 KiB page and directory entry may or may not survive. A
+//! seed decides which do, so failures are reproducible.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -12,7 +12,7 @@ use super::{Create, Disk, File, Space};
 
 const PAGE: usize = 4096;
 
-/// A disk in memory; clones share it.
+/// An in-memory disk. Clones share the same files.
 #[derive(Clone)]
 pub struct MemoryDisk(Arc<Mutex<State>>);
 
@@ -34,7 +34,7 @@ struct Content {
 }
 
 impl MemoryDisk {
-    /// Makes an empty disk that holds `capacity` bytes.
+    /// Creates an empty disk of `capacity` bytes.
     pub fn new(capacity: u64) -> MemoryDisk {
         MemoryDisk(Arc::new(Mutex::new(State {
             capacity,
@@ -54,8 +54,8 @@ impl MemoryDisk {
         self.0.lock().names.get(path).inspect(|file| file.0.lock().unreadable = Some(at as usize));
     }
 
-    /// Loses power: of unsynced changes of names and pages any are kept or lost, as `seed` decides. Handles opened
-    /// before must not be used any more.
+    /// Simulates a power loss. `seed` decides which unsynced pages and directory entries survive. Handles opened
+    /// earlier must not be used afterwards.
     pub fn lose_power(&self, mut seed: u64) {
         let mut state = self.0.lock();
         state.locks.clear();

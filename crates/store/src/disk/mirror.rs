@@ -1,7 +1,8 @@
-//! A small JSON file that survives its own loss or damage. `<name>.copy` holds the CRC-32 of the content in eight
-//! hexadecimal digits, then the content, and counts when the two differ.
+//! Stores a small JSON file together with a backup, so that it survives loss or damage. `<name>.copy` holds the
+//! content's CRC-32 as eight hex digits, followed by the content. The copy wins if the two differ.
 //!
-//! The file itself ends with a newline. One without was written by a release that keeps no copy, and counts instead.
+//! The primary file ends with a newline. A file without one was written by a release that has no copy, and wins
+//! instead.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -14,12 +15,12 @@ use super::{Disk, put_in_place, read_all, remove_if_there};
 pub fn write(disk: &dyn Disk, path: &Path, json: &[u8]) -> io::Result<()> {
     let content = [json, b"\n"].concat();
     put_in_place(disk, path, &content)?;
-    // Last: until the copy is replaced, a reader gets the old content.
+    // Write the copy last: until it is replaced, readers get the old content.
     let crc = format!("{:08x}", crc32fast::hash(&content));
     put_in_place(disk, &copy_path(path), &[crc.as_bytes(), &content].concat()).map(drop)
 }
 
-/// Returns the content that counts, and whether it is there in both files. Writes nothing.
+/// Returns the authoritative content, and whether both files have it. Writes nothing.
 pub fn find(disk: &dyn Disk, path: &Path) -> io::Result<Option<(Vec<u8>, bool)>> {
     let copy = read_all(disk, &copy_path(path))?.and_then(|copy| {
         let (crc, content) = copy.split_at_checked(8)?;
@@ -34,8 +35,8 @@ pub fn find(disk: &dyn Disk, path: &Path) -> io::Result<Option<(Vec<u8>, bool)>>
     })
 }
 
-/// Writes content that [`find`] found in one file only to both. A failure is only logged: a full disk must not prevent a
-/// start.
+/// Rewrites both files with content that only one of them had. A failure is only logged, because a full disk must not
+/// prevent startup.
 pub fn restore(disk: &dyn Disk, path: &Path, content: &[u8]) {
     let directory = path.parent().unwrap_or(Path::new("."));
     if let Err(e) = write(disk, path, content.trim_ascii_end()).and_then(|()| disk.sync_dir(directory)) {
@@ -43,7 +44,7 @@ pub fn restore(disk: &dyn Disk, path: &Path, content: &[u8]) {
     }
 }
 
-/// Removes the copy if the file itself is gone, for a file that people remove on purpose.
+/// Removes the copy if the primary file is missing. For files that an administrator may delete on purpose.
 pub fn accept_removal(disk: &dyn Disk, path: &Path) -> io::Result<()> {
     match read_all(disk, path)? {
         None => remove_if_there(disk, &copy_path(path)),

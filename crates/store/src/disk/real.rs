@@ -1,5 +1,5 @@
-//! Files of the operating system. `fallocate` may be missing (some network file systems): then space is not
-//! reserved and a full disk shows at the write.
+//! [`Disk`] implementation on the operating system's file system. Without `fallocate`, as on some network file systems,
+//! space is not reserved and a full disk is detected only when a write fails.
 
 use std::fs;
 use std::io;
@@ -18,7 +18,7 @@ use super::{Create, Disk, File, Space};
 /// The file system of this machine.
 pub struct RealDisk;
 
-/// What this process does with it.
+/// Tracks this process's disk operations, to detect stalls and failures.
 pub static ACTIVITY: Activity = Activity::new();
 
 impl Disk for RealDisk {
@@ -77,24 +77,23 @@ impl Disk for RealDisk {
     }
 }
 
-/// Returns the name that the kernel gave this start of the machine. What was not flushed under another one may be lost.
+/// Returns the kernel's boot id. Unflushed data written under another boot id may have been lost.
 ///
 /// # Errors
-/// This is no Linux, or `/proc` is not there.
+/// The system is not Linux, or `/proc` is not mounted.
 pub fn boot_id() -> io::Result<String> {
     const FILE: &str = "/proc/sys/kernel/random/boot_id";
     let id = fs::read_to_string(FILE).map_err(|e| io::Error::new(e.kind(), format!("read {FILE}: {e}")))?;
     Ok(id.trim().to_owned())
 }
 
-/// What is kept back for root counts neither as taken nor as free, as `df` and Java's `getDiskPartitionSpaceUsedPercent`
-/// have it.
+/// Computes the space without the blocks reserved for root, like `df` and Java's `getDiskPartitionSpaceUsedPercent`.
 fn usable(blocks: u64, free: u64, available: u64, size: u64) -> Space {
     let taken = blocks.saturating_sub(free);
     Space { total: (taken + available) * size, free: available * size }
 }
 
-/// After a short write, the next one continues it or tells why it cannot.
+/// Writes all slices, continuing after short writes.
 fn write_all_slices(
     mut slices: &mut [io::IoSlice<'_>],
     mut at: u64,
@@ -143,9 +142,9 @@ impl File for RealFile {
         let read = retry_on_intr(|| preadv2(self.0.as_fd(), &mut slices, at, ReadWriteFlags::NOWAIT));
         match read {
             Ok(n) if n == wanted => Ok(n),
-            // Short: the rest is not in memory, or the file ends; the waiting read tells which.
+            // A short read means uncached data or the end of the file. Only a blocking read can distinguish them.
             Ok(_) | Err(Errno::AGAIN) => Err(io::ErrorKind::WouldBlock.into()),
-            // The file system has no such read; an ordinary one has to do.
+            // The file system does not support non-blocking reads.
             Err(Errno::OPNOTSUPP | Errno::NOSYS) => self.read_at(buffer, at),
             Err(e) => Err(e.into()),
         }
@@ -170,14 +169,14 @@ impl File for RealFile {
         Ok(self.0.metadata()?.len())
     }
 
-    /// rustix does not offer `sync_file_range`. But Linux begins to write back a range that is to be evicted, and keeps
-    /// the pages that are dirty or under way.
+    /// rustix does not offer `sync_file_range`. Eviction has the same effect on Linux: it starts writeback and keeps
+    /// the pages that are dirty or being written.
     fn start_writeback(&self, at: u64, len: u64) {
         self.evict(at, len);
     }
 
     fn evict(&self, at: u64, len: u64) {
-        // A hint: an error costs nothing but speed.
+        // This is only a hint, so errors are ignored.
         let _ = fadvise(&self.0, at, NonZeroU64::new(len), Advice::DontNeed);
     }
 }

@@ -1,14 +1,14 @@
-//! Notices I/O that hangs or fails, without a lock and without reading a clock on the way of a message.
+//! Detects stalled or failing disk I/O, without locks or clock reads on the hot path.
 
 use std::io;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-/// How long a failed write counts against the disk.
+/// How long the disk is reported as failing after a failed write.
 const FAILURE_LASTS: Duration = Duration::from_secs(10);
 
-/// Counts the operations in progress in two generations. The [`Observer`] begins a new generation when the previous one has
-/// ended, so one that does not end is seen even while others overtake it.
+/// Counts in-flight operations in two generations. The [`Observer`] starts a new generation only when the previous one
+/// has drained, so a stalled operation is detected even while later ones complete.
 #[derive(Default)]
 pub struct Activity {
     generation: AtomicUsize,
@@ -17,7 +17,7 @@ pub struct Activity {
 }
 
 impl Activity {
-    /// Returns one without any operations.
+    /// Creates a tracker with no operations in flight.
     pub const fn new() -> Activity {
         let in_progress = [AtomicUsize::new(0), AtomicUsize::new(0)];
         Activity { generation: AtomicUsize::new(0), in_progress, failures: AtomicU64::new(0) }
@@ -33,7 +33,7 @@ impl Activity {
         result
     }
 
-    /// Runs a write or a sync. A lack of space is no failure of the disk.
+    /// Runs a write or a sync and counts failures. Running out of space does not count.
     #[inline]
     pub fn write<T>(&self, operation: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
         self.run(operation).inspect_err(|e| {
@@ -44,16 +44,17 @@ impl Activity {
     }
 }
 
-/// The state of a disk.
+/// The health of a disk.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Condition {
     /// The oldest operation in progress has lasted at least this long.
     pub stalled: Duration,
-    /// A write has failed lately.
+    /// Whether a write failed recently.
     pub failing: bool,
 }
 
-/// Looks at an [`Activity`] several times a second. There must be only one for each.
+/// Derives the disk's health from an [`Activity`], which it should poll several times a second. Use only one observer
+/// per activity.
 #[derive(Debug)]
 pub struct Observer {
     generation_began: Instant,
@@ -62,12 +63,12 @@ pub struct Observer {
 }
 
 impl Observer {
-    /// Begins to observe.
+    /// Starts observing at `now`.
     pub const fn new(now: Instant) -> Observer {
         Observer { generation_began: now, failures: 0, failed_at: None }
     }
 
-    /// Returns the state of the disk.
+    /// Samples `activity` and returns the disk's current health.
     pub fn look(&mut self, activity: &Activity, now: Instant) -> Condition {
         let previous = activity.generation.load(Relaxed) + 1;
         if activity.in_progress[previous % 2].load(Relaxed) == 0 {

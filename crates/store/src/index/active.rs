@@ -1,5 +1,5 @@
-//! A queue's entries for the segment that is written to, in memory. In pieces, so that growing never copies much while the
-//! tail is locked.
+//! In-memory index entries of one queue for the active segment. Stored in chunks, so that growth never copies much
+//! while the tail lock is held.
 
 use super::queue::Entry;
 
@@ -9,11 +9,11 @@ const PIECE: usize = 1024;
 #[derive(Default)]
 pub(super) struct Active {
     full: Vec<Vec<Compact>>,
-    /// Apart from the others, so that an append follows one pointer less.
+    /// Separate from `full`, to save a pointer dereference per append.
     last: Vec<Compact>,
 }
 
-/// An entry without what its part already says: 16 bytes.
+/// A 16-byte entry that omits the queue offset and segment base, which its part holds.
 #[derive(Clone, Copy)]
 pub(super) struct Compact {
     pub relative: u32,
@@ -24,7 +24,7 @@ pub(super) struct Compact {
 impl Active {
     #[inline]
     pub fn push(&mut self, relative: u32, size: u32, tags_code: i64) {
-        // The first piece grows from small: most queues of a segment hold little.
+        // The first chunk starts small, because most queues have few messages per segment.
         if self.last.len() == PIECE {
             self.full.push(std::mem::replace(&mut self.last, Vec::with_capacity(PIECE)));
         }
@@ -39,7 +39,7 @@ impl Active {
         self.piece(i / PIECE)[i % PIECE]
     }
 
-    /// Returns how many entries at the front are so; behind them none is.
+    /// Returns the number of leading entries that match `predicate`. The matching entries must form a prefix.
     pub fn count_while(&self, is_so: impl Fn(&Compact) -> bool) -> usize {
         let whole = self.full.partition_point(|piece| is_so(&piece[PIECE - 1]));
         whole * PIECE + self.piece(whole).partition_point(is_so)
@@ -53,7 +53,7 @@ impl Active {
         self.last.truncate(n - whole * PIECE);
     }
 
-    /// Appends `n` entries from queue offset `from` on; the first that it holds has offset `first`.
+    /// Appends `n` entries, starting at queue offset `from`, to `out`. `first` is the queue offset of entry 0.
     pub fn copy(&self, segment: u64, first: u64, from: u64, n: usize, out: &mut Vec<Entry>) {
         let start = (from - first) as usize;
         let entry = |i: usize| {

@@ -1,5 +1,5 @@
-//! Message keys of one segment: hash of topic and key, and where the record is. Records are checked by whoever asks,
-//! so equal hashes cost a read, not an error.
+//! Key index of one segment: maps a hash of topic and key to record positions. Callers verify the records, so a hash
+//! collision only costs a read.
 
 use std::io;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ pub struct KeyEntry {
     pub relative: u32,
 }
 
-/// Returns the hash under which a key of a topic is found. It is on disk: never change it.
+/// Returns the index hash of a topic and key. It is part of the file format and must never change.
 pub fn hash(topic: &str, key: &str) -> u32 {
     let h = mix(mix(0, topic.as_bytes()), key.as_bytes());
     (h ^ h >> 32) as u32
@@ -25,13 +25,13 @@ pub fn hash(topic: &str, key: &str) -> u32 {
 
 const FACTOR: u64 = 0x9E37_79B9_7F4A_7C15;
 
-/// Eight bytes at a step; the length goes in, so that what is shorter differs from what is padded.
+/// Mixes `bytes` into `h`, eight at a time. The length is included, so that an input differs from its zero-padded form.
 #[inline(always)]
 fn mix(mut h: u64, bytes: &[u8]) -> u64 {
     let mut step = |word: u64| h = (h ^ word).wrapping_mul(FACTOR).rotate_left(29);
     let (words, rest) = bytes.as_chunks::<8>();
     words.iter().for_each(|w| step(u64::from_le_bytes(*w)));
-    // The rest, padded with zeros. Shifted into place: a word that is put together in memory stalls its load.
+    // The remainder, padded with zeros. Built by shifting, because assembling the word in memory stalls its load.
     step(match bytes.last_chunk::<8>() {
         Some(last) => u64::from_le_bytes(*last).unbounded_shr(64 - 8 * rest.len() as u32),
         None => rest.iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte)),
@@ -40,11 +40,11 @@ fn mix(mut h: u64, bytes: &[u8]) -> u64 {
     h.wrapping_mul(FACTOR)
 }
 
-/// The keys a record is found by: the unique key and each of the user's.
+/// Returns the keys to index for a record: its unique key and each space-separated user key.
 #[inline]
 pub fn of_record<'p>(uniq_key: Option<&'p str>, keys: Option<&'p str>) -> impl Iterator<Item = &'p str> {
     let (mut first, mut rest) = (uniq_key, keys);
-    // By hand, because chained adapters cost more than the hash of a key.
+    // Written by hand, because chained iterator adapters cost more than hashing a key.
     let next = move || {
         first.take().or_else(|| {
             let keys = rest.take()?;
@@ -80,9 +80,9 @@ impl ActiveKeys {
         }
     }
 
-    /// Forgets the keys of records from a relative position on.
+    /// Removes the keys of records at or after a relative position.
     pub fn cut(&self, relative: u32) {
-        // All are looked at: those that were loaded from an index file are sorted by hash.
+        // Check every key: those loaded from an index file are sorted by hash, not by position.
         self.0.write().iter_mut().for_each(|piece| piece.retain(|key| key.relative < relative));
     }
 
@@ -95,7 +95,7 @@ impl ActiveKeys {
     fn find(&self, hash: u32) -> Vec<u32> {
         let mut found = Vec::new();
         let mut at = 0;
-        // Piece by piece, because appends wait meanwhile.
+        // Lock once per chunk, because the lock blocks appends.
         while let Some(piece) = self.0.read().get(at) {
             found.extend(piece.iter().filter(|k| k.hash == hash).map(|k| k.relative));
             at += 1;
@@ -104,8 +104,8 @@ impl ActiveKeys {
     }
 }
 
-/// Sorts by hash. Positions come in order and stay so, because every pass is stable: a byte of the hash at a time,
-/// four passes whatever the number, which for millions of keys is a quarter of what comparing them costs.
+/// Sorts by hash with a stable radix sort, which preserves the order of positions. For millions of keys, its four
+/// passes take a quarter of the time of a comparison sort.
 fn sort(mut keys: Vec<KeyEntry>) -> Vec<KeyEntry> {
     let mut other = vec![KeyEntry { hash: 0, relative: 0 }; keys.len()];
     let mut counts = [[0; 256]; 4];
@@ -127,7 +127,7 @@ fn sort(mut keys: Vec<KeyEntry>) -> Vec<KeyEntry> {
     keys
 }
 
-/// Keys of a segment, wherever they are.
+/// Keys of a segment, in memory or in its index file.
 #[derive(Clone)]
 pub(crate) enum Keys {
     Active(Arc<ActiveKeys>),
@@ -135,7 +135,7 @@ pub(crate) enum Keys {
 }
 
 impl Keys {
-    /// Returns the relative positions of the records with a hash, oldest first. May wait for the device.
+    /// Returns the relative positions of the records with a hash, oldest first. May block on disk I/O.
     pub fn find(&self, hash: u32) -> io::Result<Vec<u32>> {
         match self {
             Keys::Active(keys) => Ok(keys.find(hash)),

@@ -1,4 +1,4 @@
-//! A queue's entries, divided by the segment that their records are in.
+//! A queue's index entries, grouped into one part per segment.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::active::{Active, Compact};
 use super::sealed::{ENTRY, IndexFile};
 
-/// Entries with consecutive queue offsets, all of one segment.
+/// Entries with consecutive queue offsets whose records are in the same segment.
 pub(super) struct Part {
     pub segment: u64,
     pub first: u64,
@@ -23,8 +23,8 @@ pub(super) enum Body {
 }
 
 impl Part {
-    /// Returns how many of its records end up to a physical offset. Reads the index file when that lies inside of a sealed
-    /// segment; what cannot be read counts as behind it.
+    /// Returns how many of its records end at or before the physical offset `at`. Reads the index file if `at` is
+    /// inside a sealed segment. Unreadable entries count as after `at`.
     pub fn count_up_to(&self, at: u64) -> u64 {
         match &self.body {
             _ if at <= self.segment => 0,
@@ -52,8 +52,8 @@ impl Part {
     }
 }
 
-/// The parts of a queue, oldest first. The newest stands inside the queue: with tens of thousands of queues, every pointer that
-/// an append follows is a miss of the processor's cache.
+/// The parts of a queue, oldest first. The newest is stored inline: with tens of thousands of queues, every pointer
+/// that an append follows is a CPU cache miss.
 #[derive(Default)]
 pub(super) struct Parts {
     older: VecDeque<Part>,
@@ -78,7 +78,7 @@ impl Parts {
         self.newest.as_mut()
     }
 
-    /// Returns how many parts at the front are so; behind them none is.
+    /// Returns the number of leading parts that match `predicate`. The matching parts must form a prefix.
     pub fn partition_point(&self, is_so: impl Fn(&Part) -> bool) -> usize {
         match &self.newest {
             Some(newest) if is_so(newest) => self.older.len() + 1,
@@ -86,8 +86,8 @@ impl Parts {
         }
     }
 
-    /// Returns where the parts of a segment are, or would be. Searches from the end, where sealing happens: a long log has
-    /// hundreds of parts in each queue.
+    /// Returns the index range of a segment's parts, which may be empty. Searches from the end, where sealing happens,
+    /// because a long log has hundreds of parts per queue.
     pub fn of_segment(&self, segment: u64) -> Range<usize> {
         let len = self.older.len() + usize::from(self.newest.is_some());
         let from = |base: u64| len - self.iter().rev().take_while(|part| part.segment >= base).count();
@@ -108,7 +108,7 @@ impl Parts {
         self.older.pop_front().or_else(|| self.newest.take())
     }
 
-    /// Puts one part in the place of one or more.
+    /// Replaces a non-empty range of parts with a single part.
     pub fn replace(&mut self, parts: Range<usize>, part: Part) {
         if parts.end > self.older.len() {
             self.older.truncate(parts.start);

@@ -1,5 +1,5 @@
-//! One queue: which records it holds, as parts, one per segment. A part is in memory while its segment is written to
-//! and in the segment's index file after that.
+//! Index of one queue, with one part per segment. A part is in memory while its segment is active, and in the segment's
+//! index file afterwards.
 
 use std::fmt;
 use std::io;
@@ -15,32 +15,32 @@ use super::parts::{Body, Part, Parts};
 use super::sealed::{ENTRY, IndexFile};
 use crate::confirmed::Confirmed;
 
-/// Where one message is.
+/// Location of one message in its queue and in the commit log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Entry {
     /// Position in the queue.
     pub queue_offset: u64,
-    /// Position in the log.
+    /// Physical offset of the record.
     pub physical: u64,
-    /// Bytes of the record.
+    /// Size of the record in bytes.
     pub size: u32,
-    /// Hash of its tags (P§4.5); of a timer, [`protocol::timer::index_code`].
+    /// Hash of the message's tags, or [`protocol::timer::index_code`] for a timer message.
     pub tags_code: i64,
 }
 
 /// A queue of a topic.
 pub struct Queue {
-    /// Topic.
+    /// Topic name.
     pub topic: Arc<str>,
-    /// Number within the topic.
+    /// Queue id within the topic.
     pub id: u32,
-    /// Number within this process; never used twice.
+    /// Id that is unique within this process and never reused.
     pub uid: u64,
-    /// Next offset to give out. Only the holder of the tail's lock touches it; it runs ahead of `inner.next` while a
-    /// batch is being written.
+    /// Next offset to assign. Accessed only under the tail lock. Runs ahead of `inner.next` while a batch is being
+    /// written.
     assigned: AtomicU64,
     removed: AtomicBool,
-    /// How many requests are parked on this queue; kept by the layer above, read after every append.
+    /// Number of long polls suspended on this queue. Maintained by the broker and read after every append.
     pub waiters: AtomicUsize,
     confirmed: Arc<Confirmed>,
     inner: RwLock<Inner>,
@@ -59,7 +59,7 @@ struct Inner {
 }
 
 impl Inner {
-    /// Returns the offset behind the entries whose records end up to a physical offset.
+    /// Returns the queue offset after the last record that ends at or before the physical offset `at`.
     fn end_at(&self, at: u64) -> u64 {
         let end = |part: &Part| Some(part.count_up_to(at)).filter(|n| *n > 0).map(|n| part.first + n);
         let first = || self.parts.front().map(|part| part.first);
@@ -67,16 +67,16 @@ impl Inner {
     }
 }
 
-/// What a directory row of an index file says of a queue.
+/// A queue's row in the directory of an index file.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Row {
-    /// First queue offset of the segment; the next one to come when `count` is 0.
+    /// First queue offset in the segment, or the queue's next offset if `count` is 0.
     pub first: u64,
     /// Messages of the queue in the segment.
     pub count: u32,
-    /// Store time of the first, ms since 1970.
+    /// Store time of the first message, in ms since the Unix epoch.
     pub min_time: i64,
-    /// Store time of the last.
+    /// Store time of the last message.
     pub max_time: i64,
     /// Position of its entries in the file.
     pub at: u64,
@@ -96,7 +96,7 @@ impl Queue {
         }
     }
 
-    /// Returns the first offset there is, and the one that comes next for clients: behind the confirmed messages, see
+    /// Returns the min offset and the max offset visible to clients. The latter excludes unconfirmed messages; see
     /// [`crate::Store::confirm`].
     pub fn bounds(&self) -> (u64, u64) {
         let inner = self.inner.read();
@@ -104,7 +104,7 @@ impl Queue {
         (inner.parts.front().map_or(inner.next, |p| p.first), end)
     }
 
-    /// Returns the offset that comes next in the log.
+    /// Returns the offset after the last written message, whether or not it is confirmed.
     pub fn next(&self) -> u64 {
         self.inner.read().next
     }
@@ -119,8 +119,8 @@ impl Queue {
         Ok(one.pop())
     }
 
-    /// Appends up to `max` entries from `from` on to `out`; they may begin later where offsets are missing. Those that are
-    /// not confirmed are among them.
+    /// Appends up to `max` entries, starting at queue offset `from`, to `out`. Skips missing offsets and includes
+    /// unconfirmed entries.
     ///
     /// # Errors
     /// `WouldBlock` when they are not in memory and `wait` is false.
@@ -153,7 +153,7 @@ impl Queue {
         Ok(())
     }
 
-    /// Returns the offsets of the records that overlap a range of the log. May wait for the device.
+    /// Returns the queue offsets of the records that overlap a range of the log. May block on disk I/O.
     pub(crate) fn offsets_in(&self, range: &Range<u64>) -> Range<u64> {
         let (first, behind) = {
             let inner = self.inner.read();
@@ -183,7 +183,7 @@ impl Queue {
         Some((part.first.max(from), part.first + part.count as u64))
     }
 
-    // ---- what the tail does, under its lock ----
+    // ---- Appends, under the tail lock ----
 
     pub(crate) fn assign(&self) -> u64 {
         let offset = self.assigned.load(Ordering::Relaxed);
@@ -191,7 +191,7 @@ impl Queue {
         offset
     }
 
-    /// Forgets offsets given to a batch that was not written.
+    /// Releases the offsets assigned to a batch that was not written.
     pub(crate) fn unassign(&self) {
         self.assigned.store(self.next(), Ordering::Relaxed);
     }
@@ -226,10 +226,10 @@ impl Queue {
         true
     }
 
-    // ---- cutting back ----
+    // ---- Truncation ----
 
-    /// Returns the physical offset of its last record that begins before `to`, as far as the index of a segment is in
-    /// memory.
+    /// Returns the physical offset of the queue's last record in `segment` that starts before `to`. Searches only
+    /// in-memory entries.
     pub(crate) fn last_before(&self, segment: u64, to: u64) -> Option<u64> {
         let inner = self.inner.read();
         inner.parts.iter().rev().take_while(|p| p.segment == segment).find_map(|part| match &part.body {
@@ -241,8 +241,8 @@ impl Queue {
         })
     }
 
-    /// Forgets what stands from `to` on in the segment that is written to; `last_time` is the store time of the record
-    /// before. Returns whether there was anything.
+    /// Removes the entries at or after `to` in the active segment. `last_time` is the store time of the preceding
+    /// record. Returns whether any were removed.
     pub(crate) fn cut(&self, segment: u64, to: u64, last_time: i64) -> bool {
         let mut inner = self.inner.write();
         let before = inner.next;
@@ -251,7 +251,7 @@ impl Queue {
             let kept = active.count_while(|entry| segment + (entry.relative as u64) < to);
             active.truncate(kept);
             part.count = kept as u32;
-            // Records to come are not older, so times stay in order.
+            // Later records cannot be older than `last_time`, so times stay ordered.
             part.max_time = part.max_time.min(last_time);
             inner.next = part.first + kept as u64;
             if kept > 0 {
@@ -263,7 +263,8 @@ impl Queue {
         inner.next != before
     }
 
-    /// Holds what another one does, which is left empty, or nothing. Returns whether it ends elsewhere than before.
+    /// Moves the entries of `found` into this queue, or empties this queue for `None`. Returns whether the next offset
+    /// changed.
     pub(crate) fn take_over(&self, found: Option<&Queue>) -> bool {
         let found = found.map(|queue| std::mem::take(&mut *queue.inner.write())).unwrap_or_default();
         let before = std::mem::replace(&mut *self.inner.write(), found).next;
@@ -273,12 +274,13 @@ impl Queue {
 
     // ---- sealing, loading, retention ----
 
-    /// Takes over a row of an index file when a store is opened. `active` entries go into memory, because their
-    /// segment is still written to.
+    /// Loads a row of an index file when the store is opened. Pass `active` entries to hold them in memory, if their
+    /// segment is still being written.
     pub(crate) fn load(&self, segment: u64, row: &Row, file: &Arc<IndexFile>, active: Option<Vec<Entry>>) {
         let mut inner = self.inner.write();
         if row.count > 0 && row.first < inner.next {
-            // An earlier topic of the name has these offsets, whose deletion is not known yet; as with records.
+            // These offsets belong to an earlier topic with the same name, whose deletion is not known yet. Skip the
+            // row, as `index_record` skips such records.
             let (topic, id, next) = (&self.topic, self.id, inner.next);
             return warn!(
                 "not loaded: offsets of {topic}/{id} from {} on, where {next} comes next",
@@ -304,15 +306,15 @@ impl Queue {
         inner.parts.push_back(Part { segment, first, count, min_time, max_time, body });
     }
 
-    /// Sets the next offset of a queue of which nothing is known but a record that stands there.
+    /// Sets the next offset of a queue that has no entries.
     pub(crate) fn begin_at(&self, offset: u64) {
         let mut inner = self.inner.write();
         inner.next = offset;
         self.assigned.store(offset, Ordering::Relaxed);
     }
 
-    /// Returns what the index file of a segment has to say of this queue, its position not set. `None` when it never
-    /// had a message up to the segment's end.
+    /// Returns this queue's directory row for a segment, with `at` unset. `None` if the queue had no message up to the
+    /// segment's end.
     pub(crate) fn seal_row(&self, segment: u64) -> Option<Row> {
         let inner = self.inner.read();
         let mut row: Option<Row> = None;
@@ -322,7 +324,7 @@ impl Queue {
                 Some(r) if r.first + r.count as u64 == part.first => {
                     Row { count: r.count + part.count, max_time: r.max_time.max(part.max_time), ..r }
                 }
-                // Offsets are missing between two parts of a segment only after damage; the row tells of the later.
+                // Only damage leaves a gap between two parts of a segment. The row describes the later part.
                 _ => Row {
                     first: part.first,
                     count: part.count,
@@ -332,7 +334,7 @@ impl Queue {
                 },
             });
         }
-        // Offsets may be missing before a later part. A cut that takes it must leave no gap.
+        // Offsets may be missing before a later part. A truncation that removes that part must leave no gap.
         let next = || match (
             parts.start.checked_sub(1).and_then(|at| inner.parts.get(at)),
             inner.parts.get(parts.end),
@@ -344,7 +346,7 @@ impl Queue {
         row.or_else(|| Some(next()).filter(|n| *n > 0).map(|first| Row { first, ..Row::default() }))
     }
 
-    /// Lets reads go to the index file from now on.
+    /// Replaces a segment's in-memory entries with a reference to its index file.
     pub(crate) fn sealed(&self, segment: u64, row: &Row, file: &Arc<IndexFile>) {
         let mut inner = self.inner.write();
         let parts = inner.parts.of_segment(segment);
@@ -356,7 +358,7 @@ impl Queue {
         inner.parts.replace(parts, Part { segment, first, count, min_time, max_time, body });
     }
 
-    /// Forgets the parts of segments that begin before `base`.
+    /// Removes the parts of segments that start before `base`.
     pub(crate) fn forget_before(&self, base: u64) {
         let mut inner = self.inner.write();
         while inner.parts.front().is_some_and(|p| p.segment < base) {
@@ -364,12 +366,12 @@ impl Queue {
         }
     }
 
-    /// Marks the queue of a deleted topic: nothing may be appended to it any more.
+    /// Marks the queue as belonging to a deleted topic, which rejects further appends.
     pub(crate) fn remove(&self) {
         self.removed.store(true, Ordering::Release);
     }
 
-    /// Says whether its topic was deleted.
+    /// Returns whether the queue's topic was deleted.
     pub fn is_removed(&self) -> bool {
         self.removed.load(Ordering::Acquire)
     }

@@ -1,4 +1,4 @@
-//! The index entries of a record that is in the log already: found by a scan, or come from a master.
+//! Indexes a record that is already in the log, during a scan or replication.
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,21 +12,21 @@ use super::table::{MAX_QUEUES, QueueTable};
 use crate::dropped::Dropped;
 use crate::segment::Segment;
 
-/// Transaction states of a record (P§4.3).
+/// Transaction states in a record's flags; see "sysFlag" in docs/protocol.md.
 const PREPARED: i32 = 4;
 const ROLLBACK: i32 = 12;
 
-/// What became of a record's index entries.
+/// Outcome of indexing a record.
 pub(crate) enum Indexed {
-    /// It is in a queue, with this hash of its tags.
+    /// The record was added to this queue, with this tag hash.
     Entry(Arc<Queue>, i64),
-    /// It is in no queue, and need not be.
+    /// The record does not belong in any queue.
     None,
-    /// Its queue has a message at its offset already.
+    /// The queue is already past the record's queue offset.
     Repeated(Repeated),
 }
 
-/// A record at a queue offset that was there before.
+/// A record whose queue offset was already used.
 pub(crate) struct Repeated {
     topic: Arc<str>,
     queue: u32,
@@ -41,7 +41,7 @@ impl fmt::Display for Repeated {
     }
 }
 
-/// Builds the index entries of a record, as the append does for a new one.
+/// Adds the queue entry and the keys of a record, with the same result as an append.
 pub(crate) fn index_record(
     record: &Record<'_>,
     segment: &Segment,
@@ -60,7 +60,7 @@ pub(crate) fn index_record(
     }
     let reserved = properties::reserved(record.properties);
     let mut indexed = Indexed::None;
-    // A prepared message is found by its keys, but no consumer may have it yet (P§5.3).
+    // A prepared message can be found by key, but must not be visible to consumers yet.
     if transaction != PREPARED {
         let queue = queues.get_or_create(record.topic, record.queue_id as u32);
         let queue_offset = record.queue_offset as u64;

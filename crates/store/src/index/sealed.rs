@@ -4,14 +4,14 @@
 //! |---|---|---|
 //! | header | 64 | magic `GIDX`, version 1, segment base u64, covers u64, last store time i64, rows u32, keys u32, bytes of the directory u64, position of the entries u64, CRC-32 of the directory u32, CRC-32 of the header before it u32 |
 //! | directory | | rows sorted by topic and queue: topic length u16, topic, queue u32, first offset u64, count u32, min and max store time i64, position of its entries u64 |
-//! | entries | 20 each | physical offset u64, size u32, tags code i64 (P§5.3), grouped by queue |
+//! | entries | 20 each | physical offset u64, size u32, tags code i64, grouped by queue |
 //! | keys | 8 each | hash u32, relative position u32, sorted |
 //!
-//! `covers` is the physical offset up to which the log is indexed: the segment's end, or less when the store was
-//! closed cleanly before that. Every queue has a row, also an idle one, so its next offset survives retention.
+//! `covers` is the physical offset up to which the log is indexed: the segment's end, or less if the store was closed
+//! cleanly before the segment was full. Idle queues also have a row, so their next offsets survive retention.
 //!
-//! After the queues' rows comes an empty one with queue number 2³² − 1 for each deleted topic whose records the file leaves
-//! out. A failover can undo a deletion, and the file is incomplete then. Releases that do not know such rows skip them.
+//! The queue rows are followed by an empty row with queue id 2³² − 1 for each deleted topic whose records are omitted.
+//! If a failover undoes the deletion, this marks the file as incomplete. Releases that do not know such rows skip them.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -24,22 +24,22 @@ use crate::checksums::{self, Checksums};
 use crate::disk::eviction::Eviction;
 use crate::disk::{Create, Disk, File};
 
-/// Bytes of an entry.
+/// Size of an encoded entry.
 pub const ENTRY: usize = 20;
 const KEY: usize = 8;
 const HEADER: usize = 64;
 const MAGIC: u32 = 0x4749_4458;
 const VERSION: u32 = 1;
-/// The queue number of a row that names a topic which is left out.
+/// Queue id that marks the row of an omitted topic.
 const LEFT_OUT: u32 = u32::MAX;
-/// Directories larger than this are damage, not data: ten million queues.
+/// A larger directory is treated as damage. The limit allows ten million queues.
 const MAX_DIRECTORY: u64 = 4 << 30;
 
-/// An index file, open.
+/// An open index file.
 pub struct IndexFile {
     file: Arc<dyn File>,
     checksums: Checksums,
-    /// The CRC-32 of its header, which ties the checksums to this very file.
+    /// CRC-32 of the header, which binds the block checksums to this file.
     seed: u64,
     is_damaged: AtomicBool,
     /// Base of the segment.
@@ -48,7 +48,7 @@ pub struct IndexFile {
     pub covers: u64,
     /// Store time of the last record.
     pub last_store_time: i64,
-    /// Deleted topics whose records it leaves out.
+    /// Deleted topics whose records are not indexed.
     pub left_out: Vec<String>,
     keys_at: u64,
     keys: u32,
@@ -60,19 +60,19 @@ pub enum IndexError {
     /// The disk failed.
     #[error(transparent)]
     Io(#[from] io::Error),
-    /// The content is no index of this segment.
+    /// The content is not a valid index of this segment.
     #[error("damaged: {0}")]
     Damaged(&'static str),
 }
 
-/// A directory row with its queue's name.
+/// A directory row with the queue that it describes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DirectoryRow {
-    /// Topic.
+    /// Topic name.
     pub topic: String,
-    /// Queue.
+    /// Queue id.
     pub queue: u32,
-    /// The rest.
+    /// The queue's offsets and times in this segment.
     pub row: Row,
 }
 
@@ -84,7 +84,7 @@ pub fn path(dir: &Path, base: u64) -> PathBuf {
     dir.join(format!("{base:020}.idx"))
 }
 
-/// What goes into an index file.
+/// Input for writing an index file.
 #[derive(Default)]
 pub struct Content {
     /// Base of the segment.
@@ -93,7 +93,7 @@ pub struct Content {
     pub covers: u64,
     /// Store time of the last record.
     pub last_store_time: i64,
-    /// Rows in order, their positions not yet set.
+    /// Sorted rows. Their `at` positions are set while writing.
     pub rows: Vec<DirectoryRow>,
     /// Deleted topics that may have records in the segment.
     pub left_out: Vec<String>,
@@ -101,8 +101,8 @@ pub struct Content {
     pub keys: Vec<KeyEntry>,
 }
 
-/// Writes an index file so that after a crash it is there as a whole or not at all; it is durable once the folder is
-/// synced. `entries` appends some of the n-th row: from which queue offset on, and how many. Sets the rows' positions.
+/// Writes an index file atomically and sets the rows' positions. Durable once the directory is synced.
+/// `entries(row, from, n, out)` must append `n` entries of the row with that index, starting at queue offset `from`.
 pub fn write(
     disk: &dyn Disk,
     dir: &Path,
@@ -112,16 +112,16 @@ pub fn write(
     let final_path = path(dir, content.base);
     let temp = final_path.with_extension("tmp");
     let file = disk.open(&temp, Create::Fresh)?;
-    // All of it is still in memory, so a failed sync here costs a retry, not the process.
+    // The index is still in memory, so a failed sync can be retried and need not stop the store.
     let written = write_all(disk, dir, file, content, entries)
         .and_then(|file| disk.rename(&temp, &final_path).map(|()| file));
     written.inspect_err(|_| {
-        // On a full disk half a file is in the way; if it cannot go now, the next start removes it.
+        // Free the space of the partial file. If that fails, the next start removes it.
         let _ = disk.remove(&temp);
     })
 }
 
-/// Entries that are copied at once: few, because the queue is locked meanwhile and may be appended to.
+/// Entries copied at a time. Small, because copying blocks appends to the queue.
 const CHUNK: usize = 8192;
 
 fn write_all(
@@ -151,7 +151,8 @@ fn write_all(
     let header = header(content, directory_len as u64, entries_at, &directory);
     let seed = seed_of(&header);
     let checksums_path = checksums::of_index(dir, content.base);
-    // Readers of the previous index file keep its checksums. Otherwise only 16 bits would tell the new ones from theirs.
+    // Unlink instead of overwriting, so that readers of the previous index file keep its checksums. Otherwise only a
+    // 16-bit check would distinguish the new entries from the old.
     let _ = disk.remove(&checksums_path);
     let checksums = Checksums::open(disk, &checksums_path, seed, Create::Fresh)?;
     let mut sink = Sink { file: &*file, checksums: &checksums, at: 0, buffer: Vec::with_capacity(SINK) };
@@ -319,13 +320,13 @@ impl IndexFile {
         Ok(Some((Arc::new(file), rows)))
     }
 
-    /// Says whether a read has failed its checksum. The file has to be rebuilt from the log then.
+    /// Returns whether a read has failed its checksum, in which case the file must be rebuilt from the log.
     pub(crate) fn is_damaged(&self) -> bool {
         self.is_damaged.load(Ordering::Relaxed)
     }
 
-    /// Verifies the next part from a position on, and returns its length; 0 at the end. Computes missing checksums, which
-    /// count from the next start on.
+    /// Verifies the chunk at position `at` and returns its length, or 0 at the end of the file. Also computes missing
+    /// checksums, which reads use after the next start.
     pub(crate) fn scrub(&self, disk: &dyn Disk, dir: &Path, at: u64, eviction: &mut Eviction) -> u64 {
         let len = self.keys_at + u64::from(self.keys) * KEY as u64;
         let end = (at + crate::scrub::STEP).min(len);
@@ -345,7 +346,7 @@ impl IndexFile {
         end - at
     }
 
-    /// Returns verified bytes.
+    /// Reads `len` bytes at `at` and verifies their checksums.
     fn read(&self, at: u64, len: usize, wait: bool) -> io::Result<Vec<u8>> {
         let (range, mut bytes) = (at..at + len as u64, Vec::new());
         let span = self.checksums.read(&*self.file, range.clone(), wait, &mut bytes)?;
@@ -360,7 +361,7 @@ impl IndexFile {
         Ok(bytes)
     }
 
-    /// Appends `n` entries that stand at a position; `first` is the queue offset of the first.
+    /// Appends the `n` entries at file position `at` to `out`. `first` is the queue offset of the first one.
     pub fn entries(&self, at: u64, first: u64, n: usize, wait: bool, out: &mut Vec<Entry>) -> io::Result<()> {
         let bytes = self.read(at, n * ENTRY, wait)?;
         out.extend(bytes.chunks_exact(ENTRY).zip(first..).filter_map(|(entry, queue_offset)| {
@@ -370,12 +371,12 @@ impl IndexFile {
         Ok(())
     }
 
-    /// Returns all keys, sorted. May wait for the device.
+    /// Returns all keys, sorted. May block on disk I/O.
     pub fn all_keys(&self) -> io::Result<Vec<KeyEntry>> {
         self.read_keys(0, self.keys as usize)
     }
 
-    /// Returns the relative positions of the records with a hash, oldest first. May wait for the device.
+    /// Returns the relative positions of the records with a hash, oldest first. May block on disk I/O.
     pub fn find_key(&self, hash: u32) -> io::Result<Vec<u32>> {
         let (mut low, mut high) = (0usize, self.keys as usize);
         while low < high {

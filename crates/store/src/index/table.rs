@@ -1,4 +1,4 @@
-//! All queues of a store, by topic and number.
+//! Table of all queues of a store, by topic and queue id.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -11,10 +11,9 @@ use crate::confirmed::Confirmed;
 
 type Topic = Vec<Option<Arc<Queue>>>;
 
-/// Queues a topic can have; a larger number on disk is damage.
+/// Maximum number of queues per topic. A larger queue id on disk is treated as damage.
 pub const MAX_QUEUES: u32 = 65_536;
 
-/// All queues.
 #[derive(Default)]
 pub(crate) struct QueueTable {
     topics: RwLock<HashMap<Arc<str>, Topic>>,
@@ -57,8 +56,8 @@ impl QueueTable {
         topics.into_values().flatten().flatten().collect()
     }
 
-    /// Takes over what another table's queues hold, which are left empty; queues that it lacks hold nothing then.
-    /// Returns those that end elsewhere than before.
+    /// Moves the entries of `found` into this table's queues, and empties the queues that `found` lacks. Returns the
+    /// queues whose next offset changed.
     pub fn take_over(&self, found: &QueueTable) -> Vec<Arc<Queue>> {
         found.sorted().iter().for_each(|queue| _ = self.get_or_create(&queue.topic, queue.id));
         let mut moved = self.sorted();
@@ -66,7 +65,7 @@ impl QueueTable {
         moved
     }
 
-    /// Returns all queues sorted by topic and number.
+    /// Returns all queues, sorted by topic and queue id.
     pub fn sorted(&self) -> Vec<Arc<Queue>> {
         let mut topics: Vec<_> =
             self.topics.read().iter().map(|(name, queues)| (name.clone(), queues.clone())).collect();
@@ -74,7 +73,7 @@ impl QueueTable {
         topics.into_iter().flat_map(|(_, queues)| queues).flatten().collect()
     }
 
-    /// Returns the topics that have queues, each with its highest queue number.
+    /// Returns the topics that have queues, each with its highest queue id.
     pub fn topics(&self) -> Vec<(Arc<str>, u32)> {
         self.topics.read().iter().map(|(t, q)| (t.clone(), q.len().saturating_sub(1) as u32)).collect()
     }

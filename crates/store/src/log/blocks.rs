@@ -1,5 +1,5 @@
-//! Blocks of the log that were read for a backlog. The records of a queue lie between those of the other queues, whose
-//! consumers are usually close by: one large read serves them all, where each record would cost a system call.
+//! Block cache for backlog reads. A queue's records are interleaved with those of other queues, whose consumers are
+//! usually nearby, so one large read replaces a system call per record.
 
 use std::ops::Range;
 use std::sync::atomic::Ordering;
@@ -10,12 +10,13 @@ use super::read::ReadError;
 use crate::index::queue::Entry;
 use crate::store::Store;
 
-/// Bytes of a block at most.
+/// Maximum block size.
 const BLOCK: usize = 128 << 10;
-/// Copying this much of the log costs about twice a read of one record: what is lost if nobody wants the rest.
+/// Maximum record size and average record distance for block reads. Copying this much costs about two single-record
+/// reads, which is the loss if no other consumer needs the block.
 const DENSE: u64 = 20 << 10;
 
-/// Each block has one slot where it can be, so there is nothing to search and no order to keep.
+/// A direct-mapped cache: each block has exactly one possible slot, so no search or eviction order is needed.
 pub(crate) struct BlockCache {
     slots: Box<[Mutex<Block>]>,
     block_bytes: u64,
@@ -25,20 +26,20 @@ pub(crate) struct BlockCache {
 struct Block {
     /// Physical offset.
     at: u64,
-    /// How often the log had been cut when it was read.
+    /// The store's truncation count when the block was read.
     cuts: u64,
     data: Vec<u8>,
 }
 
 impl BlockCache {
-    /// Takes memory only when blocks are read.
+    /// Creates an empty cache. Memory is allocated only when blocks are read.
     pub fn new(budget: usize) -> BlockCache {
         let block_bytes = (budget / 16).clamp(512, BLOCK);
         let slots = (0..(budget / block_bytes).max(1)).map(|_| Mutex::default()).collect();
         BlockCache { slots, block_bytes: block_bytes as u64 }
     }
 
-    /// Says whether these records are small, close together, and spread over much of a block.
+    /// Returns whether block reads pay off: the records are small, close together, and span much of a block.
     pub fn suits(&self, entries: &[Entry]) -> bool {
         let [first, .., last] = entries else { return false };
         let spread = last.physical.saturating_sub(first.physical);
@@ -48,7 +49,7 @@ impl BlockCache {
 }
 
 impl Block {
-    /// Appends what it has of the front of a range; returns how much that is.
+    /// Appends the prefix of `range` that this block holds to `out`, and returns its length.
     fn copy(&self, range: &Range<u64>, out: &mut Vec<u8>) -> u64 {
         let rest = range.start.checked_sub(self.at).and_then(|start| self.data.get(start as usize..));
         let rest = rest.unwrap_or_default();
@@ -77,12 +78,12 @@ impl Store {
         })
     }
 
-    /// Appends the front of a range, as far as it is in one block; returns how much that is.
+    /// Appends the prefix of `range` that lies within one block to `out`, and returns its length.
     fn copy_from_block(&self, range: &Range<u64>, wait: bool, out: &mut Vec<u8>) -> Result<u64, ReadError> {
         let BlockCache { slots, block_bytes } = &self.blocks;
         let number = range.start / block_bytes;
         let slot = &slots[number as usize % slots.len()];
-        // Before the segment is looked up: a block that is read during a cut must not count after it.
+        // Load before the segment lookup, so that a block read during a truncation is invalid afterwards.
         let cuts = self.cuts.load(Ordering::Acquire);
         let mut block = slot.lock();
         if block.cuts == cuts
@@ -91,7 +92,7 @@ impl Store {
             return Ok(copied);
         }
         let mut data = std::mem::take(&mut block.data);
-        // Nobody waits for our read.
+        // Release the slot, so that other readers do not wait for this disk read.
         drop(block);
         let segment = self.segment_of(range.start)?;
         let at = (number * block_bytes).max(segment.base);
@@ -101,7 +102,7 @@ impl Store {
         }
         data.clear();
         match self.read_segment(&segment, at, (end - at) as usize, wait, &mut data) {
-            // Damage elsewhere in the block does not concern this record.
+            // The damage may be in another record of the block, so read only this one.
             Err(ReadError::Damaged { .. }) => {
                 let len = range.end.min(end) - range.start;
                 return self.read_segment(&segment, range.start, len as usize, wait, out).map(|()| len);

@@ -1,15 +1,15 @@
-//! The log's end in memory: what was appended last, for consumers and slaves that keep up. Whole runs stand in one piece, so a
-//! record is one slice.
+//! In-memory cache of the log's tail, for consumers and slaves that are caught up. A run (the records of one write) is
+//! never split across chunks, so every record is a contiguous slice.
 
 use std::collections::VecDeque;
 
-/// Bytes of a piece, unless a run is larger.
+/// Size of a chunk, unless a run is larger.
 const PIECE: usize = 1 << 20;
 
-/// Runs from here on become pieces of their own.
+/// Minimum size at which a run's buffer becomes a chunk instead of being copied.
 const OWNED_FROM: usize = 16 << 10;
 
-/// The log's last bytes.
+/// The most recently appended bytes, within a memory budget.
 pub(crate) struct TailCache {
     pieces: VecDeque<Piece>,
     bytes: usize,
@@ -44,8 +44,8 @@ impl TailCache {
         self.pieces.push_back(Piece { base: at, data });
     }
 
-    /// Adds a run by taking its buffer instead of copying it; returns an empty one to be used in its place. Runs that
-    /// would waste memory as a piece of their own are copied.
+    /// Adds a run by taking its buffer instead of copying it, and returns an empty replacement buffer. Copies runs that
+    /// would waste memory as their own chunk.
     pub fn append_owned(&mut self, at: u64, mut run: Vec<u8>) -> Vec<u8> {
         if run.len() < OWNED_FROM || run.len() < run.capacity() / 4 {
             self.append(at, &run);
@@ -55,14 +55,14 @@ impl TailCache {
         let size = run.capacity();
         let mut reuse = self.evict(size);
         reuse.clear();
-        // As large as the one that goes, so that the next batch need not grow its own.
+        // Match the size of the taken buffer, so that the next batch need not grow it.
         reuse.reserve_exact(size);
         self.bytes += size;
         self.pieces.push_back(Piece { base: at, data: run });
         reuse
     }
 
-    /// Drops the oldest pieces until one more of a size fits; returns one of them to be used again.
+    /// Evicts the oldest chunks until `size` more bytes fit. Returns an evicted buffer for reuse.
     fn evict(&mut self, size: usize) -> Vec<u8> {
         let mut reuse = Vec::new();
         while self.bytes + size > self.budget {
@@ -75,7 +75,7 @@ impl TailCache {
         reuse
     }
 
-    /// Returns a range of the log if it is all here.
+    /// Returns a range of the log if a single chunk holds all of it.
     pub fn get(&self, at: u64, len: usize) -> Option<&[u8]> {
         let i = self.pieces.partition_point(|p| p.base <= at).checked_sub(1)?;
         let piece = &self.pieces[i];
@@ -83,14 +83,14 @@ impl TailCache {
         piece.data.get(start..start.checked_add(len)?)
     }
 
-    /// Returns the piece of the log from a position on, as far as it stands in one piece here.
+    /// Returns the cached bytes from the physical offset `at` to the end of their chunk.
     pub fn rest(&self, at: u64) -> Option<&[u8]> {
         let i = self.pieces.partition_point(|p| p.base <= at).checked_sub(1)?;
         let piece = &self.pieces[i];
         piece.data.get((at - piece.base) as usize..).filter(|rest| !rest.is_empty())
     }
 
-    /// Forgets what stands from a physical offset on.
+    /// Discards the bytes at or after the physical offset `to`.
     pub fn cut(&mut self, to: u64) {
         while let Some(mut last) = self.pieces.pop_back() {
             if last.base < to {
@@ -102,13 +102,12 @@ impl TailCache {
         }
     }
 
-    /// Forgets everything.
     pub fn clear(&mut self) {
         self.pieces.clear();
         self.bytes = 0;
     }
 
-    /// Returns how many bytes it holds.
+    /// Returns the allocated size of all chunks.
     pub fn bytes(&self) -> usize {
         self.bytes
     }

@@ -1,4 +1,4 @@
-//! Finding records: by key, the newest, and all from a place on.
+//! Record lookups: by key, the newest record, and all records from an offset on.
 
 use std::io;
 use std::ops::RangeInclusive;
@@ -11,8 +11,7 @@ use crate::scan::{ScanEnd, scan};
 use crate::store::Store;
 
 impl Store {
-    /// Finds records of a topic by key, newest first, among those stored in a range of time. May wait for the
-    /// device.
+    /// Finds up to `max` records of a topic by key and store time range, newest first. May block on disk I/O.
     pub fn find_by_key(
         &self,
         topic: &str,
@@ -52,8 +51,8 @@ impl Store {
         Ok(found)
     }
 
-    /// Returns the newest record that is in a queue: its physical offset and its bytes; `None` when no queue holds
-    /// any. May wait for the device.
+    /// Returns the physical offset and bytes of the newest record that is in a queue, or `None` if all queues are
+    /// empty. May block on disk I/O.
     pub fn last_record(&self) -> Result<Option<(u64, Vec<u8>)>, ReadError> {
         let mut newest = None;
         for queue in self.queues.sorted() {
@@ -66,11 +65,11 @@ impl Store {
 }
 
 impl Store {
-    /// Visits every record from a physical offset, where one begins, to the log's end at the time of the call, or a
-    /// little further. Records of deleted topics are among them, those in holes are not. Reads the files from front to back; waits for the device.
+    /// Visits every record from the record boundary `from` to at least the log's end at the time of the call. Includes
+    /// records of deleted topics and skips holes. Reads the files sequentially and blocks on disk I/O.
     ///
     /// # Errors
-    /// Those of the disk, and [`io::ErrorKind::InvalidData`] when what stands there is no record.
+    /// Disk errors, and [`io::ErrorKind::InvalidData`] if the data is not a valid record.
     pub fn records_from(&self, from: u64, each: &mut dyn FnMut(&Record<'_>)) -> io::Result<()> {
         let end = self.written();
         let segments: Vec<_> = self.segments.read().iter().filter(|s| s.end() > from).cloned().collect();
@@ -96,7 +95,7 @@ impl Store {
                 ReadError::Io { source, .. } => source,
                 e => io::Error::new(io::ErrorKind::InvalidData, e),
             })?;
-            // The log may have been cut meanwhile.
+            // The log may have been truncated meanwhile.
             if !reached.full && reached.end < end.min(self.written()) {
                 let why = format!("read the log at {}: {}", reached.end, reached.reason);
                 return Err(io::Error::new(io::ErrorKind::InvalidData, why));

@@ -1,5 +1,5 @@
-//! Making the log durable: one `fdatasync` for everything that was written by then (group commit), then the watched
-//! offset moves. A failed sync stops the store for good.
+//! Flushes the commit log with group commit: one `fdatasync` covers everything written so far, then the flushed offset
+//! advances. A failed sync stops the store permanently.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use crate::segment::Segment;
 use crate::store::Store;
 
 impl Store {
-    /// Returns the offset up to which the log survives power loss, to be watched.
+    /// Subscribes to the flushed offset, up to which the log survives power loss.
     pub fn flushed(&self) -> watch::Receiver<u64> {
         self.flushed.subscribe()
     }
@@ -21,16 +21,16 @@ impl Store {
         *self.flushed.borrow()
     }
 
-    /// Asks for durability up to an offset. Returns at once; [`Store::flushed`] tells when.
+    /// Requests a flush up to `end` without waiting. Watch [`Store::flushed`] for completion.
     pub fn request_flush(&self, end: u64) {
         if self.flushed_offset() < end {
             self.awaited_flushes.on_request();
-            // Nobody can flush what is not written.
+            // Cap the request at the written offset, which a flush can actually reach.
             self.threads.request_flush(end.min(self.written()));
         }
     }
 
-    /// Makes durable what was written until now. A failure stops the store.
+    /// Flushes everything written so far. Blocks on disk I/O. A failure stops the store.
     pub fn flush_now(&self) {
         let _one = self.flushing.lock();
         let target = self.written.load(Ordering::Acquire);
@@ -48,12 +48,12 @@ impl Store {
         self.flushed.send_replace(target);
     }
 
-    /// Returns the segments that hold a part of a range.
+    /// Returns the segments that overlap a range of the log.
     pub(crate) fn segments_of(&self, range: &Range<u64>) -> Vec<Arc<Segment>> {
         self.segments.read().iter().filter(|s| s.base < range.end && s.end() > range.start).cloned().collect()
     }
 
-    /// Lets the kernel begin to write back what was appended behind `from`; returns up to where.
+    /// Starts kernel writeback of the data appended after `from`, and returns the end of that data.
     pub(crate) fn start_writeback(&self, from: u64) -> u64 {
         let (segment, end) = {
             let tail = self.tail.lock();

@@ -1,5 +1,5 @@
-//! A follower's append: bytes of its master's log, to the same place, with the same index. What the next start would
-//! cut is refused before anything of it is written.
+//! Append path of a slave: writes the master's log bytes at the same physical offsets and indexes them. Data that
+//! recovery would truncate is rejected before anything is written.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -15,48 +15,48 @@ use crate::item::{Item, item};
 use crate::store::Store;
 use crate::time::next_store_time;
 
-/// Why bytes of a master's log were not appended. Of what is refused as a whole nothing was written; after
-/// [`AppendLogError::Append`] a part may be, and [`Store::written`] tells how much.
+/// Why replicated bytes were not appended. Nothing was written, except after [`AppendLogError::Append`], where
+/// [`Store::written`] shows how much was.
 #[derive(Debug, thiserror::Error)]
 pub enum AppendLogError {
-    /// They do not begin where the log ends.
+    /// The bytes do not start at the log's end.
     #[error("append log at {at}: the log ends at {end}")]
     Misplaced {
-        /// Where they begin.
+        /// Physical offset of the bytes.
         at: u64,
         /// Where the log ends.
         end: u64,
     },
-    /// They are not whole, intact records and blanks.
+    /// The bytes are not a sequence of whole, intact records and blanks.
     #[error("append log: what stands at {at} is no intact record: {why}")]
     Malformed {
         /// Physical offset.
         at: u64,
-        /// What stands there.
+        /// Description of the invalid data.
         why: &'static str,
     },
-    /// The master's segments end elsewhere.
+    /// The master's segment size differs from the local one.
     #[error(
         "append log at {at}: the master's segments have another size than mappedFileSizeCommitLog={ours} here; set both equal and let this store start over empty"
     )]
     SegmentSize {
-        /// Physical offset of what does not fit.
+        /// Physical offset of the record or blank that does not fit.
         at: u64,
-        /// Bytes of a segment here.
+        /// The local segment size.
         ours: u64,
     },
-    /// The store takes nothing now, or the write failed.
+    /// The store is not writable, or the write failed.
     #[error(transparent)]
     Append(#[from] AppendError),
 }
 
 impl Store {
-    /// Appends bytes of a master's log that begin at a physical offset, and returns the log's end behind them. They
-    /// are whole records and blanks with their padding; see [`crate::whole_records`]. `each` is called, in order and
-    /// holding no lock, for every record that is in a queue, with the hash of its tags. On return every record can be
-    /// read and survives a kill of the process, as with [`Store::append`].
+    /// Appends the master's log bytes at the physical offset `at` and returns the log's new end. `bytes` must be whole
+    /// records and padded blanks; see [`crate::whole_records`]. Calls `each` in order, without holding a lock, with the
+    /// queue and tag hash of every record that is added to a queue. On return the records are readable and survive a
+    /// process kill, as with [`Store::append`].
     ///
-    /// May wait for the device and, while indexes are behind, up to a second.
+    /// May block on disk I/O, and for up to a second while full segments wait for their index files.
     ///
     /// # Errors
     /// See [`AppendLogError`].
@@ -83,7 +83,8 @@ impl Store {
         bytes: &[u8],
         visible: &mut Vec<(Arc<Queue>, i64)>,
     ) -> Result<u64, AppendLogError> {
-        // What is held goes only when the master tells that it is needed no more.
+        // If scheduled messages pin the oldest segment, only later records from the master can release it. Those may
+        // therefore use the reserved space of a nearly full disk.
         self.check_writable(tail, || self.holds_oldest())?;
         if at != tail.write {
             return Err(AppendLogError::Misplaced { at, end: tail.write });
@@ -101,7 +102,7 @@ impl Store {
         Ok(tail.write)
     }
 
-    /// Writes records that fit the segment, with the effects of an append in the same order.
+    /// Writes records that fit in the active segment, with the same steps and order as an append.
     fn write_records(
         &self,
         tail: &mut Tail,
@@ -113,8 +114,8 @@ impl Store {
         let (begin, segment) = (tail.write, tail.segment.clone());
         let end = begin + bytes.len() as u64;
         self.write_at_tail(tail, bytes)?;
-        // Not into the tail cache: consumers that keep up read from the master, and the copy is a sixth of a slave's work.
-        // Before the entries: whoever sees one can read its record.
+        // Skip the tail cache: caught-up consumers read from the master, and the copy would be a sixth of a slave's
+        // work. Publish the offset before the index entries, so that any visible entry's record is readable.
         self.written.store(end, Ordering::Release);
         let mut repeated = (0, None);
         visible.reserve(records.len());
@@ -137,7 +138,7 @@ impl Store {
             tail.last_time = next_store_time(tail.last_time, record.store_timestamp);
         }
         if let (n, Some(last)) = repeated {
-            // Once for all of them: a master that lost count of a queue would fill the log with this.
+            // Log once per batch: a master with wrong queue offsets would otherwise flood the log output.
             warn!("{n} records not indexed, the last: {last}");
         }
         self.move_to(tail, end);
@@ -145,16 +146,16 @@ impl Store {
     }
 }
 
-/// What goes into one segment: positions in the bytes that came.
+/// The part of the received bytes that goes into one segment. Ranges index into those bytes.
 struct Run<'a> {
     bytes: Range<usize>,
-    /// What stands there.
+    /// The parsed records in `bytes`.
     records: Vec<Record<'a>>,
-    /// What ends the segment.
+    /// The blank that ends the segment, if any.
     blank: Option<Range<usize>>,
 }
 
-/// Divides log bytes among segments, of which the first ends at `segment_end`, and checks all of it.
+/// Validates log bytes and splits them by segment. The first segment ends at `segment_end`.
 fn plan_runs(
     at: u64,
     bytes: &[u8],
@@ -167,7 +168,7 @@ fn plan_runs(
         let here = at + used as u64;
         let other_size = AppendLogError::SegmentSize { at: here, ours: segment_bytes };
         match item(&bytes[used..], here, bytes.len()) {
-            // Behind every record there is room for a blank (P§4.1).
+            // Every record must leave room for a blank; see "Record" in docs/protocol.md.
             Item::Record(r) if here + (r.total_size + BLANK_HEAD) as u64 > segment_end => {
                 return Err(other_size);
             }

@@ -1,8 +1,8 @@
-//! Keeps the log's share of the page cache from growing while that is expensive: where a hypervisor has to map every new page,
-//! or the kernel has to reclaim one first. Older pages are evicted then, and the next appends get their memory.
+//! Stops the log's page cache usage from growing while new pages are expensive, such as when a hypervisor must map each
+//! one or the kernel must reclaim one first. Older pages are then evicted, so that appends reuse their memory.
 //!
-//! That costs whoever reads them later a read from the disk. So it happens only while new pages slow appends down, and while
-//! nobody reads from the files.
+//! Later reads of evicted pages go to disk. Eviction therefore happens only while new pages slow down appends and there
+//! are no reads from the files.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -11,14 +11,14 @@ use std::time::{Duration, Instant};
 use crate::store::Store;
 
 const MIB: u64 = 1 << 20;
-/// New pages are expensive from here on. Memory that is at hand takes a third of it.
+/// Write time per MiB above which new pages count as expensive. Readily available memory takes a third of this.
 const EXPENSIVE_PER_MIB: Duration = Duration::from_micros(600);
-/// They matter when they take more than one part in so many of the time.
+/// Pages are recycled only if writes to new pages take more than 1/N of the elapsed time.
 const MATTERS_ONE_IN: u32 = 10;
-/// Recycled pages are cheap, so they do not tell whether new ones still are not. That is tried again after so many bytes.
+/// Bytes to append with recycled pages before the cost of new pages is measured again.
 const RECYCLED_AT_ONCE: u64 = 1 << 30;
 
-/// What appends and reads have done since the last look.
+/// Page allocation and read statistics since the last sample.
 #[derive(Default)]
 pub(crate) struct PageUse {
     new_bytes: AtomicU64,
@@ -27,7 +27,7 @@ pub(crate) struct PageUse {
 }
 
 impl PageUse {
-    /// Runs a write that needs new pages for so many bytes.
+    /// Runs and times a write that needs new pages for `bytes` bytes.
     pub fn timed<T>(&self, bytes: u64, write: impl FnOnce() -> T) -> T {
         let begun = Instant::now();
         let written = write();
@@ -36,13 +36,13 @@ impl PageUse {
         written
     }
 
-    /// A consumer or a follower was not served from the tail cache.
+    /// Records that a read for a consumer or slave missed the tail cache.
     pub fn on_read(&self) {
         self.is_read.store(true, Ordering::Relaxed);
     }
 }
 
-/// The same, taken at one moment.
+/// A snapshot of [`PageUse`].
 #[derive(Debug, Clone, Copy)]
 struct Look {
     now: Instant,
@@ -53,11 +53,11 @@ struct Look {
     is_read: bool,
 }
 
-/// Decides what is evicted. Pure.
+/// Decides which range of the log to evict from the page cache.
 pub(crate) struct Recycler {
     last_look: Instant,
     last_end: u64,
-    /// Pages are recycled until the log ends here.
+    /// Pages are recycled until the log reaches this offset.
     until: u64,
 }
 
@@ -66,7 +66,8 @@ impl Recycler {
         Recycler { last_look: now, last_end: end, until: 0 }
     }
 
-    /// Returns as much of the log as was appended since the last look, `keep` bytes behind that; or nothing.
+    /// Returns the range to evict: the data appended since the last sample, shifted back by `keep` bytes. Empty if
+    /// nothing should be evicted.
     fn decide(&mut self, look: Look, keep: u64) -> Range<u64> {
         let elapsed = look.now - std::mem::replace(&mut self.last_look, look.now);
         let last_end = std::mem::replace(&mut self.last_end, look.end);
@@ -77,14 +78,14 @@ impl Recycler {
         if keep == 0 || look.is_read || look.end >= self.until {
             return 0..0;
         }
-        // A folio that is only partly inside would stay.
+        // Align the range, because the kernel keeps a folio that is only partly inside it.
         let behind = |end: u64| end.saturating_sub(keep) / MIB * MIB;
         behind(last_end)..behind(look.end)
     }
 }
 
 impl Store {
-    /// Evicts what the recycler says.
+    /// Samples the page usage and evicts the range that `recycler` chooses.
     pub(crate) fn recycle_pages(&self, recycler: &mut Recycler, now: Instant) {
         let look = Look {
             now,
@@ -108,8 +109,8 @@ impl Store {
 mod tests {
     use super::*;
 
-    /// Looks after every 16 MiB, the first at 1,000 MiB. Each step is its ms, those of its new pages, and whether files were
-    /// read. Returns the MiB that were evicted at each.
+    /// Samples every 16 MiB, starting at 1,000 MiB. Each step is (elapsed ms, ms spent on new pages, whether files were
+    /// read). Returns the range evicted at each step, in MiB.
     fn evicted(keep_mib: u64, steps: &[(u64, u64, bool)]) -> Vec<Range<u64>> {
         let (mut now, mut end) = (Instant::now(), 984 * MIB);
         let mut recycler = Recycler::new(now, end);

@@ -1,25 +1,26 @@
-//! Zeros written ahead of the log's end. They change no content: behind its end the log reads as zeros anyway.
+//! Writes zeros ahead of the log's end to make appends and flushes cheaper. The content does not change, because the
+//! space after the end reads as zeros anyway.
 //!
-//! - **Padding.** The page cache allocates memory in folios as large as the write that needs them, and most of its work is per
-//!   folio. So a write that needs new pages is padded to a whole folio, and the next appends find their pages there.
-//! - **Strides**, while senders wait for many small flushes. The first flush of a block that was only reserved must also
-//!   write the file system's note that it is in use; this way one flush does that for a whole stride.
+//! - **Padding.** The page cache allocates folios as large as the write that needs them, and most of its cost is per
+//!   folio. A write that needs new pages is therefore padded to a whole folio, which the next appends reuse.
+//! - **Strides**, while producers wait for many small flushes. The first flush of a preallocated block also writes file
+//!   system metadata. Filling a whole stride lets one flush do that for all of its blocks.
 //!
-//! Why not old segments, used again: `docs/decisions/0035-zeros-ahead-no-recycled-segments.md`.
+//! `docs/decisions/0035-zeros-ahead-no-recycled-segments.md` explains why old segments are not reused instead.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use super::tail::{AppendError, Tail, ZEROS, write_error};
 use crate::store::Store;
 
-/// Strides double what the device has to write. That pays while flushes are at most this large on average; they grow when
-/// the device is at its limit.
+/// Largest average flush for which strides pay off, since they double the bytes written to disk. Flushes grow larger
+/// when the disk is saturated.
 const SMALL_FLUSH: u64 = 128 << 10;
 const PAGE: u64 = 4096;
-/// Larger ones were no faster.
+/// Larger folios were not faster in measurements.
 const LARGEST_FOLIO: u64 = ZEROS.len() as u64;
 
-/// Counts the flushes that somebody waited for.
+/// Counts the flushes that a caller requested, as opposed to periodic ones.
 #[derive(Default)]
 pub(crate) struct AwaitedFlushes {
     is_requested: AtomicBool,
@@ -43,13 +44,14 @@ impl AwaitedFlushes {
 pub(crate) struct Prewritten {
     /// Physical offset.
     to: u64,
-    /// Bytes that a write is padded to a multiple of; 0 for no padding, until a stride has shown how large flushes are.
+    /// Writes are padded to a multiple of this size. 0 disables padding until the first stride has measured the flush
+    /// size.
     folio: u64,
 }
 
 impl Store {
-    /// Writes records at the tail, which does not move yet. Under the tail's lock, so that no record can come to stand where
-    /// the zeros go.
+    /// Writes records at the tail without advancing it. Requires the tail lock, so that the zeros cannot overwrite a
+    /// record.
     pub(super) fn write_at_tail(&self, tail: &mut Tail, records: &[u8]) -> Result<(), AppendError> {
         let Tail { segment, prewritten, write, .. } = tail;
         let (at, end) = (*write - segment.base, *write - segment.base + records.len() as u64);
@@ -70,8 +72,8 @@ impl Store {
         Ok(())
     }
 
-    /// After a write from `before` to `end` of the segment: if it has entered a stride and the last one took many flushes,
-    /// fills that with zeros.
+    /// Called after a write to `before..end` of the segment. If the write entered a new stride and the previous stride
+    /// had many flushes, fills the rest of the new one with zeros.
     fn prewrite_stride(&self, tail: &mut Tail, before: u64, end: u64) {
         let (stride, segment) = (self.config.prewrite_bytes, &tail.segment);
         if stride == 0 || before / stride == end / stride {
@@ -88,7 +90,7 @@ impl Store {
         while at < stride_end {
             let next = (at + 1).next_multiple_of(folio).min(stride_end);
             let zeros = &ZEROS[..(next - at) as usize];
-            // A failure costs only speed; the next append meets it too, and tells.
+            // Ignore the error: it only affects speed, and the next append will hit and report it.
             if self.page_use.timed(next - at, || segment.file.write_at(zeros, at)).is_err() {
                 return;
             }
@@ -98,7 +100,7 @@ impl Store {
     }
 }
 
-/// A flush writes whole folios, so they are kept well below what one flush has to write.
+/// Chooses a folio size well below the average flush size, because a flush writes whole folios.
 fn decide_folio(stride: u64, flushes: u64) -> u64 {
     (stride / flushes.max(1) / 4).next_power_of_two().clamp(PAGE, LARGEST_FOLIO)
 }

@@ -1,4 +1,4 @@
-//! Giving a range of the log back as it stands there, blanks included: for replicas, which store the same bytes.
+//! Reads raw ranges of the commit log, including blanks, for replication.
 
 use std::sync::Arc;
 
@@ -6,18 +6,19 @@ use super::read::ReadError;
 use crate::segment::Segment;
 use crate::store::Store;
 
-/// What [`Store::read_log`] gave.
+/// Result of [`Store::read_log`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LogRead {
     /// Bytes appended; 0 only at the log's end.
     pub bytes: usize,
-    /// They came from memory, so that nothing of the disk's time was taken.
+    /// Whether the bytes came from the tail cache, without a file read.
     pub from_memory: bool,
 }
 
 impl Store {
-    /// Appends the bytes of the log from a physical offset on to `out`, at most `max` and none beyond the end of a
-    /// segment or of the log; nothing on error. What is in memory comes alone, so a range may come in several calls.
+    /// Appends at most `max` log bytes from the physical offset `at` to `out`, stopping at the end of a segment or of
+    /// the log. Appends nothing on error. Cached bytes are returned without reading further, so a range may take
+    /// several calls.
     ///
     /// # Errors
     /// [`ReadError::Outside`] when the log does not hold the offset, because it was removed or is not written yet;
@@ -41,7 +42,7 @@ impl Store {
         }
         self.page_use.on_read();
         let bytes = match self.read_segment(&segment, at, wanted, wait, out) {
-            // What stands before the damage can be replicated meanwhile.
+            // The data before the damage can still be replicated.
             Err(ReadError::Damaged { range }) if range.start > at => {
                 let intact = (range.start - at) as usize;
                 self.read_segment(&segment, at, intact, wait, out).map(|()| intact)?
@@ -54,7 +55,7 @@ impl Store {
     /// Returns the segment that holds an offset and how far it is written; `None` at the log's end.
     fn range_at(&self, at: u64) -> Result<Option<(Arc<Segment>, u64)>, ReadError> {
         let segments = self.segments.read();
-        // Under the lock, because the log may start over meanwhile.
+        // Read under the lock, because the log may be reset concurrently.
         let written = self.written();
         let found = segments.partition_point(|s| s.base <= at).checked_sub(1).map(|i| &segments[i]);
         match found {
@@ -64,7 +65,7 @@ impl Store {
         }
     }
 
-    /// Takes what is in memory without a gap; returns how much that is. Appends wait meanwhile.
+    /// Copies the contiguous cached bytes at `at` and returns their count. Blocks appends meanwhile.
     fn copy_cached(&self, at: u64, wanted: usize, out: &mut Vec<u8>) -> usize {
         let cache = self.cache.read();
         let mut copied = 0;

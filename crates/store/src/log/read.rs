@@ -1,5 +1,5 @@
-//! Giving records back: from the cache, else from the file. Callers that must not wait for the device say so and are
-//! told when they would have to.
+//! Reads records from the tail cache or the segment files. Callers that must not block on disk I/O pass `wait = false`
+//! and get [`ReadError::WouldBlock`] instead.
 
 use std::io;
 use std::ops::Range;
@@ -49,14 +49,14 @@ range.start, range.end
     },
 }
 
-/// Neighbours closer than this are read together.
+/// Records at most this far apart are fetched with one read.
 const MERGE_GAP: u64 = 64 * 1024;
-/// The same for a read from the page cache, where copying more than this costs more than another call.
+/// Merge distance for page cache reads, where copying a larger gap costs more than another system call.
 const MERGE_GAP_CACHED: u64 = 4 * 1024;
 /// A merged read is at most this long.
 const MERGE_MAX: u64 = 1 << 20;
 
-/// Whoever asks by position may name any byte of the log; what stands there is believed to be a size up to here.
+/// Largest size field accepted in a read by physical offset, which may point at arbitrary bytes.
 const MAX_RECORD: u64 = 128 << 20;
 
 impl Store {
@@ -77,8 +77,7 @@ impl Store {
         result
     }
 
-    /// As [`Store::read_entries`], but stops before the first damaged record, and returns how many it has read. Blocks on
-    /// disk I/O.
+    /// Reads the records of `entries` up to the first damaged one, and returns how many were read. Blocks on disk I/O.
     ///
     /// # Errors
     /// See [`ReadError`]; `Damaged` only when the first record is damaged.
@@ -99,7 +98,8 @@ impl Store {
         }
     }
 
-    /// Where blocks have no checksums yet, as in a store of an older release, RocketMQ's checksum of the body is all there is.
+    /// Verifies RocketMQ's body checksum for records whose blocks have no checksums yet, as in a store of an older
+    /// release.
     fn check_bodies(&self, entries: &[Entry], mut records: &[u8]) -> Result<(), ReadError> {
         let unverified_end = self.damage.unverified_end.load(Ordering::Relaxed);
         for e in entries.iter().take_while(|e| e.physical < unverified_end) {
@@ -132,8 +132,8 @@ impl Store {
         Ok(())
     }
 
-    /// Takes what is in memory; returns the entries from the first that is not. Appends wait meanwhile, so nothing
-    /// here may wait for the device.
+    /// Copies the leading cached records and returns the remaining entries. Holds a lock that blocks appends, so it
+    /// must not do disk I/O.
     fn read_cached<'e>(&self, entries: &'e [Entry], out: &mut Vec<u8>) -> Result<&'e [Entry], ReadError> {
         let cache = self.cache.read();
         for (i, e) in entries.iter().enumerate() {
@@ -144,7 +144,8 @@ impl Store {
         Ok(&[])
     }
 
-    /// Takes the first record and those close behind it with one read into `span`; returns the other entries.
+    /// Fetches the first record and those shortly after it with one read, using `span` as a buffer. Returns the
+    /// remaining entries.
     fn read_neighbours<'e>(
         &self,
         rest: &'e [Entry],
@@ -206,14 +207,14 @@ impl Store {
                 return Err(ReadError::Io { at, source: disagree() });
             }
             if at + len as u64 > self.written() {
-                // The last of several records, and the log was cut since they were looked up.
+                // The log was truncated within this range after the entries were looked up.
                 return Err(ReadError::Outside { at, begin: self.begin(), end: self.written() });
             }
             self.read_segment(&segment, at, len, wait, out)
         })
     }
 
-    /// Appends a range of a segment's file to `out`, verified; nothing on error. The range is inside of the segment.
+    /// Appends a verified range, which must be within the segment, to `out`. Appends nothing on error.
     pub(super) fn read_segment(
         &self,
         segment: &Segment,
@@ -242,7 +243,7 @@ impl Store {
         Err(error)
     }
 
-    /// Reads, and does so again when the log was cut meanwhile: what was read may have been zeros by then.
+    /// Runs `read`, and retries if the log was truncated meanwhile, because it may then have read zeros.
     pub(crate) fn again_if_cut<T>(&self, mut read: impl FnMut() -> T) -> T {
         loop {
             let cuts = self.cuts.load(Ordering::Acquire);
@@ -253,7 +254,7 @@ impl Store {
         }
     }
 
-    /// Returns the record at a physical offset. May wait for the device.
+    /// Returns the record at a physical offset. May block on disk I/O.
     pub fn read_record(&self, at: u64) -> Result<Vec<u8>, ReadError> {
         let mut bytes = Vec::new();
         let bad = |source: &str| ReadError::Io { at, source: io::Error::other(source.to_owned()) };
@@ -274,11 +275,11 @@ impl Store {
         }
     }
 
-    /// Returns when the record of an entry was stored, ms since 1970. May wait for the device.
+    /// Returns the store time of an entry's record, in ms since the Unix epoch. May block on disk I/O.
     pub fn store_time(&self, entry: &Entry) -> Result<i64, ReadError> {
         let len = message::TIMESTAMP_PREFIX.min(entry.size as usize);
         let mut bytes = Vec::new();
-        // Not in a `match`, which would hold the cache while the device is read.
+        // Not a `match`, which would hold the cache lock during the disk read.
         let cached = self.cache.read().get(entry.physical, len).map(|b| bytes.extend_from_slice(b)).is_some();
         if !cached {
             self.read_file(entry.physical, len, true, &mut bytes)?;
@@ -286,7 +287,8 @@ impl Store {
         Ok(message::store_timestamp(&bytes).unwrap_or(0))
     }
 
-    /// As [`Store::store_time`], with `None` for a damaged record, so that statistics and searches work around it.
+    /// Returns the store time of an entry's record, or `None` if it is damaged, so that statistics and searches can
+    /// skip it.
     pub fn intact_store_time(&self, entry: &Entry) -> Result<Option<i64>, ReadError> {
         match self.store_time(entry) {
             Err(ReadError::Damaged { .. }) => Ok(None),
@@ -294,9 +296,9 @@ impl Store {
         }
     }
 
-    /// Returns the first offset of a queue whose record was stored at `ms` or later; the next offset to come if
-    /// there is none. Records with a store time in the future count as stored just before the next one that has a
-    /// plausible time; where several runs of them are close together, the result may be too early. May wait for the device.
+    /// Returns the first queue offset whose record was stored at `ms` or later, or the queue's max offset if there is
+    /// none. Records with a future store time count as stored just before the next record with a plausible time. If
+    /// several runs of them are close together, the result may be too early. May block on disk I/O.
     pub fn offset_at_or_after(&self, queue: &Queue, ms: i64) -> Result<u64, ReadError> {
         let ((mut from, next), now_ms) = (queue.bounds(), self.now_ms());
         let mut one = Vec::with_capacity(1);

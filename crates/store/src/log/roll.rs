@@ -1,4 +1,4 @@
-//! Going on in the next segment, whose file is made ahead where possible.
+//! Rolls the log over to the next segment, whose file is preallocated as a spare when possible.
 
 use std::io;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::segment::Segment;
 use crate::store::Store;
 
 impl Store {
-    /// Closes the segment with a blank and goes on in the next one.
+    /// Ends the active segment with a blank and rolls to the next one, to make room for a record of `record` bytes.
     pub(crate) fn roll(&self, tail: &mut Tail, record: usize) -> Result<(), AppendError> {
         if record + BLANK_HEAD > self.config.segment_bytes as usize {
             return Err(AppendError::TooLarge(record));
@@ -28,7 +28,7 @@ impl Store {
         self.go_on(tail, &blank)
     }
 
-    /// Writes what ends the segment, which may be less than it has room for, and goes on in the next one.
+    /// Writes `blank`, which may be shorter than the remaining space, and switches to the next segment.
     pub(super) fn go_on(&self, tail: &mut Tail, blank: &[u8]) -> Result<(), AppendError> {
         tail.repair()?;
         let base = tail.segment.end();
@@ -46,17 +46,18 @@ impl Store {
         tail.write = base;
         tail.hinted = base;
         self.keys.write().insert(base, Keys::Active(tail.keys.clone()));
-        // First, so that nobody takes it for sealed because another follows it.
+        // Do this first, so that the segment is never seen with a successor but without a pending seal.
         self.pending_seals.lock().push_back((complete, keys));
         self.segments.write().push_back(next);
-        // Only now, so that whoever holds `spare` sees the file in one place or the other; see `make_spare_at`.
+        // Clear the spare last, so that a holder of `spare` always sees the file as the spare or in `segments`; see
+        // `create_spare_at`.
         self.spare.lock().take();
         self.written.store(base, Ordering::Release);
         self.threads.want_seal();
         Ok(())
     }
 
-    /// Returns the file made ahead, or makes it. It stays the spare until the tail is in it.
+    /// Returns the spare segment, creating it if needed. It remains the spare until the tail has moved into it.
     fn next_segment(&self, base: u64) -> io::Result<Arc<Segment>> {
         let mut spare = self.spare.lock();
         match &*spare {
@@ -65,7 +66,7 @@ impl Store {
         }
     }
 
-    /// Makes the segment behind the last one ready.
+    /// Preallocates the segment that follows the active one.
     pub(crate) fn make_spare(&self) {
         let base = self.tail.lock().segment.end();
         self.make_spare_at(base);
@@ -73,8 +74,8 @@ impl Store {
 
     fn make_spare_at(&self, base: u64) {
         let mut spare = self.spare.lock();
-        // The tail may have gone on since it was asked, and making its file anew would empty it; or the log has
-        // started over.
+        // The tail may have rolled since the request, and recreating its file would erase it. The log may also have
+        // been reset.
         let is_next = self.segments.read().back().is_some_and(|s| s.end() == base);
         if !is_next || self.is_stopped() || spare.as_ref().is_some_and(|s| s.base == base) {
             return;
@@ -133,7 +134,7 @@ mod tests {
             let _reserving = store.spare.lock();
             let half_made = Segment::create(&disk, &store.log_dir, 1 << 30, 950 << 10).unwrap();
             scope.spawn(|| store.look_after_space(1));
-            // Time to do the wrong thing; the right one does not depend on it.
+            // Give a faulty implementation time to delete the segment. A correct one does not depend on this delay.
             std::thread::sleep(std::time::Duration::from_millis(200));
             half_made.file.set_len(0).unwrap();
         });
@@ -153,7 +154,7 @@ mod tests {
         let store = open(&disk);
         assert!(store.read_record(behind).is_ok(), "it was in a file with a name");
         store.start_over(0).unwrap();
-        // Asked for before, made after.
+        // A spare requested before the reset and created after it.
         store.make_spare_at(5 * 4096);
         drop(store);
         assert_eq!(open(&disk).segments.read().len(), 1);

@@ -1,5 +1,5 @@
-//! The end of the log: gives out positions, writes a batch with one write, builds the index. A short lock, no other
-//! thread; when `append` returns, a killed process loses nothing of it.
+//! Append path of a master: assigns offsets, writes a batch with a single write, and indexes it. Runs on the caller's
+//! thread under a short lock. Once `append` returns, the records survive a process kill.
 
 use std::io;
 use std::sync::Arc;
@@ -17,8 +17,8 @@ use crate::time::next_store_time;
 
 pub(super) static ZEROS: [u8; 64 * 1024] = [0; 64 * 1024];
 
-/// A span in which one and the same owner appends. Whoever prepares a batch notes it before anything is checked, so that
-/// what was checked before the end of a term is not stored after it.
+/// Identifies a period during which the broker's role is unchanged. A writer captures it before validating a batch, so
+/// that a batch validated under one role is never stored under the next.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Term(u64);
 
@@ -26,11 +26,11 @@ pub struct Term(u64);
 #[derive(Default)]
 pub struct Batch {
     term: Term,
-    /// See [`Batch::that_frees_space`].
+    /// See [`Batch::for_freeing_space`].
     frees_space: bool,
     bytes: Vec<u8>,
     items: Vec<Item>,
-    /// Their positions are filled in by the append.
+    /// Key hashes of all records. The append fills in their positions.
     keys: Vec<KeyEntry>,
 }
 
@@ -43,36 +43,36 @@ struct Item {
     stored: Option<Stored>,
 }
 
-/// Where a record went.
+/// Location of a stored record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Stored {
     /// Position in its queue.
     pub queue_offset: u64,
-    /// Position in the log.
+    /// Physical offset of the record.
     pub physical: u64,
-    /// Bytes.
+    /// Size of the record in bytes.
     pub size: u32,
 }
 
 impl Batch {
-    /// Makes an empty one for records that let go of older ones, so that segments can be removed: they are still taken
-    /// for a while when the disk is too full for others.
+    /// Creates an empty batch for records that release older ones, so that segments can be deleted. Such a batch may
+    /// use a reserve of space when the disk is too full for other writes.
     pub fn that_frees_space() -> Batch {
         Batch { frees_space: true, ..Batch::default() }
     }
 
-    /// Says in which term its records are prepared. Without it, that is the first term of a store.
+    /// Sets the role generation in which the records are prepared. Defaults to a store's first generation.
     pub fn prepare_in(&mut self, term: Term) {
         self.term = term;
     }
 
-    /// Returns the term in which its records were prepared.
+    /// Returns the role generation in which the records were prepared.
     pub fn term(&self) -> Term {
         self.term
     }
 
-    /// Encodes a record for a queue; `keys` are hashes of [`crate::index::keys::hash`]. Properties, if any, must not
-    /// end in NUL: that is how a torn record is told. Returns its number in the batch.
+    /// Encodes a record for a queue and returns its index in the batch. `keys` are hashes from
+    /// [`crate::index::keys::hash`]. The properties must not end in NUL, because recovery treats that as a torn write.
     pub fn push(
         &mut self,
         queue: Arc<Queue>,
@@ -88,7 +88,7 @@ impl Batch {
         self.items.len() - 1
     }
 
-    /// Returns where a record went; `None` if it was not stored.
+    /// Returns the location of the record at an index; `None` if it was not stored.
     pub fn stored(&self, number: usize) -> Option<Stored> {
         self.items[number].stored
     }
@@ -103,22 +103,22 @@ impl Batch {
         self.items[number].tags_code
     }
 
-    /// Returns how many records it holds.
+    /// Returns the number of records.
     pub fn len(&self) -> usize {
         self.items.len()
     }
 
-    /// Says whether it holds none.
+    /// Returns whether the batch has no records.
     pub fn is_empty(&self) -> bool {
         self.items.is_empty()
     }
 
-    /// Returns the bytes of its records.
+    /// Returns the encoded size of all records.
     pub fn bytes(&self) -> usize {
         self.bytes.len()
     }
 
-    /// Empties it for the next batch; keeps its memory unless that is much.
+    /// Empties the batch for reuse. Retains its buffer unless that exceeds 1 MiB.
     pub fn clear(&mut self) {
         self.items.clear();
         self.keys.clear();
@@ -129,10 +129,10 @@ impl Batch {
     }
 }
 
-/// Why records were not stored. What was stored before the failure stays; [`Batch::stored`] tells.
+/// Why an append failed. Records stored before the failure remain; see [`Batch::stored`].
 #[derive(Debug, thiserror::Error)]
 pub enum AppendError {
-    /// The disk is too full, by the watermark or in fact. Reads go on; writes resume when space returns.
+    /// Disk usage is above the limit, or the disk is full. Reads still work, and writes resume when space is freed.
     #[error("append: disk full: {0}")]
     Full(String),
     /// A record does not fit a segment.
@@ -143,37 +143,40 @@ pub enum AppendError {
     Io {
         /// Physical offset.
         at: u64,
-        /// Why.
+        /// The underlying error.
         source: io::Error,
     },
-    /// The term in which the records were prepared is over: who prepared them may not write now. Nothing was stored.
+    /// The broker's role changed after the batch was prepared. Nothing was stored.
     #[error("append: prepared in a term that is over")]
     TermOver,
-    /// The store has failed or is closed; it takes nothing any more.
+    /// The store has failed or is closed, and rejects all writes.
     #[error("append: store is stopped: {0}")]
     Stopped(String),
 }
 
-/// What the holder of the tail's lock may change.
+/// The write position of the log and its related state, guarded by the tail lock.
 pub(crate) struct Tail {
     pub segment: Arc<Segment>,
+    /// Physical offset of the next append. [`Store::written`] publishes it to readers.
     pub write: u64,
+    /// Store time of the last record.
     pub last_time: i64,
+    /// Key index of the active segment.
     pub keys: Arc<ActiveKeys>,
-    /// A failed write may have left bytes up to here; they must be zeros before anything else is written.
+    /// A failed write may have left bytes up to this offset. They must be zeroed before the next write.
     pub repair_to: u64,
-    /// Such bytes were overwritten, and power loss may still bring them back.
+    /// Such bytes were zeroed but not synced, so a power loss could restore them.
     pub is_repair_unsynced: bool,
     pub prewritten: Prewritten,
-    /// Up to where the kernel has been told to write back.
+    /// Offset up to which kernel writeback has been requested.
     pub hinted: u64,
     /// The store is being closed.
     pub closed: bool,
-    /// What clients may not read yet; `None` until somebody confirms.
+    /// Records that clients may not read yet; `None` until [`Store::confirm`] is first called.
     pub unconfirmed: Option<Unconfirmed>,
 }
 
-/// A half-written tail is no state to go on from.
+/// Aborts the process on a panic, because a partly updated tail is not safe to use.
 pub(super) struct AbortOnPanic;
 
 impl Drop for AbortOnPanic {
@@ -185,20 +188,20 @@ impl Drop for AbortOnPanic {
 }
 
 impl Store {
-    /// Returns the present term. Free.
+    /// Returns the current role generation, without locking.
     pub fn term(&self) -> Term {
         Term(self.term.load(Ordering::Acquire))
     }
 
-    /// Ends the present term: on return nothing that was prepared in it is stored any more. Waits for an append that is
-    /// under way.
+    /// Starts a new role generation. After this returns, batches prepared in earlier ones are rejected. Waits for an
+    /// append in progress.
     pub fn end_term(&self) {
         let _tail = self.tail.lock();
         self.term.fetch_add(1, Ordering::Release);
     }
 
-    /// Appends all records of a batch in order and returns the log's end behind them. On return every one can be
-    /// read and survives a kill of the process; it survives power loss once [`Store::flushed`] reaches that end.
+    /// Appends all records of a batch in order and returns the log's new end. On return the records are readable and
+    /// survive a process kill. They survive power loss once [`Store::flushed`] reaches that end.
     ///
     /// # Errors
     /// See [`AppendError`]; some records may have been stored nevertheless, see [`Batch::stored`].
@@ -212,7 +215,7 @@ impl Store {
     }
 
     fn append_at(&self, tail: &mut Tail, batch: &mut Batch, now_ms: i64) -> Result<u64, AppendError> {
-        // Under the lock: what is appended after `close` took it would never be flushed.
+        // Check under the lock: records appended after `close` has taken it would never be flushed.
         self.check_writable(tail, || batch.frees_space)?;
         if batch.term != self.term() {
             return Err(AppendError::TermOver);
@@ -267,13 +270,13 @@ impl Store {
             return Err(e);
         }
         if from == 0 && to == batch.items.len() {
-            // Nobody looks at the encoded bytes again, so the cache can have them as they are.
+            // The batch no longer needs the encoded bytes, so move its buffer into the cache.
             let bytes = std::mem::take(&mut batch.bytes);
             batch.bytes = self.cache.write().append_owned(begin, bytes);
         } else {
             self.cache.write().append(begin, run);
         }
-        // Before the entries: whoever sees one can read its record.
+        // Publish the offset before the index entries, so that any visible entry's record is readable.
         self.written.store(at, Ordering::Release);
         let keys_from = if from == 0 { 0 } else { batch.items[from - 1].keys_end };
         let mut key = keys_from;
@@ -303,7 +306,7 @@ impl Store {
         Ok(())
     }
 
-    /// Moves the tail behind what was written and lets the threads know what that asks for.
+    /// Advances the tail to `end`, and requests writeback or a spare segment when due.
     #[inline]
     pub(super) fn move_to(&self, tail: &mut Tail, end: u64) {
         tail.write = end;
@@ -318,7 +321,7 @@ impl Store {
 }
 
 impl Tail {
-    /// Begins where a log ends.
+    /// Creates the tail of a log that ends at `end`.
     pub fn new(segment: Arc<Segment>, end: u64, last_time: i64, keys: Arc<ActiveKeys>) -> Tail {
         Tail {
             segment,
@@ -334,13 +337,14 @@ impl Tail {
         }
     }
 
-    /// Goes on where another log ends, or an earlier state of this one.
+    /// Moves the tail to a new position after a truncation, reset or recovery. Keeps tracking the unconfirmed records
+    /// before it.
     pub fn go_on_at(&mut self, place: Tail) {
         let unconfirmed = self.unconfirmed.take().map(|unconfirmed| unconfirmed.cut(place.write));
         *self = Tail { unconfirmed, ..place };
     }
 
-    /// Returns how many of the records fit into the segment; a run ends before a record of a removed queue.
+    /// Returns how many leading records fit in the active segment. The run ends before a record of a removed queue.
     fn fitting(&self, items: &[Item]) -> usize {
         let mut left = (self.segment.end() - self.write) as usize;
         let mut n = 0;
@@ -354,7 +358,8 @@ impl Tail {
         n
     }
 
-    /// Overwrites with zeros what a failed write may have left behind the end, so that no scan can take it for data.
+    /// Zeroes the bytes that a failed write may have left after the log's end, so that a scan cannot mistake them for
+    /// records.
     pub(crate) fn repair(&mut self) -> Result<(), AppendError> {
         let mut at = self.write;
         while at < self.repair_to {

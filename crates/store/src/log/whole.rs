@@ -1,32 +1,33 @@
-//! Whole records in a stream of log bytes that is cut anywhere. Pure; fields and checksums are the append's matter.
+//! Finds record boundaries in a stream of log bytes that may be split anywhere. Fields and checksums are validated
+//! later, by the append.
 
 use protocol::message::{self, BLANK_HEAD, Decoded};
 
-/// How much of a buffer can be appended.
+/// The prefix of a buffer that consists of whole records and blanks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Whole {
-    /// Bytes of the whole records and blanks at its front.
+    /// Length of the prefix.
     pub len: usize,
-    /// Bytes that what begins behind them needs in all, as far as its first bytes tell; `None` when nothing does.
+    /// Total size of the incomplete item after the prefix, as far as its first bytes show; `None` if there is none.
     pub next: Option<usize>,
 }
 
-/// What stands in a buffer is no log.
+/// The buffer holds data that is neither a record nor a blank.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("no record begins at byte {at} of what was received: {why}")]
 pub struct NoRecord {
     /// Position in the buffer.
     pub at: usize,
-    /// What stands there.
+    /// Description of the invalid data.
     pub why: &'static str,
 }
 
-/// Finds the whole records and blanks at the front of `bytes`, which begins with one.
+/// Finds the whole records and blanks at the start of `bytes`, which must begin at a record boundary.
 ///
-/// A blank fills what a record did not fit into, so none is longer than the largest record and a blank's own head.
+/// A blank fills the space that a record did not fit into, so it is at most the largest record plus a blank's header.
 ///
 /// # Errors
-/// [`NoRecord`] when something else stands there, or something larger than `max_record` allows.
+/// [`InvalidRecord`] if the data is invalid or larger than `max_record` allows.
 pub fn whole_records(bytes: &[u8], max_record: usize) -> Result<Whole, NoRecord> {
     let mut len = 0;
     loop {

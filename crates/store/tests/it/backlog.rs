@@ -1,4 +1,4 @@
-//! Reading a backlog whose queues lie between each other in the log: one read serves all, and is never out of date.
+//! Tests the block cache for backlog reads: one read serves interleaved queues, and stale blocks are never returned.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use crate::harness::{append, numbered, numbers};
 
 const QUEUES: u64 = 4;
 
-/// Segments are no multiple of a block, and records cross the ends of blocks.
+/// Opens a store whose segment size is not a multiple of the block size. Records cross block boundaries.
 fn open(disk: &FaultyDisk) -> Arc<Store> {
     let config = StoreConfig { segment_bytes: 100_000, cache_bytes: 1 << 20, ..StoreConfig::new("/s") };
     Store::open(config, Arc::new(disk.clone())).unwrap()

@@ -1,4 +1,4 @@
-//! Clients read up to the confirmed offset, and who waits hears when it moves.
+//! Tests that clients read only up to the confirm offset, and that waiters are notified when it advances.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -16,7 +16,7 @@ fn open(disk: &MemoryDisk) -> Arc<Store> {
     Store::open(config, Arc::new(disk.clone())).unwrap()
 }
 
-/// Confirms, and returns what the store told: queue, and hash of the tags.
+/// Confirms up to `to` and returns the notifications as (queue id, tag hash).
 fn confirm(store: &Store, to: u64) -> Vec<(u32, Option<i64>)> {
     let mut told = Vec::new();
     store.confirm(to, &mut |queue, tags_code| told.push((queue.id, tags_code)));
@@ -27,7 +27,7 @@ fn bounds(store: &Store, id: u32) -> (u64, u64) {
     store.queue("T", id).unwrap().bounds()
 }
 
-/// Appends messages to two queues in turn; returns where each ends.
+/// Appends messages alternately to two queues and returns the end offset of each record.
 fn in_turn(store: &Store, messages: u64) -> Vec<u64> {
     let one = |n| append(store, "T", n as u32 % 2, &numbered(n, 308), 1000 + n as i64).unwrap();
     (0..messages).map(one).map(|stored| stored.physical + stored.size as u64).collect()

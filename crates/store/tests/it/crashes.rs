@@ -1,4 +1,4 @@
-//! Ends at bad moments, each named after what went wrong once, or would.
+//! Tests recovery from crashes and faults at critical moments.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -207,7 +207,7 @@ fn an_old_index_that_power_loss_brought_back_does_not_count_a_new_topics_message
     }
     store.look_after_space(later + 1);
     assert!(store.begin() > 0 && disk.open(&index(0), Create::No).is_err());
-    // Forgets the deletion of T, of which the log holds nothing any more.
+    // This prunes the deletion of T, whose old records have all expired.
     store.delete_topic("U").unwrap();
     drop(store);
     disk.open(&index(0), Create::Fresh).unwrap().write_at(&old, 0).unwrap();
@@ -245,8 +245,8 @@ fn a_failed_sync_anywhere_stops_the_store() {
         let store = open(&disk);
         fill(&store, 0..30);
         let flushed = store.flushed_offset();
-        // Deleting seals first, which is eleven changes, and writes its note and a copy to new files, whose syncs may fail;
-        // the directory's may not.
+        // A deletion first seals (11 operations), then writes `dropped.json` and its copy. Those file syncs may fail
+        // without stopping the store; the directory sync may not.
         if what == "delete" {
             disk.die_after(19);
         } else {
@@ -267,7 +267,7 @@ fn a_roll_whose_folder_is_not_synced_stops_the_store() {
     let (_, disk) = disks();
     let store = open(&disk);
     fill(&store, 0..18);
-    // Open, allocate and sync the file, and open that of its checksums; then the directory.
+    // Let the segment's open, allocate and sync and the checksum file's open succeed, so that the directory sync fails.
     disk.die_after(4);
     while append(&store, "T", 0, &numbered(0, 308), 1).is_ok() {
         disk.die_after(4);
@@ -282,7 +282,7 @@ fn a_rotten_index_entry_is_an_error_and_not_four_gigabytes() {
     fill(&store, 0..30);
     store.look_after_space(0);
     drop(store);
-    // As an older release left it.
+    // Older releases have no checksum files.
     disk.remove(Path::new("/s/checksums/00000000000000000000.idx")).unwrap();
     let store = open(&disk);
     let mut at = [0; 8];

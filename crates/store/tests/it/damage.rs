@@ -1,4 +1,4 @@
-//! Bit flips and lost files: they are noticed, never served, and repaired with a replica's bytes.
+//! Tests that bit flips and lost files are detected, never served, and repaired from a replica.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -26,12 +26,12 @@ fn config() -> StoreConfig {
     }
 }
 
-/// As a broker opens it: holes are not settled yet.
+/// Opens a store as a broker does, without resolving holes yet.
 fn open(disk: &MemoryDisk) -> Arc<Store> {
     Store::open_watched(config(), Arc::new(disk.clone()), &|| ()).unwrap()
 }
 
-/// Returns a replica with two sealed segments and one that is flushed, and the files of another that was killed.
+/// Returns a master with two sealed segments and a flushed one, its disk, and the disk of a killed slave.
 fn replicas() -> (Arc<Store>, MemoryDisk, MemoryDisk) {
     let [disk, other] = [(); 2].map(|()| MemoryDisk::new(1 << 24));
     let stores = [&disk, &other].map(open);
@@ -73,7 +73,7 @@ fn repair(store: &Store, from: &Store) {
     }
 }
 
-/// Returns the offsets of queue 0 of T that are not in its index, or cannot be read.
+/// Returns the offsets of queue 0 of topic T that are missing from the index or unreadable.
 fn failing(store: &Store) -> Vec<u64> {
     let queue = store.queue("T", 0).unwrap();
     let fails = |offset: &u64| {
@@ -132,7 +132,7 @@ fn without_a_copy_the_damaged_messages_are_named_and_those_behind_them_stay() {
         let named: Vec<_> = store.unreadable(9).into_iter().flat_map(|run| run.offsets).collect();
         assert_eq!(named, failing);
         assert_eq!((store.written(), store.queue("T", 0).unwrap().next()), (master.written(), MESSAGES));
-        // Only damage outside the index files takes messages from the queue.
+        // Only damage in unindexed data removes messages from the queue.
         assert_eq!(store.is_doubtful(), record == 85);
     }
 }
@@ -290,7 +290,7 @@ fn a_damaged_body_is_not_served_from_a_block_without_a_checksum() {
 #[test]
 fn a_segment_that_an_older_release_has_expired_is_not_taken_for_lost() {
     let (_, _, disk) = replicas();
-    // Its retention keeps the last index file, and does not know the checksums.
+    // An older release's retention keeps the last index file and ignores the checksum files.
     for path in [segment(0), segment(SEGMENT), files(&disk, "/s/index")[0].clone()] {
         disk.remove(&path).unwrap();
     }

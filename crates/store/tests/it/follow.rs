@@ -1,4 +1,4 @@
-//! A follower's store beside its master's: the same bytes, the same queues, the same keys.
+//! Tests replicated appends: a slave's store must have the same bytes, queues and keys as its master's.
 
 use std::path::Path;
 use std::pin::pin;
@@ -33,7 +33,7 @@ fn empty() -> (MemoryDisk, Arc<Store>) {
     (disk, store)
 }
 
-/// A record as it stands in the log.
+/// Encodes a record with its offsets assigned.
 fn record(topic: &str, queue_offset: u64, physical: u64, sys_flag: i32) -> Vec<u8> {
     record_of(topic, queue_offset, physical, sys_flag, b"00000000")
 }
@@ -47,7 +47,7 @@ fn record_of(topic: &str, queue_offset: u64, physical: u64, sys_flag: i32, body:
     bytes
 }
 
-/// What ends a segment, with something behind its head.
+/// Encodes an end-of-segment blank, filled with `padding` after its header.
 fn blank(size: u64, padding: u8) -> Vec<u8> {
     let mut bytes = vec![padding; size as usize];
     bytes[..4].copy_from_slice(&(size as u32).to_be_bytes());
@@ -105,7 +105,7 @@ fn a_follower_may_become_the_master_and_goes_on_where_the_queues_are() {
     fill(&master, 0..50);
     append(&master, "U", 2, &numbered(0, 10), 1).unwrap();
     let (disk, follower) = empty();
-    // Made by a reader that waits, before there was a message.
+    // A waiting reader creates the queue before its first message.
     let early = follower.queue_or_create("T", 0).unwrap();
     follow(&master, &follower, &mut Random::new(2)).unwrap();
     assert_eq!(early.next(), 50);
@@ -433,7 +433,7 @@ fn a_failed_append_of_a_follower_leaves_no_trace_and_is_made_up_for() {
             disk.begin(fault);
             let _ = follow(&master, &follower, &mut random).unwrap_err();
             disk.end(fault);
-            // A little further, so that the next failure is elsewhere: records, blanks, new segments.
+            // Advance a little, so that the next failure hits another place: a record, a blank or a new segment.
             let mut bytes = Vec::new();
             let at = follower.written();
             master.read_log(at, 700 + 40 * part, true, &mut bytes).unwrap();

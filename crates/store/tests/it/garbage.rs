@@ -1,5 +1,5 @@
-//! Whatever bytes a follower gets: none of them panics, what is refused changes nothing, and what is taken is what the
-//! next start finds.
+//! Property tests of replicated appends with arbitrary bytes: nothing panics, rejected data changes nothing, and
+//! accepted data survives a restart.
 
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
@@ -19,7 +19,7 @@ fn open(disk: &MemoryDisk) -> Arc<Store> {
     Store::open(config, Arc::new(disk.clone())).unwrap()
 }
 
-/// A log of a few segments, and where records and blanks begin in it.
+/// Returns a log of a few segments, and the start positions of its records and blanks.
 fn log() -> &'static (Vec<u8>, Vec<usize>) {
     static LOG: OnceLock<(Vec<u8>, Vec<usize>)> = OnceLock::new();
     LOG.get_or_init(|| {
@@ -102,7 +102,7 @@ fn files(disk: &MemoryDisk) -> Vec<(String, Vec<u8>)> {
     names.into_iter().map(|n| (n.clone(), read_all(disk, &dir.join(n)).unwrap().unwrap())).collect()
 }
 
-/// Gives bytes to a follower that has the log up to `at`.
+/// Appends `bytes` to a slave that has the log up to `at`, and checks the outcome.
 fn give(at: usize, bytes: &[u8]) {
     let (good, _) = log();
     let disk = MemoryDisk::new(1 << 24);
@@ -121,7 +121,7 @@ fn give(at: usize, bytes: &[u8]) {
             assert!(files(&disk) == before, "nothing of what is refused was written");
         }
     }
-    // It goes on with what belongs there.
+    // The slave can still append the correct bytes.
     let behind = follower.written() as usize;
     if behind == at {
         follower.append_log(at as u64, &good[at..], &mut |_, _| {}).unwrap();

@@ -1,4 +1,4 @@
-//! What the store's tests share: records, and reading a queue back.
+//! Shared helpers for the store tests: appending records, reading queues and comparing stores.
 
 pub mod meanwhile;
 
@@ -13,7 +13,7 @@ use store::retention::RetentionPolicy;
 use store::{AppendError, AppendLogError, Batch, Entry, ReadError, Store, Stored, whole_records};
 use testkit::random::Random;
 
-/// How many lives a model runs: `STORE_SEEDS`, or the usual number.
+/// Returns the number of seeds for a randomized test: `STORE_SEEDS`, or `default`.
 pub fn seeds(usual: u64) -> u64 {
     testkit::setting::setting("STORE_SEEDS", usual)
 }
@@ -35,7 +35,7 @@ pub fn push(store: &Store, batch: &mut Batch, topic: &str, queue: u32, key: &str
     batch.push(store.queue_or_create(topic, queue).unwrap(), &record, TAGS_CODE, [hash].into_iter());
 }
 
-/// Appends one record, its key the body's first eight bytes.
+/// Appends one record whose key is the first eight bytes of its body.
 pub fn append(store: &Store, topic: &str, queue: u32, body: &[u8], time: i64) -> Result<Stored, AppendError> {
     let mut batch = Batch::default();
     push(store, &mut batch, topic, queue, &String::from_utf8_lossy(&body[..body.len().min(8)]), body);
@@ -43,7 +43,7 @@ pub fn append(store: &Store, topic: &str, queue: u32, body: &[u8], time: i64) ->
     Ok(batch.stored(0).unwrap())
 }
 
-/// A body that begins with its number in eight digits.
+/// Returns a body that starts with `n` as eight digits.
 pub fn numbered(n: u64, len: usize) -> Vec<u8> {
     let mut body = format!("{n:08}").into_bytes();
     body.resize(len.max(8), b'a' + (n % 26) as u8);
@@ -57,8 +57,8 @@ pub fn fill(store: &Store, range: std::ops::Range<u64>) {
     }
 }
 
-/// All entries of a queue with their bodies, having checked that offsets are dense and that each record is the one
-/// its entry tells of.
+/// Returns all entries of a queue with their bodies. Asserts that the offsets are contiguous and that each record
+/// matches its entry.
 pub fn content(store: &Store, topic: &str, queue: u32) -> Vec<(Entry, Vec<u8>)> {
     let Some(q) = store.queue(topic, queue) else { return Vec::new() };
     let (min, max) = q.bounds();
@@ -86,18 +86,18 @@ pub fn content(store: &Store, topic: &str, queue: u32) -> Vec<(Entry, Vec<u8>)> 
     out
 }
 
-/// The numbers of a queue's bodies.
+/// Returns the numbers of a queue's bodies, in order.
 pub fn numbers(store: &Store, topic: &str, queue: u32) -> Vec<u64> {
     content(store, topic, queue).iter().map(|(_, b)| number(b)).collect()
 }
 
-/// The number a body begins with.
+/// Parses the number at the start of a body.
 pub fn number(body: &[u8]) -> u64 {
     std::str::from_utf8(&body[..8]).unwrap().parse().unwrap()
 }
 
-/// Moves a master's log to a follower as a stream does, in pieces cut anywhere, until the follower has all of it or
-/// refuses. Returns what it was told of messages in queues: topic, queue, and hash of the tags.
+/// Replicates the master's log to a slave in randomly sized chunks, until the slave is caught up or returns an error.
+/// Returns the notifications as (topic, queue id, tag hash).
 pub fn follow(
     master: &Store,
     follower: &Store,
@@ -132,7 +132,7 @@ pub fn follow(
     Ok(told)
 }
 
-/// The files of a store on another disk, as they are now.
+/// Copies the store's current files to a new disk.
 pub fn copy_of(disk: &MemoryDisk) -> MemoryDisk {
     let copy = MemoryDisk::new(1 << 30);
     for dir in ["/s", "/s/commitlog", "/s/index", "/s/checksums"] {
@@ -145,7 +145,7 @@ pub fn copy_of(disk: &MemoryDisk) -> MemoryDisk {
     copy
 }
 
-/// Checks that two stores hold the same bytes from the larger begin on, and the same of every queue and key.
+/// Asserts that two stores have the same bytes, queue entries and keys, from the later of their starts on.
 pub fn assert_same(master: (&Store, &MemoryDisk), follower: (&Store, &MemoryDisk)) {
     assert_eq!(master.0.written(), follower.0.written());
     let begin = master.0.begin().max(follower.0.begin());

@@ -1,4 +1,4 @@
-//! What stands beside the log for those who elect masters: epochs, and whether the end may be lost.
+//! Tests the metadata files of controller mode: epochs, unclean shutdown and queue starts.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ fn disks() -> (MemoryDisk, FaultyDisk) {
     (memory.clone(), FaultyDisk::new(Arc::new(memory)))
 }
 
-/// Appends under an epoch; returns where it begins.
+/// Records an epoch, appends messages in it, and returns its start offset.
 fn reign(store: &Store, epoch: u64, messages: std::ops::Range<u64>) -> u64 {
     let begin = store.written();
     store.note_epoch(Epoch { epoch, begin }).unwrap();
@@ -49,7 +49,7 @@ fn epochs_stand_in_their_file_before_their_first_record_and_go_with_their_last()
     );
     assert_eq!(String::from_utf8(text).unwrap(), expected + "\n");
     drop(store);
-    // Only what was noted was synced.
+    // Only the metadata files were synced, not the log.
     disk.lose_power(1);
     let store = open(&disk);
     let all = [(1, first), (4, second), (6, third)];
@@ -75,7 +75,7 @@ fn an_epoch_that_could_not_be_noted_is_not_known_and_one_whose_folder_is_not_syn
     assert!(store.note_use("a", false).is_err());
     disk.heal();
     assert_eq!((known(&store), store.stopped().borrow().clone()), ((0, vec![]), None));
-    // What the failed write left is removed; then the new file and its copy, each with content, sync and name.
+    // Allow removing the failed write's leftover, then creating, writing, syncing and renaming the file and its copy.
     disk.die_after(9);
     assert!(store.promise_epoch(3).is_err());
     assert!(store.stopped().borrow().is_some());
@@ -91,7 +91,7 @@ fn a_store_is_in_doubt_from_an_unclean_end_of_the_machine_until_it_is_level() {
         append(&store, "T", 0, &numbered(0, 10), 1).unwrap();
         (store, doubtful)
     };
-    // Killed, closed, and killed while every answer waited for the flush.
+    // A kill, a clean shutdown, and a kill with synchronous flush.
     assert!(!use_it("a", false).1);
     let (store, doubtful) = use_it("a", false);
     assert!(!doubtful, "a killed process loses nothing");
@@ -110,7 +110,7 @@ fn a_store_is_in_doubt_from_an_unclean_end_of_the_machine_until_it_is_level() {
     assert!(!store.is_doubtful());
     drop(store);
     assert!(!use_it("e", false).1);
-    // Nobody said how it was used then, so closing it says nothing.
+    // This process recorded no run, so closing it records no clean shutdown.
     open(&disk).close();
     assert!(use_it("f", false).1);
 }

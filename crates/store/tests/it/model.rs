@@ -1,5 +1,5 @@
-//! Random lives of a store beside a model of what it promised: appends, flushes, seals, retention, deletions, cuts, faults,
-//! clean ends, kills at any change of the disk, power losses. A failure prints its seed; replay it with
+//! Model-based test of the store's guarantees. Runs random appends, flushes, seals, retention, deletions, truncations,
+//! faults, clean shutdowns, kills and power losses. A failure prints its seed; replay it with
 //! `STORE_SEED=<seed> make test ONLY='package(store) & test(/^model::/)'`.
 
 use std::collections::BTreeMap;
@@ -15,7 +15,7 @@ use crate::harness;
 use crate::harness::{content, number, numbered, push};
 
 const SEEDS: u64 = 300;
-/// Seeds that found a fault, beyond those that always run.
+/// Seeds that found a bug. They run in addition to the regular range.
 const REGRESSIONS: [u64; 6] = [6276, 18819, 36708, 56414, 58969, 59882];
 const STEPS: usize = 70;
 const TOPICS: [&str; 3] = ["A", "B", "idle"];
@@ -45,7 +45,7 @@ fn live(seed: u64) {
     }
 }
 
-/// What happened since the model was right about the store.
+/// The worst failure since the model was last compared with the store.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Since {
     Nothing,
@@ -63,10 +63,11 @@ struct Acknowledged {
 
 #[derive(Clone, Default)]
 struct QueueModel {
-    /// All that was acknowledged, also what retention took.
+    /// All acknowledged records, including those deleted by retention.
     records: BTreeMap<u64, Acknowledged>,
     next: u64,
-    /// Refused numbers, with the log's end at that time. A crash may bring them back, as the producer sends them again.
+    /// Numbers of rejected records, with the log's end at that time. They may reappear after a crash, like duplicates
+    /// from a producer's retry.
     refused: BTreeMap<u64, u64>,
 }
 
@@ -79,10 +80,10 @@ impl QueueModel {
     }
 }
 
-/// A deletion, and what it took: a cut may undo it.
+/// A topic deletion and the queues that it removed, which a truncation may restore.
 struct Deletion {
     topic: &'static str,
-    /// Where the log ended.
+    /// The log's end at the time of the deletion.
     end: u64,
     before: Vec<(u32, QueueModel)>,
 }
@@ -94,11 +95,11 @@ struct Life {
     store: Option<Arc<Store>>,
     queues: BTreeMap<(&'static str, u32), QueueModel>,
     deletions: Vec<Deletion>,
-    /// A topic whose deletion did not end, and where the log ended: a crash decides.
+    /// A topic whose deletion failed, and the log's end at that time. The outcome is known only after a restart.
     in_doubt: Option<(&'static str, u64)>,
-    /// Where a cut was to end the log that did not come to its end.
+    /// The target offset of an interrupted truncation.
     unfinished_cut: Option<u64>,
-    /// What a store said last of what survives power loss.
+    /// The last flushed offset that the store reported.
     flushed: u64,
     now: i64,
     numbers: u64,
@@ -226,7 +227,7 @@ impl Life {
                 self.forget(topic, end);
                 self.queues.iter_mut().filter(|((t, _), _)| *t == topic).for_each(|(_, q)| q.refused.clear());
             }
-            // Nobody can know; the end of the store comes next.
+            // The outcome is unknown until the store is reopened.
             Err(_) => {
                 self.in_doubt = Some((topic, end));
                 self.end_and_open();
@@ -237,7 +238,7 @@ impl Life {
     fn forget(&mut self, topic: &'static str, end: u64) {
         let mut before = Vec::new();
         for ((_, queue), model) in self.queues.iter_mut().filter(|((t, _), _)| *t == topic) {
-            // Of a deletion in doubt, power loss may have taken the last ones.
+            // If the deletion was uncertain, a power loss may have removed the last records.
             model.end_at(end);
             before.push((*queue, model.clone()));
             model.records.clear();
@@ -246,7 +247,7 @@ impl Life {
         self.deletions.push(Deletion { topic, end, before });
     }
 
-    /// Cuts the log back to where some record ends, mostly one of the last; now and then the process dies on the way.
+    /// Truncates the log to the end of a random record, usually a recent one. Sometimes the process is killed midway.
     fn cut(&mut self) {
         let store = self.store();
         let ends = self.queues.values().flat_map(|model| model.records.values().map(|r| r.end));
@@ -277,11 +278,12 @@ impl Life {
         }
     }
 
-    /// What stood behind is gone for good, also what was refused there, and deletions behind are undone.
+    /// Updates the model after a truncation: drops the acknowledged and rejected records after `to`, and undoes later
+    /// deletions.
     fn was_cut(&mut self, to: u64, since: Since) {
         let store = self.store();
         let undone: Vec<_> = self.deletions.extract_if(.., |d| d.end > to).collect();
-        // A store notes the last deletion of a topic only; a master tells of the others.
+        // A store records only a topic's latest deletion. A master would resend the others.
         self.disk.heal();
         for deletion in &self.deletions {
             store.drop_topic_at(deletion.topic, deletion.end).unwrap();
@@ -289,7 +291,7 @@ impl Life {
         for undone in undone.into_iter().rev() {
             for (queue, mut model) in undone.before {
                 if model.records.values().all(|r| r.end > to || r.physical < store.begin()) {
-                    // Of an idle queue nothing may be left that tells its next offset.
+                    // The next offset of an idle queue may not be recorded anywhere.
                     model.next = store.queue(undone.topic, queue).map_or(0, |q| q.next());
                     model.records.clear();
                 }
@@ -304,14 +306,14 @@ impl Life {
         self.compare(since);
     }
 
-    /// Forgets what power loss took from deleted topics, and ends a cut that the end of the store came in between of: what
-    /// that left is a longer log.
+    /// After a restart, drops the records of deleted topics that a power loss removed, and completes an interrupted
+    /// truncation.
     fn look_behind_the_end(&mut self, since: Since) {
         let store = self.store();
         let (end, noted) = (store.written(), store.dropped());
         let unfinished = self.unfinished_cut.take();
         for deletion in &mut self.deletions {
-            // Notes go first, so this one may be undone though the log ends before it by now.
+            // A truncation removes deletions first, so this one may be undone even if the log now ends before it.
             let is_undone =
                 deletion.end > unfinished.unwrap_or(u64::MAX) && !noted.contains_key(deletion.topic);
             deletion.end = if is_undone { u64::MAX } else { deletion.end.min(end) };
@@ -324,11 +326,11 @@ impl Life {
         self.disk.heal();
         self.did(format!("cut from {end} to {to}"));
         store.cut(to.min(end)).unwrap();
-        // A log that ends before `to` was not cut: power loss shortened it, and may have brought refused records back.
+        // A log that ends before `to` was shortened by the power loss, which may also have restored rejected records.
         self.was_cut(to.min(end), if end < to { since } else { Since::Nothing });
     }
 
-    /// Ends the store in one of three ways and opens it again.
+    /// Reopens the store after a clean shutdown, a kill or a power loss.
     fn end_and_open(&mut self) {
         let store = self.store.take().unwrap();
         let way = self.random.below(3);
@@ -352,7 +354,7 @@ impl Life {
         Since::PowerLoss
     }
 
-    /// Opens the store, now and then with a crash on the way, and compares it with the model.
+    /// Opens the store, sometimes with a crash during recovery, and compares it with the model.
     fn open(&mut self, mut since: Since) {
         loop {
             let dying = self.random.percent(25);
@@ -374,7 +376,7 @@ impl Life {
                 ..StoreConfig::new("/s")
             };
             match Store::open(config, Arc::new(self.disk.clone())) {
-                // It opened, and failed while it made its index files; it cannot end a cut.
+                // The store opened but failed while sealing, so it cannot complete the truncation.
                 Ok(store) if self.unfinished_cut.is_some() && store.stopped().borrow().is_some() => {}
                 Ok(store) => {
                     self.did(format!("opened {:?}, begin {}", store.opened(), store.begin()));
@@ -392,7 +394,7 @@ impl Life {
         }
     }
 
-    /// Compares the store with the model, then takes over what a crash brought back or took.
+    /// Compares the store with the model, then updates the model with the records that a crash restored or removed.
     fn compare(&mut self, since: Since) {
         let store = self.store();
         if let Some((topic, end)) = self.in_doubt.take() {

@@ -1,6 +1,7 @@
-//! Random lives of a master and its follower: appends, pieces of the log cut anywhere, deletions that arrive late, ends of
-//! the log that the follower gives up, retention on either side, faults, clean ends, kills and power losses. Whenever both come to rest they hold the
-//! same. A failure prints its seed; replay it with `STORE_SEED=<seed> make test ONLY='package(store) & test(/^pair::/)'`.
+//! Randomized test of a master's and a slave's store, with appends, partial transfers, late deletions, truncations,
+//! retention, faults, clean shutdowns, kills and power losses. Whenever the slave has caught up, both must have the
+//! same content. A failure prints its seed; replay it with
+//! `STORE_SEED=<seed> make test ONLY='package(store) & test(/^pair::/)'`.
 
 use std::sync::Arc;
 
@@ -49,10 +50,10 @@ struct Life {
     memory: MemoryDisk,
     disk: FaultyDisk,
     follower: Option<Arc<Store>>,
-    /// All deletions, and how many of them the follower has been told of since it joined.
+    /// All deletions on the master. The slave has applied the first `applied_deletions` of them since it joined.
     deletions: Vec<(&'static str, u64)>,
     told: usize,
-    /// A start over has failed, perhaps half-way.
+    /// A reset or truncation failed, possibly midway, so flushed data may be missing.
     gave_up: bool,
     now: i64,
     numbers: u64,
@@ -129,7 +130,7 @@ impl Life {
                 self.did(format!("master looks after space, begin {}", self.master().begin()));
             }
             76..80 => {
-                // Nobody is told of a deletion so late that the log has moved on behind it.
+                // Apply deletions first, so that retention never passes a deletion that the slave has not seen.
                 self.tell_deletions();
                 if self.told < self.deletions.len() {
                     return;
@@ -187,14 +188,14 @@ impl Life {
             let outcome = self.follower().drop_topic_at(topic, end);
             self.did(format!("tell of {topic} at {end}: {outcome:?}"));
             if outcome.is_err() {
-                // Nobody can know what is noted; the follower is told again after its end.
+                // The outcome is unknown, so restart the slave and apply the deletions again.
                 return self.reopen_follower();
             }
             self.told += 1;
         }
     }
 
-    /// Moves some of the log; what is cut is asked for again, as after a lost connection.
+    /// Replicates part of the log. An incomplete record is requested again later, as after a lost connection.
     fn transfer(&mut self) {
         if !self.join() {
             return;
@@ -226,8 +227,7 @@ impl Life {
         }
     }
 
-    /// Lets a follower that is empty, or behind what its master holds, begin where the master does. Returns whether
-    /// it can be sent something.
+    /// Resets a slave that is empty or behind the master's start to that start. Returns whether it can replicate.
     fn join(&mut self) -> bool {
         let (begin, follower) = (self.master().begin(), self.follower());
         if follower.written() < begin || (follower.is_empty_log() && follower.begin() != begin) {
@@ -245,7 +245,7 @@ impl Life {
         outcome.is_ok()
     }
 
-    /// The follower gives up the end of its log, as for another master, and hears of all deletions anew.
+    /// Truncates the slave's log, as after a master change, and makes it apply all deletions again.
     fn cut(&mut self) {
         let follower = self.follower();
         let (topic, id) = (TOPICS[self.random.below(2) as usize], self.random.below(2) as u32);
@@ -269,7 +269,7 @@ impl Life {
         match way {
             0 => store.close(),
             1 => {}
-            // Only what no follower has may be lost.
+            // A slave may have any of the master's data, so none may be lost.
             _ => store.flush_now(),
         }
         drop(store);
@@ -311,7 +311,7 @@ impl Life {
         self.follower = Some(follower);
     }
 
-    /// Faults end, the follower gets everything, and both are compared.
+    /// Clears all faults, lets the slave catch up, and compares both stores.
     fn rest(&mut self) {
         self.disk.heal();
         self.did("rest");
@@ -324,7 +324,7 @@ impl Life {
         assert_same((&self.master(), &self.master_disk), (&self.follower(), &self.memory));
     }
 
-    /// The follower goes on as the master.
+    /// Promotes the slave and checks that it continues the queue offsets.
     fn take_over(&mut self) {
         let follower = self.follower();
         for topic in TOPICS {

@@ -1,4 +1,4 @@
-//! A store that gives up its log to begin another one elsewhere, and what a crash on the way leaves.
+//! Tests resetting a store to an empty log at another offset, including crashes midway.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -32,8 +32,8 @@ fn disks() -> (MemoryDisk, FaultyDisk) {
     (memory.clone(), FaultyDisk::new(Arc::new(memory)))
 }
 
-/// A store with sealed segments, complete ones that are not sealed yet, a deleted topic, an index without a segment,
-/// a half-full segment and one made ahead. Returns how many messages topic T has.
+/// Creates sealed segments, complete unsealed ones, a deleted topic, an index file without a segment, a half-full
+/// segment and a spare. Returns the number of messages in topic T.
 fn full(store: &Store, disk: &MemoryDisk) -> u64 {
     append(store, "idle", 0, &numbered(0, 10), 1).unwrap();
     append(store, "gone", 0, &numbered(0, 10), 1).unwrap();
@@ -97,8 +97,8 @@ fn deletions_that_the_master_has_announced_for_the_log_to_come_stay() {
     assert_eq!(store.dropped(), [("A".to_owned(), 50 * SEGMENT)].into());
 }
 
-/// Opens what a crash left of the store of [`full`]: a beginning of the old log, or an empty one; and lets it follow
-/// a master from there on as if nothing had been.
+/// Asserts that a crash left a prefix of the log from [`populate`] or an empty log, and that the store can then replicate
+/// from a master.
 fn assert_beginning_or_nothing(disk: &MemoryDisk, messages: u64, master: (&Store, &MemoryDisk), what: &str) {
     let store = match Store::open(config(), Arc::new(disk.clone())) {
         Ok(store) => store,
@@ -106,7 +106,7 @@ fn assert_beginning_or_nothing(disk: &MemoryDisk, messages: u64, master: (&Store
     };
     let there = numbers(&store, "T", 0);
     if store.is_empty_log() {
-        // A master's log may begin just here, and its records would be taken for repetitions.
+        // A master's log may start at this offset, and leftover queue offsets would make its records look repeated.
         assert_eq!(store.topics(), [], "{what}: next offsets of the old log are left");
     } else {
         assert_eq!(store.begin(), 0, "{what}");
@@ -189,7 +189,7 @@ fn a_flush_of_the_old_log_that_is_under_way_says_nothing_of_the_new_one() {
         });
         disk.in_the_next_sync(move || {
             began.send(()).unwrap();
-            // It must wait for the flush; if it does not, it is over soon.
+            // The reset must wait for this flush. If it does not, it finishes within the timeout.
             let _ = is_over.recv_timeout(Duration::from_millis(200));
         });
         store.flush_now();

@@ -1,4 +1,4 @@
-//! The scrub leaves the page cache as it found it.
+//! Tests that a scrub pass leaves the page cache unchanged.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -106,8 +106,8 @@ impl File for CachedFile {
     }
 }
 
-/// Runs a pass over a sealed segment with its index, and a segment that is being written. Of these, the pages that `is_cached`
-/// selects by their position are cached before it.
+/// Scrubs a sealed segment, its index file and an active segment, and asserts that the page cache is unchanged.
+/// `is_cached` selects, by file position, the pages that are cached beforehand.
 fn assert_cache_is_kept(is_cached: impl Fn(u64) -> bool) {
     let (disk, cache) = (MemoryDisk::new(1 << 30), Arc::<Mutex<PageCache>>::default());
     let config =

@@ -1,4 +1,5 @@
-//! The store's promises, on the memory disk: what is appended is there, in order, after every kind of end.
+//! Tests the store's basic guarantees on the in-memory disk: appended records remain readable and ordered after a
+//! shutdown, kill or power loss.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -44,7 +45,7 @@ fn append_all(
     Ok((0..bodies.len()).map(|i| batch.stored(i).unwrap().queue_offset).collect())
 }
 
-/// All bodies of a queue, having checked that offsets are dense.
+/// Returns all bodies of a queue, and asserts that its offsets are contiguous.
 fn bodies(store: &Store, topic: &str, queue: u32) -> Vec<Vec<u8>> {
     let Some(q) = store.queue(topic, queue) else { return Vec::new() };
     let (min, max) = q.bounds();
@@ -484,7 +485,7 @@ fn a_start_that_reads_records_and_opens_segments_shows_its_progress() {
     let when_empty = steps(&disk);
     let store = open(&disk);
     fill(&store, 0..10);
-    // Ended like a killed process: all of it is read again.
+    // Dropped without `close`, like a killed process, so recovery scans every record.
     drop(store);
     assert!(steps(&disk) >= when_empty + 10, "each record is a step");
 }
@@ -495,7 +496,7 @@ fn a_write_that_needs_new_pages_is_padded_to_a_folio_unless_that_is_switched_off
         let disk = MemoryDisk::new(1 << 30);
         let config = StoreConfig { segment_bytes: 2 << 20, prewrite_bytes, ..StoreConfig::new("/s") };
         let store = Store::open(config, Arc::new(disk.clone())).unwrap();
-        // On both sides of where the folio ends: zeros over zeros would not show.
+        // Put markers on both sides of the folio's end, because zeros written over zeros are undetectable.
         let file = disk.open(Path::new("/s/commitlog/00000000000000000000"), Create::No).unwrap();
         let folio_end = (1 << 20) + (128 << 10);
         file.write_at(&[1, 1], folio_end - 1).unwrap();
@@ -511,13 +512,13 @@ fn a_write_that_needs_new_pages_is_padded_to_a_folio_unless_that_is_switched_off
 #[test]
 fn zeros_are_written_ahead_only_while_small_flushes_are_waited_for() {
     const MIB: u64 = 1 << 20;
-    // Stride, records of 50 kB in a flush, whether it is waited for, whether zeros follow.
+    // (stride, 50 kB records per flush, whether the flush is requested, whether zeros are expected)
     for case in [(MIB, 1, true, true), (MIB, 1, false, false), (MIB, 6, true, false), (0, 1, true, false)] {
         let (prewrite_bytes, group, is_awaited, expected) = case;
         let (disk, segment_bytes) = (MemoryDisk::new(1 << 30), MIB + MIB / 2);
         let config = StoreConfig { segment_bytes, prewrite_bytes, ..StoreConfig::new("/s") };
         let store = Store::open(config, Arc::new(disk.clone())).unwrap();
-        // Zeros over zeros would not show.
+        // Put a marker, because zeros written over zeros are undetectable.
         let file = disk.open(Path::new("/s/commitlog/00000000000000000000"), Create::No).unwrap();
         file.write_at(&[1], segment_bytes - 1).unwrap();
         while store.written() < MIB {

@@ -1,4 +1,5 @@
-//! The store with its own threads on a real disk: many append and read while small segments roll, seal and go.
+//! Concurrency tests on a real disk with the background threads running: appends and reads while small segments are
+//! rolled, sealed and deleted.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
@@ -24,7 +25,7 @@ fn config(dir: &std::path::Path) -> StoreConfig {
         cache_bytes: 0,
         flush_interval: Duration::from_millis(5),
         writeback_bytes: 16 << 10,
-        // Ages are what the test says they are.
+        // Only the test's clock triggers retention, not disk usage.
         retention: RetentionPolicy {
             reserved_ms: 300,
             delete_hours: (0..24).collect(),
@@ -36,7 +37,8 @@ fn config(dir: &std::path::Path) -> StoreConfig {
     }
 }
 
-/// Each appender has a queue of its own and one that all share; a body's number tells appender and order.
+/// Appends to this appender's own queue and to the shared queue 0. A body's number encodes the appender and the
+/// sequence.
 fn append_all(store: &Store, who: u64, clock: &AtomicI64) -> u64 {
     let mut random = Random::new(who);
     let mut batch = Batch::default();
@@ -61,7 +63,7 @@ fn wait_until_flushed(store: &Store, end: u64) {
     until("the flush that was asked for", || store.flushed_offset() >= end);
 }
 
-/// Reads a queue from its front to its end and over again; returns how many records it saw.
+/// Tails a queue until `done` is set and the end is reached. Returns the number of records seen.
 fn read_all(store: &Store, id: u32, done: &AtomicBool) -> u64 {
     let (mut next, mut seen) = (0, 0);
     let mut newest = [None; 1 + APPENDERS as usize];
@@ -110,7 +112,7 @@ fn appenders_readers_rolls_seals_and_removals_do_not_disturb_each_other() {
     let dir = tempfile::tempdir().unwrap();
     let store = Store::open(config(dir.path()), Arc::new(RealDisk)).unwrap();
     store.start().unwrap();
-    // Younger than the wall clock by which the store's own thread removes.
+    // Later than the wall clock, so that the store's own retention thread deletes nothing.
     let clock = Arc::new(AtomicI64::new(4_000_000_000_000));
     let (done, appended) = (AtomicBool::new(false), AtomicU64::new(0));
     thread::scope(|scope| {
@@ -196,7 +198,7 @@ fn a_store_that_is_dropped_without_a_close_gives_its_folder_back() {
     let store = Store::open(idle, Arc::new(RealDisk)).unwrap();
     store.start().unwrap();
     drop(store);
-    // A thread may be at work just now, but none may sit on the store while it waits.
+    // A thread may be busy right now, but none may hold the store while it waits.
     until_within("the store to be released", bound(Duration::from_secs(5)), || {
         Store::open(config(dir.path()), Arc::new(RealDisk)).is_ok()
     });

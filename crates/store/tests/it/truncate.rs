@@ -1,4 +1,4 @@
-//! A log that is cut back: it is the one that never had the rest, also after a crash on the way.
+//! Tests log truncation: the result must equal a log that never had the removed records, even after a crash midway.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::harness;
 use crate::harness::{append, assert_same, copy_of, fill, numbered, numbers, push};
 
 const SEGMENT: u64 = 8192;
-/// Messages of [`full`].
+/// Number of messages in a full test log.
 const ALL: u64 = 120;
 
 fn config() -> StoreConfig {
@@ -39,7 +39,7 @@ fn empty() -> (MemoryDisk, Arc<Store>) {
     (disk, store)
 }
 
-/// Fills sealed segments, complete ones that are not sealed yet, and a part of one; each message has a queue of two.
+/// Appends messages alternately to two queues, leaving sealed segments, complete unsealed ones and a partial one.
 fn full(store: &Store, messages: u64) {
     for n in 0..messages {
         append(store, "T", n as u32 % 2, &numbered(n, 308), 1000 + n as i64).unwrap();
@@ -49,7 +49,7 @@ fn full(store: &Store, messages: u64) {
     }
 }
 
-/// Where the log ends that [`full`] makes.
+/// Returns the end of a log that [`populate`] has filled with `messages` messages.
 fn end_of(messages: u64) -> u64 {
     let (_, store) = empty();
     full(&store, messages);
@@ -103,7 +103,7 @@ fn what_is_appended_after_a_cut_goes_on_without_a_restart() {
         let (other_disk, other) = empty();
         full(&store, ALL);
         full(&other, kept);
-        // Prepared before, it gets its place after.
+        // A batch prepared before the truncation gets its offsets after it.
         let mut batch = Batch::default();
         push(&store, &mut batch, "T", 0, "00005000", &numbered(5000, 100));
         let old_end = store.written();
@@ -147,7 +147,7 @@ fn a_kill_or_power_loss_at_any_change_leaves_a_longer_log_and_the_next_cut_goes_
                 assert!(there.len() as u64 >= kept && store.written() >= to, "{what}");
                 assert_eq!(there, (0..there.len() as u64).collect::<Vec<_>>(), "{what}");
                 store.cut(to).unwrap_or_else(|e| panic!("{what}: {e}"));
-                // As long as what stood there, so that the old record behind it would fit.
+                // Same size as the removed record, so that the old record after it would line up.
                 append(&store, "T", 0, &numbered(1000, 308), 1000).unwrap();
                 drop(store);
                 let expected: Vec<_> = (0..kept).chain([1000]).collect();
@@ -168,7 +168,7 @@ fn a_cut_that_fails_before_anything_is_gone_changes_nothing_and_one_that_fails_l
     let store = open(&disk);
     full(&store, ALL);
     disk.begin(Fault::NoSpace);
-    // Its index file covers more, and a smaller one cannot be written.
+    // The segment's index file covers more than `to`, and its replacement cannot be written.
     assert!(matches!(store.cut(to), Err(CutError::Io(_))));
     disk.heal();
     assert_eq!(*store.stopped().borrow(), None);
@@ -217,7 +217,7 @@ fn an_idle_queue_whose_offset_only_the_shortened_index_file_tells_keeps_it() {
     assert!(store.begin() > 0 && store.queue("idle", 0).unwrap().bounds() == (1, 1));
     store.close();
     drop(store);
-    // Older releases left the file of the last segment, which was closed, as the only one.
+    // Older releases kept only the last segment's index file, written at close.
     let store = open(&disk);
     disk.remove(Path::new(&format!("/s/index/{:020}.idx", store.begin() - SEGMENT))).unwrap();
     let names = disk.list(Path::new("/s/index")).unwrap();
@@ -240,7 +240,7 @@ fn a_deletion_behind_the_place_is_undone_and_one_before_it_is_not() {
         full(&store, 60);
         let to = store.written();
         fill(&store, 60..100);
-        // Segments that are complete and not sealed: only memory knows what is in them.
+        // These segments are complete but unsealed, so their index is only in memory.
         store.delete_topic("T").unwrap();
         fill(&store, 200..230);
         store.look_after_space(0);
@@ -250,7 +250,7 @@ fn a_deletion_behind_the_place_is_undone_and_one_before_it_is_not() {
         assert_eq!(all_numbers(&store), (0..60).collect::<Vec<_>>());
         assert_eq!(store.dropped(), gone);
         assert!(store.queue("gone", 0).is_none_or(|queue| queue.next() == 0));
-        // One that was announced for a log that does not come.
+        // A deletion announced for an offset that the log never reaches.
         store.drop_topic_at("T", to + 5000).unwrap();
         assert_eq!(all_numbers(&store), [0; 0]);
         store.cut(to).unwrap();
@@ -375,7 +375,8 @@ fn an_undone_deletion_brings_back_messages_that_arrived_after_it_was_announced()
     assert_eq!(all_numbers(&store), Vec::from_iter(0..ALL));
 }
 
-/// The only message of topic `idle` has expired with the first segment, and the second is sealed.
+/// Creates a store in which the only message of topic `idle` has expired with the first segment, and the second segment
+/// is sealed.
 fn with_an_idle_queue(disk: &MemoryDisk, before_the_second: impl FnOnce(&Store)) -> Arc<Store> {
     let retention =
         RetentionPolicy { reserved_ms: 1000, delete_hours: (0..24).collect(), ..Default::default() };
@@ -417,10 +418,11 @@ fn an_idle_queue_keeps_its_next_offset_after_a_kill_while_the_oldest_index_file_
     assert_eq!(open(&copy_of(&disk)).queue("idle", 0).map(|queue| queue.next()), Some(1));
 }
 
-/// The deletion is forgotten before the log is cut. A start in between takes the messages of both topics for one topic's.
+/// The deletion is removed before the log is truncated. A restart in between attributes the messages of both topics to
+/// one.
 #[test]
 fn a_kill_in_a_cut_that_undoes_the_deletion_of_a_recreated_topic_leaves_no_trace_of_the_new_one() {
-    // The cut is in the segment of the old topic's messages, or in one without any.
+    // The truncation point is in the segment with the old topic's messages, or in one without any.
     for (fillers, changes) in
         [0, 30].into_iter().flat_map(|fillers| (0..40).map(move |changes| (fillers, changes)))
     {

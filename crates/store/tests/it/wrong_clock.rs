@@ -1,4 +1,4 @@
-//! Stores that were written under a wrong clock.
+//! Tests stores that were written under a wrong clock.
 
 use std::sync::Arc;
 
@@ -41,13 +41,13 @@ fn store_times_return_to_the_clock_when_they_are_more_than_a_minute_ahead() {
 #[test]
 fn a_lookup_by_time_is_not_misled_by_store_times_in_the_future() {
     let times = [-90, YEAR, YEAR, YEAR, YEAR, YEAR, -60, -50, -45, -44, -43, -42, YEAR, -30, -20];
-    // In one segment, and two to a segment.
+    // With all records in one segment, and with two per segment.
     for body_bytes in [10, 3000] {
         let store = store_with(&MemoryDisk::new(1 << 24), body_bytes, &times);
         let queue = store.queue("T", 0).unwrap();
         let found =
             [-90, -70, -50, -40, -20, 0].map(|at| store.offset_at_or_after(&queue, NOW + at).unwrap());
-        // Messages whose true time is unknown are included whenever they may be wanted.
+        // Messages whose true time is unknown are included whenever they might match.
         assert_eq!(found, [0, 1, 7, 12, 14, 15]);
     }
 }

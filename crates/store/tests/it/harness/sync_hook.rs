@@ -1,4 +1,4 @@
-//! A disk that makes room for a race: something happens in the middle of a sync.
+//! A disk that runs a callback in the middle of a sync, to provoke races.
 
 use std::io;
 use std::path::Path;
@@ -9,7 +9,7 @@ use store::disk::{Create, Disk, File, Space};
 
 type Act = Box<dyn FnOnce() + Send>;
 
-/// A disk in memory whose next sync of a file takes as long as something else does.
+/// An in-memory disk whose next file sync first runs a callback.
 #[derive(Clone)]
 pub struct Meanwhile {
     inner: MemoryDisk,
@@ -23,7 +23,7 @@ impl Meanwhile {
         Meanwhile { inner, act: Arc::default() }
     }
 
-    /// Does something in the middle of the next sync.
+    /// Sets the callback to run during the next file sync.
     pub fn in_the_next_sync(&self, act: impl FnOnce() + Send + 'static) {
         *self.act.lock().unwrap() = Some(Box::new(act));
     }
