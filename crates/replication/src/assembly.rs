@@ -1,4 +1,4 @@
-//! Frames on their way to whole records: takes what was read, cut anywhere, and gives what can be appended. Pure.
+//! Reassembles whole records from the master's frames, which may be split at any byte. Does no I/O.
 
 use store::{AppendLogError, NoRecord, whole_records};
 
@@ -7,21 +7,21 @@ use crate::wire::{self, CONFIRMED, Decoded, FrameHead, HEAD};
 
 /// The stream of one connection between the socket and the log. Holds at most one record and one read.
 pub(crate) struct Assembly {
-    /// The first bytes of a frame's head.
+    /// Partially received frame header.
     head: Vec<u8>,
-    /// Bytes of the frame's body still to come.
+    /// Bytes of the current frame's body that have not arrived yet.
     body_left: usize,
-    /// Where in the log the next byte belongs.
+    /// Physical offset of the next byte to arrive.
     next: u64,
-    /// The first frame may belong anywhere.
+    /// Whether the first frame may start at any offset.
     anywhere: bool,
-    /// Bytes of the log that are not appended yet, up to `next`.
+    /// Received bytes that are not appended yet. They end at `next`.
     bytes: Vec<u8>,
-    /// How many there must be before something is whole.
+    /// Length that `bytes` must reach to hold a whole record.
     wanted: usize,
     max_record: usize,
     master_end: u64,
-    /// Of an elected master: what its last head said is confirmed.
+    /// Confirm offset from the latest frame header. `Some` only in controller mode.
     pub confirmed: Option<u64>,
 }
 
@@ -41,10 +41,10 @@ impl Assembly {
         }
     }
 
-    /// Takes what was read.
+    /// Consumes bytes read from the socket.
     ///
     /// # Errors
-    /// `Malformed` and `Misplaced`; the connection is of no use any more.
+    /// `Malformed` or `Misplaced`. The caller must close the connection.
     pub fn on_read(&mut self, mut read: &[u8]) -> Result<(), FollowError> {
         let head_len = HEAD + self.confirmed.map_or(0, |_| CONFIRMED);
         while !read.is_empty() {
@@ -83,10 +83,11 @@ impl Assembly {
         Ok(())
     }
 
-    /// Returns the whole records and blanks there are, and where in the log they belong; `None` without any.
+    /// Returns the physical offset and the bytes of the buffered whole records and end-of-segment blanks, if there are
+    /// any.
     ///
     /// # Errors
-    /// `Append`: what stands there is no record, or too long for one.
+    /// `Append` if the bytes are not a record, or the record is too large.
     pub fn whole(&mut self) -> Result<Option<(u64, &[u8])>, FollowError> {
         if self.bytes.len() < self.wanted.max(1) {
             return Ok(None);
@@ -99,13 +100,13 @@ impl Assembly {
         Ok((whole.len > 0).then(|| (at, &self.bytes[..whole.len])))
     }
 
-    /// Forgets what was appended: everything before `end`.
+    /// Discards the buffered bytes before the physical offset `end`.
     pub fn on_appended(&mut self, end: u64) {
         let left = (self.next - end) as usize;
         self.bytes.drain(..self.bytes.len() - left);
     }
 
-    /// Returns the largest end of the master's log that was heard of; 0 before the first frame.
+    /// Returns the highest end of the master's log seen in a frame; 0 before the first frame.
     pub fn master_end(&self) -> u64 {
         self.master_end
     }
@@ -118,7 +119,7 @@ mod tests {
 
     const MAX: usize = 4096;
 
-    /// Records of a log that begins at `base`.
+    /// Encodes a log that starts at `base`, with one record per body size.
     fn log(base: u64, sizes: &[usize]) -> Vec<u8> {
         let mut log = Vec::new();
         for size in sizes {
@@ -137,7 +138,7 @@ mod tests {
         frame
     }
 
-    /// Feeds a stream in pieces and appends what is whole to a log; returns it with the most bytes that were held.
+    /// Feeds `stream` in chunks of `piece` bytes. Returns the assembled log and the peak buffer size.
     fn feed(assembly: &mut Assembly, stream: &[u8], piece: usize) -> Result<(Vec<u8>, usize), FollowError> {
         let (mut log, mut held) = (Vec::new(), 0);
         for read in stream.chunks(piece) {
@@ -212,7 +213,7 @@ mod tests {
                 other => panic!("{other}"),
             }
         }
-        // Behind an incomplete record its rest comes next.
+        // After an incomplete record, the next frame must carry its remainder.
         let mut assembly = Assembly::new(1000, false, MAX);
         assembly.on_read(&frame(1000, &log[..50])).unwrap();
         let error = assembly.on_read(&frame(1000, &log)).unwrap_err();

@@ -1,4 +1,4 @@
-//! The time by the clock that pauses with the tests.
+//! Monotonic time from Tokio's clock, which tests can pause.
 
 use std::time::Instant;
 

@@ -1,4 +1,5 @@
-//! Where an elected master's [`SyncSet`] meets the store, the clock and those who wait for the confirmed offset.
+//! Connects the [`SyncSet`] of a master in controller mode to the store and the clock, and publishes the confirm
+//! offset.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,16 +13,16 @@ use crate::clock::now;
 use crate::suspension::Clocks;
 use crate::sync_set::{OwnEnd, SyncSet};
 
-/// Moves a leader's `replicated` offset by the sync state set of its epoch.
+/// Advances a master's replicated offset based on the sync state set of its epoch.
 pub struct Confirmer {
     store: Arc<Store>,
-    /// There from the beginning of an epoch to the end of its term.
+    /// `Some` from the start of an epoch until the master's role ends.
     leading: Mutex<Option<Leading>>,
     confirmed: watch::Sender<u64>,
     flushed_acks: AtomicBool,
-    /// Older than any epoch: its first lease is asked for before it begins.
+    /// Not part of the epoch's state, because an epoch's first lease is requested before the epoch begins.
     clocks: Mutex<Clocks>,
-    /// Notified when a follower comes or goes.
+    /// Notified when a slave connects or disconnects.
     pub followers_changed: Notify,
 }
 
@@ -43,23 +44,23 @@ impl Confirmer {
         }
     }
 
-    /// Begins an epoch. `publish` gets each confirmed offset before any answer leaves by it, so that whoever was
-    /// acknowledged can read the message.
+    /// Begins an epoch. `publish` gets each new confirm offset before any send is acknowledged up to it, so an
+    /// acknowledged message is always readable.
     pub fn begin(&self, set: SyncSet, publish: impl Fn(u64) + Send + 'static) {
         *self.leading.lock() = Some(Leading { set, confirmed: 0, publish: Box::new(publish) });
     }
 
-    /// Nothing is confirmed from the return on.
+    /// Ends the epoch. Nothing more is confirmed after this returns.
     pub fn end(&self) {
         *self.leading.lock() = None;
     }
 
-    /// Changes whether the own log counts as far as it is flushed, instead of written.
+    /// Sets whether the master's own log counts up to its flushed offset instead of its written offset.
     pub fn set_flushed_acks(&self, flushed_acks: bool) {
         self.flushed_acks.store(flushed_acks, Ordering::SeqCst);
     }
 
-    /// The own log has grown, or was flushed.
+    /// Updates the confirm offset after the local log was appended to or flushed.
     pub fn on_log_moved(&self) {
         if self.flushed_acks.load(Ordering::SeqCst) {
             self.store.request_flush(self.store.written());
@@ -67,14 +68,14 @@ impl Confirmer {
         self.with(|_, _| ());
     }
 
-    /// Acts on the set, and confirms what follows from that; `None` between epochs.
+    /// Runs `act` on the sync state set, then updates the confirm offset. Returns `None` between epochs.
     pub fn with<T>(&self, act: impl FnOnce(&mut SyncSet, Instant) -> T) -> Option<T> {
         let mut leading = self.leading.lock();
         let leading = leading.as_mut()?;
         let written = self.store.written();
         let flushed_acks = self.flushed_acks.load(Ordering::SeqCst);
         let stored = if flushed_acks { self.store.flushed_offset() } else { written };
-        // After the offsets: what is confirmed under a lease was written before it ran out.
+        // Read the clock after the offsets, so that data confirmed under a lease was written before the lease expired.
         let now = now();
         let result = act(&mut leading.set, now);
         if leading.set.needs_lease() && self.clocks.lock().advance(Clocks::read()) {
@@ -89,7 +90,6 @@ impl Confirmer {
         Some(result)
     }
 
-    /// Returns the confirmed offset.
     pub(crate) fn confirmed(&self) -> u64 {
         *self.confirmed.borrow()
     }

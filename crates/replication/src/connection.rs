@@ -1,4 +1,5 @@
-//! One follower's connection: the log goes out, reports come in, on one task. Neither direction waits for the other.
+//! The master's connection to one slave. A single task sends the log and reads offset reports, and neither direction
+//! blocks the other.
 
 use std::convert::Infallible;
 use std::io;
@@ -18,10 +19,10 @@ use crate::members::Sent;
 use crate::outgoing::Outgoing;
 use crate::wire::{self, Decoded, HELLO, Hello};
 
-/// Bytes of reports read at once.
+/// Size of the read buffer for reports.
 const READ: usize = 1024;
 
-/// Why a follower's connection ended.
+/// Why the connection to a slave ended.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Ended {
     #[error("it closed the connection")]
@@ -58,18 +59,18 @@ enum Event {
     Read(io::Result<usize>),
     Written(io::Result<usize>),
     Appended,
-    /// What was held back may go.
+    /// The throttled frame may be sent.
     Released,
     Timer,
     Stop,
 }
 
-/// One follower's connection.
+/// State of the connection to one slave.
 pub(crate) struct Sending<'a, R, W> {
     leader: &'a Leader,
     id: u64,
     addr: SocketAddr,
-    /// Who it is, where masters are elected.
+    /// The slave's handshake, in controller mode.
     hello: Option<Hello>,
     reader: R,
     writer: W,
@@ -77,7 +78,7 @@ pub(crate) struct Sending<'a, R, W> {
     /// Bytes of an incomplete report.
     reports_len: usize,
     out: Outgoing,
-    /// Where in the log the next frame begins; `None` before the first report.
+    /// Physical offset of the next frame; `None` before the first report.
     next: Option<u64>,
     /// The last frame had to be read from the disk.
     from_disk: bool,
@@ -106,12 +107,12 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> Sending<'a, R, W> {
         }
     }
 
-    /// Says whether the other end has ever reported.
+    /// Returns whether the peer has sent at least one report.
     pub fn is_follower(&self) -> bool {
         self.next.is_some()
     }
 
-    /// Runs the connection to its end.
+    /// Runs the connection until it ends.
     pub async fn drive(&mut self, mut stop: watch::Receiver<bool>) -> Result<Infallible, Ended> {
         let leader = self.leader;
         if let Some(confirmer) = leader.confirmer() {
@@ -144,7 +145,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> Sending<'a, R, W> {
                     }
                     self.note_confirmed();
                     self.beat_if_due();
-                    // Set again only here, not at every frame: it may wake too early, which does no harm.
+                    // Reset only here, not on every frame. Waking up too early is harmless.
                     timer.as_mut().reset(self.next_deadline().into());
                 }
             }
@@ -224,7 +225,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> Sending<'a, R, W> {
 
     fn start(&mut self, report: u64) -> Result<(), Ended> {
         let (begin, written) = (self.leader.store().begin(), self.leader.store().written());
-        // 0 is "nothing": it gets all there is.
+        // A report of 0 means an empty log, so send everything.
         let start = if report == 0 { begin } else { report };
         if start > written {
             return Err(Ended::Ahead { report, written });
@@ -236,7 +237,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> Sending<'a, R, W> {
         self.next = Some(start);
         self.leader.on_connect(self.id, self.addr, self.hello, start);
         if start == written {
-            // So that it knows at once that it has everything.
+            // Let the slave know immediately that it is caught up.
             self.out.beat(start);
         }
         Ok(())
@@ -244,7 +245,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> Sending<'a, R, W> {
 
     // ---- frames ----
 
-    /// Puts what the log has behind the last frame into the next one, unless one is on its way.
+    /// Reads the next frame from the log, unless a frame is still buffered.
     fn fill(&mut self) -> Result<(), Ended> {
         let Some(next) = self.next.filter(|_| self.out.is_empty()) else { return Ok(()) };
         let store = self.leader.store();
@@ -254,7 +255,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> Sending<'a, R, W> {
         }
         let max = self.leader.config().max_transfer_bytes;
         let read = self.out.fill(next, |out| match store.read_log(next, max, false, out) {
-            // The other connections of this thread must not wait for the disk.
+            // Do not block the other tasks of this worker thread on disk I/O.
             Err(ReadError::WouldBlock) => {
                 tokio::task::block_in_place(|| store.read_log(next, max, true, out))
             }
@@ -266,7 +267,8 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> Sending<'a, R, W> {
         })?;
         let end = next + read.bytes as u64;
         self.next = Some(end);
-        // The blank at the end of a segment is not in memory even for a follower that keeps up: one read is free.
+        // End-of-segment blanks are never cached, even for a slave that is caught up, so throttle only from the second
+        // consecutive disk read.
         let behind = std::mem::replace(&mut self.from_disk, !read.from_memory);
         if behind && self.from_disk {
             self.catch_up.mark_unchanged();
@@ -286,7 +288,8 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> Sending<'a, R, W> {
         Ok(())
     }
 
-    /// A frame that is on its way says that we live; one that is held back does not.
+    /// Queues a heartbeat if nothing was written recently. A frame being written serves as a heartbeat; a throttled one
+    /// does not.
     fn beat_if_due(&mut self) {
         if self.out.is_quiet()
             && let Some(next) = self.next
@@ -317,7 +320,7 @@ mod tests {
     use crate::wire::{HEAD, encode_report};
     use testkit::wait::asynchronous::until;
 
-    /// A leader with one connection, of which the test holds the other end.
+    /// A master with one connection. The test acts as the slave.
     struct Rig {
         site: Site,
         leader: Arc<Leader>,
@@ -466,7 +469,7 @@ mod tests {
             let (last, first) = reports.split_last().unwrap();
             for report in first {
                 rig.report(*report).await;
-                // Taken before the next one comes: of many the last counts.
+                // Wait until it is processed: of several buffered reports only the last one counts.
                 let acked = (*report).max(400);
                 until("the report", async || {
                     rig.leader.followers().first().is_some_and(|f| f.acked == acked)
@@ -499,7 +502,7 @@ mod tests {
         let end = site.append([1000; 100]);
         let mut rig = rig(site, LeaderConfig::default(), 100);
         rig.report(0).await;
-        // Of the log 100 bytes fit the pipe; nobody reads them.
+        // The pipe holds 100 bytes, and the test does not read them.
         until("a frame to be stuck", async || rig.leader.followers().first().is_some_and(|f| f.sent == end))
             .await;
         for acked in [1, 500, 70_000] {
@@ -561,7 +564,7 @@ mod tests {
         assert!(matches!(closed.connection.await.unwrap(), Ended::Closed | Ended::Io(_)));
     }
 
-    /// A log of which the last MiB, or less, is in memory.
+    /// Creates a log of which at most the last MiB is cached.
     fn cold() -> Site {
         let site = Site::with(StoreConfig {
             segment_bytes: 16 << 20,
@@ -596,7 +599,7 @@ mod tests {
             }
         }
         assert!(slow > 4 << 20 && store.written() - slow as u64 > 64 << 10, "{slow} bytes are on the disk");
-        // One frame is free, the next one goes at once, and a tenth of a second is credit.
+        // The first frame is not charged, the second is sent at once, and the burst allowance is 100 ms.
         let want = (slow - (128 << 10)) as f64 / (256 << 10) as f64 - 0.1;
         let took = (slow_until - begun).as_secs_f64();
         assert!((want..want + 0.3).contains(&took), "{slow} bytes took {took} s, not {want}");

@@ -1,48 +1,49 @@
-//! Where two logs part, told by their epochs. One master writes each epoch, so two logs that both have an epoch are the
-//! same up to where it ends in either. Pure.
+//! Finds where two logs diverge by comparing their epochs. Each epoch is written by a single master, so two logs that
+//! share an epoch are identical up to the earlier of its two ends.
 
 use protocol::bodies::failover::LogEnd;
 use store::Epoch;
 
-/// A log, by who wrote it.
+/// A log's offset range and epochs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct History {
-    /// First offset.
+    /// First physical offset.
     pub begin: u64,
-    /// End.
+    /// Physical offset after the last record.
     pub end: u64,
-    /// Oldest first. What is before the first is of epoch 0, which nobody was elected for.
+    /// Oldest first. Data before the first entry belongs to epoch 0, which had no elected master.
     pub epochs: Vec<Epoch>,
 }
 
-/// What a follower does to make its log a prefix of its master's.
+/// How a slave makes its log a prefix of the master's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rejoin {
-    /// It keeps its log up to here, which may be all of it.
+    /// Truncate the log to this offset, which may be its end.
     CutBack(u64),
-    /// Nothing that it could keep connects to what the master still has.
+    /// Discard the whole log: no common part connects to what the master still has.
     StartOver,
 }
 
 impl History {
-    /// Returns the epoch of the byte at an offset, and where the next one begins.
+    /// Returns the epoch that contains a physical offset, and the start of the next epoch.
     pub fn epoch_at(&self, physical: u64) -> (Option<Epoch>, Option<u64>) {
         let (begun, later) = self.epochs.split_at(self.epochs.partition_point(|e| e.begin <= physical));
         (begun.last().copied(), later.first().map(|next| next.begin))
     }
 
-    /// Returns the end as elections compare it. An epoch without a record does not count: a restart forgets it.
+    /// Returns the log's end in the form that elections compare. Empty epochs are ignored, because a restart drops
+    /// them.
     pub fn log_end(&self) -> LogEnd {
         self.position(self.end)
     }
 
-    /// Returns an offset as elections compare it.
+    /// Pairs an offset with the epoch of the preceding byte, for comparison in elections.
     pub fn position(&self, physical: u64) -> LogEnd {
         let last = physical.checked_sub(1).and_then(|last| self.epoch_at(last).0);
         LogEnd { epoch: last.map_or(0, |last| last.epoch), physical }
     }
 
-    /// Returns up to where two logs have the same bytes, as far as both hold them.
+    /// Returns the offset up to which the two logs are identical, ignoring data that either has deleted.
     pub fn common_end(&self, other: &History) -> u64 {
         let common = self.epochs.iter().rfind(|epoch| other.epochs.contains(epoch)).map_or(0, |e| e.epoch);
         self.end_of(common).min(other.end_of(common))
@@ -53,7 +54,7 @@ impl History {
     }
 }
 
-/// Decides how much of its log a follower keeps.
+/// Decides how much of its log a slave keeps.
 pub fn decide_rejoin(own: &History, master: &History) -> Rejoin {
     match own.common_end(master) {
         to if to < own.begin.max(master.begin) => Rejoin::StartOver,

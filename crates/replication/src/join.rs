@@ -1,46 +1,47 @@
-//! Whether a slave may follow a master: decided before it connects, because the stream itself checks nothing. Pure.
+//! Decides whether a slave's log is compatible with its master's. The slave checks this before it connects, because the
+//! HA protocol does not.
 
-/// What a slave has.
+/// The slave's log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OwnLog {
-    /// First offset.
+    /// First physical offset.
     pub begin: u64,
-    /// End.
+    /// Physical offset after the last record.
     pub end: u64,
-    /// Whether there is nothing in between.
+    /// Whether the log has no records.
     pub empty: bool,
-    /// Whether the master has the same bytes where the slave's last record is; `None` when it has nothing there any
-    /// more, or the slave has no record.
+    /// Whether the slave's last record equals the master's bytes at that offset. `None` if the master has deleted that
+    /// range or the slave has no record.
     pub tail_matches: Option<bool>,
 }
 
-/// What a master has.
+/// The master's log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LeaderLog {
-    /// First offset.
+    /// First physical offset.
     pub begin: u64,
-    /// End.
+    /// Physical offset after the last record.
     pub end: u64,
 }
 
-/// What a slave does.
+/// How a slave proceeds with a master.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Join {
-    /// It follows from its end on.
+    /// Continue from the end of the local log.
     Continue,
-    /// It gives up its log and takes all the master has.
+    /// Discard the local log and copy the master's entire log.
     StartOver {
-        /// In words, with numbers.
+        /// The reason, with the offsets of both logs.
         why: String,
     },
-    /// It does not follow; a human must decide.
+    /// Do not replicate. An administrator must intervene.
     Refuse {
-        /// In words, with numbers and the remedy.
+        /// The reason, with the offsets of both logs and the remedy.
         why: String,
     },
 }
 
-/// Decides whether a slave may follow a master.
+/// Decides whether a slave may replicate from a master.
 pub fn decide_join(own: OwnLog, leader: LeaderLog) -> Join {
     if own.empty {
         return Join::Continue;

@@ -1,13 +1,13 @@
-//! The log on its way from a master to its slaves: RocketMQ's own stream (P§6.1), so that Java brokers may stand on
-//! either side. Nothing here knows requests, topics or how a slave finds its master.
+//! Commit log replication from a master to its slaves. Uses RocketMQ's HA protocol (see "Stream" in docs/protocol.md),
+//! so either side can be a Java broker. Request handling, topics and master discovery are outside this crate.
 //!
-//! - [`leader`]: a master's side: accepts followers, the `replicated` offset, who is in sync; `sending` is one of them
-//! - [`follower`]: a slave's side: one connection, appended through [`FollowedLog`]; `following` tells how it goes
-//! - pure, state and `now` in, decision out: [`wire`] the bytes, `outgoing` and `reports` those on their way, `assembly`
-//!   frames to records, [`sync_state`] who is how far behind, `members` all of them, `confirm` what enough of them have,
-//!   `throttle` and `rate` bytes per second, [`join`] whether a slave may follow at all
-//! - where masters are elected: [`sync_set`] who counts and [`epochs`] where two logs part, both pure; `confirmer` applies
-//!   the first, and ends its lease after a `suspension`
+//! - [`master`]: accepts slaves and tracks the replicated offset; `connection` serves one slave
+//! - [`slave`]: appends the master's stream to a [`FollowedLog`]; `progress` exposes its status
+//! - Without I/O: [`wire`] (encoding), `outgoing` and `reports` (write buffers), `assembly` (frames to records),
+//!   [`sync_state`] (lag), `members` and `confirm` (replicated offset), `throttle` and `rate` (bandwidth), [`join`]
+//!   (log compatibility)
+//! - Controller mode: [`sync_set`] (sync state set), [`epochs`] (log divergence), `confirmer` (confirm offset) and
+//!   `suspension` (lease expiry after a machine suspend)
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 #![warn(missing_docs)]
 

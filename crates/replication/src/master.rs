@@ -1,5 +1,5 @@
-//! A master's side of the stream: one task per follower sends it what the log has behind its report, and takes its
-//! reports meanwhile. A follower that does not read holds up nobody but itself.
+//! Master side of replication. One task per slave streams the log from the slave's reported offset and reads its
+//! reports. A slave that stops reading does not block the others.
 
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
@@ -25,24 +25,24 @@ use crate::sending::{Ended, Sending};
 use crate::throttle::Throttle;
 use crate::wire::Hello;
 
-/// Settings of a leader. Names in brackets are the broker's configuration keys.
+/// Replication settings of a master. Names in parentheses are broker configuration keys.
 #[derive(Debug, Clone)]
 pub struct LeaderConfig {
-    /// Bytes of the log in one frame at most (`haTransferBatchSize`).
+    /// Maximum log bytes per frame (`haTransferBatchSize`).
     pub max_transfer_bytes: usize,
-    /// A follower hears something at least this often (`haSendHeartbeatInterval`).
+    /// Maximum interval between frames to a slave (`haSendHeartbeatInterval`).
     pub heartbeat: Duration,
-    /// A follower that reports nothing for this long is closed (`haHousekeepingInterval`).
+    /// A slave that reports nothing for this long is disconnected (`haHousekeepingInterval`).
     pub housekeeping: Duration,
-    /// Followers connected at once (`maxHaConnections`).
+    /// Maximum number of connected slaves (`maxHaConnections`).
     pub max_followers: usize,
-    /// A follower that had everything this long ago is in sync (`haMaxTimeSlaveNotCatchup`). Live.
+    /// A slave that was caught up within this time is in sync (`haMaxTimeSlaveNotCatchup`). Live setting.
     pub max_lag: Duration,
-    /// Members, the leader among them, that must have what is confirmed (`inSyncReplicas`). Live.
+    /// Number of members, including the master, that must have a record to confirm it (`inSyncReplicas`). Live setting.
     pub required_acks: usize,
-    /// Bytes per second read from the disk for all followers together (`haCatchUpBytesPerSecond`). Live.
+    /// Limit on disk reads for all slaves together (`haCatchUpBytesPerSecond`). Live setting.
     pub catch_up_bytes_per_second: Option<u64>,
-    /// Whether masters are elected: a sync state set confirms then, not `required_acks` (`enableControllerMode`).
+    /// Controller mode: the sync state set confirms records instead of `required_acks` (`enableControllerMode`).
     pub elected: bool,
 }
 
@@ -61,24 +61,24 @@ impl Default for LeaderConfig {
     }
 }
 
-/// A connected follower, as operators see it.
+/// Status of a connected slave, for metrics and admin requests.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FollowerStatus {
-    /// Its address.
+    /// Remote address of the connection.
     pub addr: SocketAddr,
-    /// It has the log up to here.
+    /// Offset that the slave has acknowledged.
     pub acked: u64,
-    /// It was sent the log up to here.
+    /// Offset up to which the log was sent.
     pub sent: u64,
-    /// Bytes of the log that it does not have.
+    /// Bytes of the log that the slave has not acknowledged.
     pub lag_bytes: u64,
-    /// For how long it has not had everything there was; for one that never had since it connected, since then.
+    /// Time since the slave was last caught up, or since it connected if it never was.
     pub lag_time: Duration,
-    /// Whether it had everything within [`LeaderConfig::max_lag`].
+    /// Whether the slave was caught up within [`MasterConfig::max_lag`].
     pub in_sync: bool,
-    /// Whether what it was sent last had to be read from the disk.
+    /// Whether the slave lags and its last frame was read from disk.
     pub catching_up: bool,
-    /// Bytes of the log sent to it per second, lately.
+    /// Recent send rate.
     pub bytes_per_second: u64,
 }
 
@@ -87,7 +87,7 @@ pub struct Leader {
     store: Arc<Store>,
     config: LeaderConfig,
     members: Mutex<Members>,
-    /// Written under the lock of `members`, or by the `confirmer` if there is one, so that it does not go back.
+    /// Never decreases by a race: written under the `members` lock, or only by the `confirmer` if there is one.
     replicated: watch::Sender<u64>,
     confirmer: Option<Confirmer>,
     max_lag: Mutex<Duration>,
@@ -99,7 +99,7 @@ pub struct Leader {
 }
 
 impl Leader {
-    /// Makes a leader; it listens from [`Leader::serve`] on.
+    /// Creates the server. It accepts slaves once [`Master::serve`] is called.
     pub fn new(store: Arc<Store>, config: LeaderConfig) -> Arc<Leader> {
         let replicated = watch::Sender::new(0);
         Arc::new(Leader {
@@ -116,14 +116,16 @@ impl Leader {
         })
     }
 
-    /// As [`Leader::serve_with`], in plain text only.
+    /// Calls [`Master::serve_with`] without TLS or authorization.
     pub async fn serve(self: Arc<Self>, listener: Arc<TcpListener>, stop: watch::Receiver<bool>) {
         self.serve_with(listener, Acceptor::default(), |_| Some(std::future::pending()), stop).await;
     }
 
-    /// Serves followers until `stop` becomes true; they are disconnected then, and it may be called again. Needs a runtime
-    /// of several threads, because what is not in memory is waited for on the spot.
-    /// `admits` decides about followers that show no certificate: one that may follow does so until the future resolves.
+    /// Serves slaves until `stop` becomes true, then disconnects them. May be called again afterwards. Needs a
+    /// multi-threaded runtime, because disk reads block in place.
+    ///
+    /// `authorize` is called for slaves without a certificate. It returns `None` to reject the slave, or a future that
+    /// resolves when the permission is revoked.
     pub async fn serve_with<Expelled: Future<Output = ()> + Send + 'static>(
         self: Arc<Self>,
         listener: Arc<TcpListener>,
@@ -135,7 +137,7 @@ impl Leader {
         loop {
             let accepted = tokio::select! {
                 _ = stop.wait_for(|stop| *stop) => break,
-                // A panic ended one connection; it was reported by the panic hook.
+                // Reap finished tasks. The panic hook has already reported any panic.
                 Some(_) = connections.join_next(), if !connections.is_empty() => continue,
                 accepted = listener.accept() => accepted,
             };
@@ -157,7 +159,7 @@ impl Leader {
                     self.config.max_followers
                 ),
                 Err(e) => {
-                    // Out of descriptors, mostly: go on when some are free again.
+                    // Usually out of file descriptors. Back off until some are free.
                     warn!("accept a follower: {e}");
                     tokio::time::sleep(Duration::from_millis(100)).await;
                 }
@@ -166,8 +168,8 @@ impl Leader {
         while connections.join_next().await.is_some() {}
     }
 
-    /// Forgets what followers have reported: another log may stand here since. Whoever watches [`Leader::replicated`] hears
-    /// of it. Only while nobody is served.
+    /// Discards all slave reports, because the log may have been replaced, and notifies the watchers of
+    /// [`Master::replicated`]. Call only while no slaves are served.
     pub fn begin_anew(&self) {
         if let Some(confirmer) = self.confirmer() {
             confirmer.end();
@@ -247,63 +249,63 @@ impl Leader {
         }
     }
 
-    /// Returns the offset up to which as many members as required have the log, to be watched. It moves with the
-    /// followers' reports and only up, except when more members are required from then on. Where one member is enough
-    /// it need not move. Nothing on the wire names a follower: where more than one follower is required, of two
-    /// connections from one host the older one counts again when it has acknowledged what was sent to it since, because
-    /// the other may be the same follower, come again.
+    /// Subscribes to the offset up to which the required number of members have the log. It advances with slave reports
+    /// and decreases only when the required number is raised. It may not advance if one member is enough.
+    ///
+    /// The protocol does not identify slaves, so two connections from one host may be the same slave after a reconnect.
+    /// If more than one slave is required, the older connection counts only after it acknowledges data sent since the
+    /// newer one was opened.
     pub fn replicated(&self) -> watch::Receiver<u64> {
         self.replicated.subscribe()
     }
 
-    /// Returns what moves [`Leader::replicated`] where masters are elected.
+    /// Returns the component that advances [`Master::replicated`] in controller mode.
     pub fn confirmer(&self) -> Option<&Confirmer> {
         self.confirmer.as_ref()
     }
 
-    /// Changes how many members, the leader among them, must have what is confirmed.
+    /// Sets how many members, including the master, must have a record to confirm it.
     pub fn set_required_acks(&self, members: usize) {
         self.change_members(|all, written| all.set_required(members, written, now()));
     }
 
-    /// Changes the bytes per second read from the disk for all followers together; `None` is as fast as it goes.
+    /// Sets the limit on disk reads for all slaves together. `None` is unlimited.
     pub fn set_catch_up_bytes_per_second(&self, rate: Option<u64>) {
         self.throttle.lock().set(rate);
         self.catch_up.send_replace(rate);
     }
 
-    /// Changes how long ago a follower may have had everything to count as in sync.
+    /// Sets how recently a slave must have been caught up to count as in sync.
     pub fn set_max_lag(&self, max_lag: Duration) {
         *self.max_lag.lock() = max_lag;
     }
 
-    /// Returns the connected followers that have reported, in the order they came.
+    /// Returns the connected slaves that have reported, in connection order.
     pub fn followers(&self) -> Vec<FollowerStatus> {
         let max_lag = *self.max_lag.lock();
         self.members.lock().statuses(self.store.written(), max_lag, now())
     }
 
-    /// Returns the offset up to which so many members, the leader among them, have the log now; for whoever asked for
-    /// another number than [`Leader::replicated`] is about.
+    /// Returns the offset up to which `members` members, including the master, have the log. For callers that need a
+    /// different number than [`Master::replicated`] uses.
     pub fn confirmed_by(&self, members: usize) -> u64 {
         self.members.lock().confirmed_by(members, self.store.written())
     }
 
-    /// Returns since when fewer followers are connected than confirming takes; `None` when there are enough, and
-    /// of an elected master, which takes nothing then.
+    /// Returns since when too few slaves are connected to confirm records. `None` if there are enough, and in
+    /// controller mode, where the master rejects sends in that case.
     pub fn missing_since(&self) -> Option<Instant> {
         if self.config.elected { None } else { self.members.lock().missing_since() }
     }
 
-    /// Resolves at the next report of a follower, also one that moves [`Leader::replicated`] nowhere, and when a follower
-    /// goes. To be enabled before looking at [`Leader::confirmed_by`] or [`Leader::followers`], or what happens in between
-    /// is missed.
+    /// Resolves on the next slave report or disconnect, even if [`Master::replicated`] does not change. To avoid a
+    /// missed wakeup, enable the future before reading [`Master::confirmed_by`] or [`Master::slaves`].
     pub fn moved(&self) -> Notified<'_> {
         self.moved.notified()
     }
 
-    /// Resolves when every connected follower that is in sync has the whole log; at once when there is none. For a
-    /// leader that stops, when nothing is appended any more.
+    /// Resolves when every connected in-sync slave has the whole log, or immediately if there is none. Used at
+    /// shutdown, after appends have stopped.
     pub async fn drained(&self) {
         loop {
             let mut moved = pin!(self.moved.notified());
@@ -316,7 +318,7 @@ impl Leader {
         }
     }
 
-    // ---- for the connections ----
+    // ---- Used by the slave connections ----
 
     pub(crate) fn store(&self) -> &Store {
         &self.store
@@ -367,7 +369,7 @@ impl Leader {
     }
 }
 
-/// Forgets a follower, even when its task is dropped.
+/// Unregisters a slave on drop, which covers task cancellation.
 struct Closing<'a> {
     leader: &'a Leader,
     id: u64,

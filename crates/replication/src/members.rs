@@ -1,5 +1,5 @@
-//! The followers that have reported, and what follows from their reports: what is confirmed, who is missing. Pure:
-//! events and `now` in.
+//! Tracks the connected slaves and derives from their reports the confirmed offset and whether too few are connected.
+//! Does no I/O.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -10,13 +10,12 @@ use crate::leader::FollowerStatus;
 use crate::rate::Rate;
 use crate::sync_state::SyncState;
 
-/// A leader's followers, by the order they came.
 pub(crate) struct Members {
     followers: BTreeMap<u64, Member>,
     required: usize,
     confirmed: u64,
     missing_since: Option<Instant>,
-    /// Of all followers, to be selected from; kept for its memory.
+    /// Scratch buffer, reused to avoid allocations.
     acks: Vec<u64>,
 }
 
@@ -24,14 +23,14 @@ struct Member {
     addr: SocketAddr,
     state: SyncState,
     sent: u64,
-    /// What it had been sent when another connection came from its host, perhaps the same follower's, which has left
-    /// this one then. Whoever acknowledges more is still there.
+    /// The offset sent when another connection arrived from the same host. That may be the same slave after a
+    /// reconnect, so this connection is suspect until it acknowledges a higher offset.
     in_doubt: Option<u64>,
     from_memory: bool,
     rate: Rate,
 }
 
-/// A frame on its way.
+/// A frame queued for a slave.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Sent {
     pub end: u64,
@@ -52,12 +51,12 @@ impl Members {
         members
     }
 
-    /// Nobody has reported yet, and those who are missing are missing from now on.
+    /// Discards all reports and restarts the time for which slaves have been missing.
     pub fn begin_anew(&mut self, now: Instant) {
         *self = Members::new(self.required, now);
     }
 
-    /// A follower gave its first report, and is streamed to from `start`.
+    /// Registers a slave after its first report. Streaming begins at `start`.
     pub fn on_connect(&mut self, id: u64, addr: SocketAddr, start: u64, written: u64, now: Instant) {
         let state = SyncState::on_connect(start, written, now);
         let rate = Rate::new(now);
@@ -86,14 +85,14 @@ impl Members {
         }
     }
 
-    /// Does nothing for one that never reported.
+    /// Unregisters a slave. Has no effect if it never reported.
     pub fn on_close(&mut self, id: u64, now: Instant) {
         self.followers.remove(&id);
         self.look_for_missing(now);
     }
 
     pub fn set_required(&mut self, required: usize, written: u64, now: Instant) {
-        // What more members have, fewer have as well.
+        // An offset confirmed by more members remains valid for fewer, but not the reverse.
         if required > self.required {
             self.confirmed = 0;
         }
@@ -102,7 +101,8 @@ impl Members {
         self.confirm(written);
     }
 
-    /// Returns up to where as many members as required have the log. Never goes back while their number stays.
+    /// Returns the offset up to which the required number of members have the log. Never decreases while that number is
+    /// unchanged.
     pub fn confirmed(&self) -> u64 {
         self.confirmed
     }
@@ -129,9 +129,9 @@ impl Members {
         self.followers.values().map(status).collect()
     }
 
-    /// Returns up to where so many members have the log now.
+    /// Returns the offset up to which `required` members currently have the log.
     pub fn confirmed_by(&mut self, required: usize, written: u64) -> u64 {
-        // Of one who is enough it does not matter who it is.
+        // A duplicate connection cannot inflate the count if one slave is enough.
         let counted = self.followers.values().filter(|member| required <= 2 || member.in_doubt.is_none());
         self.acks.clear();
         self.acks.extend(counted.map(|member| member.state.acked()));
@@ -155,14 +155,14 @@ impl Members {
 mod tests {
     use super::*;
 
-    /// Each follower has an address of its own.
+    /// Returns a distinct address for each slave.
     fn addr(id: u8) -> SocketAddr {
         ([10, 0, 0, id], 1000).into()
     }
 
     enum Event {
         Connect(u64, u64),
-        /// From the address of follower 1.
+        /// Connects from the address of slave 1.
         Again(u64, u64),
         SentTo(u64, u64),
         Report(u64, u64),
@@ -172,8 +172,8 @@ mod tests {
     }
     use Event::{Again, Anew, Close, Connect, Report, Required, SentTo};
 
-    /// Plays events one second apart over a log that ends at 1000; tells what is confirmed, and since which second
-    /// somebody has been missing, after each.
+    /// Applies events one second apart to a log that ends at 1000. Returns, after each event, the confirmed offset and
+    /// the second since which slaves have been missing.
     fn play(required: usize, events: &[Event]) -> Vec<(u64, Option<u64>)> {
         let begin = Instant::now();
         let mut members = Members::new(required, begin);
@@ -248,7 +248,7 @@ mod tests {
         let confirmed = |required, events: &[Event]| {
             play(required, events).into_iter().map(|(end, _)| end).collect::<Vec<_>>()
         };
-        // It has 900 and comes again; the other one has 200. What it last said on the old connection may be late.
+        // Slave 1 has 900 and reconnects; slave 2 has 200. The last report on the old connection may arrive late.
         let events = [
             Connect(1, 100),
             SentTo(1, 920),
@@ -260,7 +260,7 @@ mod tests {
             Close(1),
         ];
         assert_eq!(confirmed(3, &events), [0, 0, 100, 200, 200, 200, 200, 200]);
-        // Two from one host are two, as soon as the older one has what was sent to it since.
+        // Two connections from one host both count once the older one acknowledges newly sent data.
         let events = [
             Connect(1, 500),
             Again(2, 100),
@@ -271,7 +271,7 @@ mod tests {
             Report(2, 600),
         ];
         assert_eq!(confirmed(3, &events), [0, 0, 0, 0, 0, 300, 550]);
-        // Where one is enough, it does not matter.
+        // Duplicates do not matter if one slave is enough.
         assert_eq!(confirmed(2, &events), [500, 500, 500, 500, 500, 550, 600]);
     }
 
@@ -282,7 +282,7 @@ mod tests {
         let want =
             [(500, None), (0, Some(2)), (300, None), (0, Some(4)), (500, None), (500, None), (1000, None)];
         assert_eq!(play(2, &events), want);
-        // What three have, two have.
+        // An offset confirmed by three members remains valid for two.
         let events = [Connect(1, 500), Connect(2, 400), Close(1), Close(2), Required(2)];
         assert_eq!(play(3, &events).last(), Some(&(400, Some(3))));
     }

@@ -1,19 +1,19 @@
-//! A leader's bytes on their way to a follower: frames, and heartbeats while a frame is held back. Pure.
+//! Write buffer of the master for one slave: log frames, and heartbeats while a frame is throttled. Does no I/O.
 
 use std::time::Instant;
 
 use crate::wire::{self, CONFIRMED, FrameHead, HEAD};
 
-/// What goes out: at most one frame, and before it at most one heartbeat.
+/// Holds at most one frame and, ahead of it, at most one heartbeat.
 #[derive(Default)]
 pub(crate) struct Outgoing {
     heartbeat: Vec<u8>,
     frame: Vec<u8>,
-    /// How much of the first of them is written.
+    /// Bytes already written of the heartbeat or, if there is none, of the frame.
     written: usize,
-    /// The frame may go from then on; until then heartbeats may.
+    /// The frame is throttled until this time. Heartbeats may still be sent.
     pub held_until: Option<Instant>,
-    /// Of an elected master: what the next head says is confirmed.
+    /// Confirm offset for the next frame header. `Some` only in controller mode.
     pub confirmed: Option<u64>,
 }
 
@@ -22,12 +22,12 @@ impl Outgoing {
         self.heartbeat.is_empty() && self.frame.is_empty()
     }
 
-    /// Says whether nothing is on its way now.
+    /// Returns whether there is nothing to write right now. A throttled frame may still be buffered.
     pub fn is_quiet(&self) -> bool {
         self.unwritten().is_empty()
     }
 
-    /// Makes a frame of what `read` appends to the buffer; none on error.
+    /// Builds a frame from the bytes that `read` appends to the buffer. Leaves no frame on error.
     pub fn fill<E>(
         &mut self,
         offset: u64,

@@ -1,4 +1,4 @@
-//! How following goes, for whoever wants to know: probes, metrics, operators.
+//! Replication progress of a slave, for probes, metrics and admin requests.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -9,65 +9,65 @@ use parking_lot::Mutex;
 use crate::rate::Rate;
 use crate::sync_state::SyncState;
 
-/// How following goes; shared by the task that follows and those who ask.
+/// Replication progress of a slave, shared between the replication task and its observers.
 #[derive(Debug, Default)]
 pub struct Following(Mutex<Inner>);
 
 #[derive(Debug, Default)]
 struct Inner {
     state: FollowingState,
-    /// Those of the last connection.
+    /// Lag and rate are tracked for the latest connection only.
     sync: Option<SyncState>,
     rate: Option<Rate>,
 }
 
-/// How following goes at one moment.
+/// Snapshot of a slave's replication progress.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct FollowingState {
-    /// Whether a master is connected and was told where to go on.
+    /// Whether the slave is connected and has sent its first report.
     pub connected: bool,
-    /// The own end of the last connection: the address the master knows this follower by.
+    /// Local address of the latest connection. The master identifies the slave by it.
     pub local_addr: Option<SocketAddr>,
-    /// End of the own log.
+    /// End of the local log.
     pub end: u64,
-    /// Largest end of the master's log that was heard of.
+    /// Highest known end of the master's log.
     pub master_end: u64,
-    /// When the own log had all that was heard of, for the last time that is known.
+    /// The latest time at which the slave is known to have been caught up.
     pub caught_up_at: Option<Instant>,
-    /// When the master was last heard.
+    /// When data last arrived from the master.
     pub last_contact: Option<Instant>,
-    /// When it was last told something.
+    /// When the last report was sent.
     pub last_report: Option<Instant>,
     /// Bytes received since the start, over all connections.
     pub received_bytes: u64,
-    /// Bytes received per second, lately.
+    /// Recent receive rate.
     pub bytes_per_second: u64,
 }
 
 impl Following {
-    /// Makes one for a follower that has not connected yet.
+    /// Creates the progress of a slave that has not connected yet.
     pub fn new() -> Arc<Following> {
         Arc::default()
     }
 
-    /// Returns how it goes now.
+    /// Returns a snapshot as of `now`.
     pub fn state(&self, now: Instant) -> FollowingState {
         let inner = self.0.lock();
         let bytes_per_second = inner.rate.map_or(0, |rate| rate.bytes_per_second(now));
         FollowingState { bytes_per_second, ..inner.state }
     }
 
-    /// The master said, elsewhere than in the stream, where its log ends: before it is followed, and at any time later.
+    /// Records an end of the master's log that was learned outside the stream, before or during replication.
     pub fn on_master_end(&self, end: u64) {
         self.0.lock().state.master_end = end;
     }
 
-    /// A connection was made from this address.
+    /// Records the local address of a new connection.
     pub(crate) fn on_local_addr(&self, addr: Option<SocketAddr>) {
         self.0.lock().state.local_addr = addr;
     }
 
-    /// A connection begins; the own log ends at `end`.
+    /// Records a new connection. The local log ends at `end`.
     pub(crate) fn on_connect(&self, end: u64, now: Instant) {
         let mut inner = self.0.lock();
         inner.state.end = end;
@@ -75,7 +75,7 @@ impl Following {
         inner.rate = Some(Rate::new(now));
     }
 
-    /// Bytes came; the master's log reaches to `master_end`, the own one to `end`.
+    /// Records received bytes and the current ends of the master's log and the local log.
     pub(crate) fn on_read(&self, bytes: usize, master_end: u64, end: u64, now: Instant) {
         let mut inner = self.0.lock();
         let Inner { state, sync, rate } = &mut *inner;

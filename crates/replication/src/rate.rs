@@ -1,11 +1,11 @@
-//! How many bytes per second went over a connection lately. Pure: bytes and `now` in.
+//! Measures the recent throughput of a connection.
 
 use std::time::{Duration, Instant};
 
-/// Bytes are counted over at least this long.
+/// Minimum length of a measurement window.
 const WINDOW: Duration = Duration::from_secs(1);
 
-/// A measured rate.
+/// Throughput meter that counts bytes in consecutive windows.
 #[derive(Debug, Clone, Copy)]
 pub struct Rate {
     since: Instant,
@@ -14,12 +14,12 @@ pub struct Rate {
 }
 
 impl Rate {
-    /// Makes one that has seen nothing.
+    /// Starts the first window at `now`.
     pub fn new(now: Instant) -> Rate {
         Rate { since: now, bytes: 0, last: 0 }
     }
 
-    /// Counts bytes.
+    /// Adds bytes to the current window.
     pub fn on_bytes(&mut self, bytes: usize, now: Instant) {
         self.turn(now);
         self.bytes += bytes as u64;

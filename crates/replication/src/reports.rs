@@ -1,13 +1,13 @@
-//! A follower's reports on their way to its leader. Pure: offsets and `now` in.
+//! Write buffer for a slave's offset reports to its master. Does no I/O.
 
 use std::time::{Duration, Instant};
 
 use crate::wire::{self, REPORT};
 
-/// Reports on their way: one at a time, always the newest.
+/// Buffers one report at a time. Offsets offered while it is being written are skipped.
 pub(crate) struct Reports {
     bytes: [u8; REPORT],
-    /// How much of it is written; all, when there is nothing to write.
+    /// Bytes already written; the full length if there is nothing to write.
     written: usize,
     last: Option<(u64, Instant)>,
 }
@@ -21,7 +21,8 @@ impl Reports {
         self.last.is_none()
     }
 
-    /// Reports `offset` if it is another than last time, or if that is long ago, unless a report is still on its way.
+    /// Queues a report if `offset` has changed or a heartbeat is due, unless the previous report is still being
+    /// written.
     pub fn offer(&mut self, offset: Option<u64>, heartbeat: Duration, now: Instant) {
         let Some(offset) = offset.filter(|_| self.written == REPORT) else { return };
         if self.last.is_none_or(|(last, at)| last != offset || now >= at + heartbeat) {
@@ -35,13 +36,13 @@ impl Reports {
         &self.bytes[self.written..]
     }
 
-    /// Says whether a report was completed.
+    /// Advances by `n` written bytes and returns whether the report is complete.
     pub fn on_written(&mut self, n: usize) -> bool {
         self.written += n;
         self.written == REPORT
     }
 
-    /// Returns when the next one is due if nothing happens until then.
+    /// Returns when the next heartbeat report is due.
     pub fn next(&self, heartbeat: Duration, now: Instant) -> Instant {
         let last = self.last.filter(|_| self.written == REPORT);
         last.map_or(now, |(_, at)| at).max(now.checked_sub(heartbeat).unwrap_or(now)) + heartbeat

@@ -1,4 +1,4 @@
-//! A slave's side of the stream: one connection to a master, whose bytes are appended record by record, and reported.
+//! Slave side of replication: appends the records received from the master and reports the log's end back.
 
 use std::convert::Infallible;
 use std::io;
@@ -17,16 +17,16 @@ use crate::following::Following;
 use crate::reports::Reports;
 use crate::wire;
 
-/// Settings of a follower. Names in brackets are the broker's configuration keys.
+/// Replication settings of a slave. Names in parentheses are broker configuration keys.
 #[derive(Debug, Clone)]
 pub struct FollowerConfig {
-    /// The master gets a report at least this often (`haSendHeartbeatInterval`).
+    /// Maximum interval between offset reports (`haSendHeartbeatInterval`).
     pub heartbeat: Duration,
-    /// A master that sends nothing for this long is given up (`haHousekeepingInterval`).
+    /// The connection is closed if the master sends nothing for this long (`haHousekeepingInterval`).
     pub housekeeping: Duration,
-    /// Bytes of a record, or of the blank at a segment's end, at most.
+    /// Maximum size of a record or of an end-of-segment blank.
     pub max_record_bytes: usize,
-    /// How it introduces itself to an elected master.
+    /// Handshake to send in controller mode.
     pub hello: Option<wire::Hello>,
 }
 
@@ -41,90 +41,91 @@ impl Default for FollowerConfig {
     }
 }
 
-/// The log that follows. All calls come from the task that runs [`follow`], one at a time.
+/// The slave's local log. Only the task that runs [`follow`] calls it, one call at a time.
 pub trait FollowedLog: Sync {
     /// Returns the end of the log.
     fn end(&self) -> u64;
 
-    /// Says whether the master is asked for everything it has, by a report of 0, instead of what comes behind the end:
-    /// a log without a record may begin anywhere. A Java master answers 0 with its last file only: whoever follows one
-    /// makes sure that the log does not end at 0, and does not ask for everything. Asked once.
+    /// Returns whether to request the master's entire log, by reporting 0, instead of continuing at the end. An empty
+    /// log may start at any offset. Called once per connection.
+    ///
+    /// A Java master responds to 0 with its last segment only. To follow one, make the log end at an offset other than
+    /// 0 and return `false`.
     fn asks_for_everything(&self) -> bool;
 
-    /// Makes the empty log begin at `begin`: the master's first bytes are from there.
+    /// Moves the start of an empty log to `begin`, the offset of the first bytes from the master.
     ///
     /// # Errors
-    /// The disk failed; the connection ends.
+    /// Disk errors. They end the connection.
     fn start_at(&self, begin: u64) -> io::Result<()>;
 
-    /// Appends whole records and blanks that belong at `at`, the log's end, and returns its new end. Runs on the
-    /// connection's task: whatever waits for the disk longer than a write into the page cache must say so to the
-    /// runtime.
+    /// Appends whole records and blanks at `at`, the log's end, and returns the new end. Runs on the connection's task,
+    /// so an implementation that blocks longer than a page cache write must notify the runtime.
     ///
     /// # Errors
-    /// As of `Store::append_log`; the connection ends, and what was appended before stays.
+    /// Those of `Store::append_log`. The connection ends, and earlier appends are retained.
     fn append(&self, at: u64, bytes: &[u8]) -> Result<u64, AppendLogError>;
 
-    /// Says whether reports tell what survives power loss instead of what is written. Asked before every report.
+    /// Returns whether to report the flushed offset instead of the written offset. Called before every report.
     fn flushed_acks(&self) -> bool;
 
-    /// Returns the offset up to which the log survives power loss, to be watched.
+    /// Subscribes to the flushed offset.
     fn flushed(&self) -> watch::Receiver<u64>;
 
-    /// Asks for durability up to an offset; called after appends when [`FollowedLog::flushed_acks`]. Returns at once.
+    /// Requests a flush up to `end` without waiting for it. Called after appends if [`FollowedLog::flushed_acks`] is
+    /// true.
     fn request_flush(&self, end: u64);
 
-    /// An elected master says that consumers may read up to an offset, which may be behind the end.
+    /// Receives the master's confirm offset in controller mode. It may be past the end of this log.
     fn confirm(&self, _to: u64) {}
 }
 
-/// Why following ended. The log is whole in every case; connect again.
+/// Why replication from the master ended. The log is always left consistent, so the caller can reconnect.
 #[derive(Debug, thiserror::Error)]
 pub enum FollowError {
     /// The connection failed.
     #[error("follow: {doing}: {source}")]
     Io {
-        /// What was being done.
+        /// The operation that failed.
         doing: &'static str,
-        /// Why it failed.
+        /// The underlying error.
         source: io::Error,
     },
     /// The master closed the connection.
     #[error("follow: the master closed the connection at {end}; its log tells why")]
     Closed {
-        /// End of the own log.
+        /// End of the local log.
         end: u64,
     },
     /// The master sent nothing for too long.
     #[error("follow: the master sent nothing for {0:?} (haHousekeepingInterval)")]
     Silent(Duration),
-    /// The master sends something else than what comes next.
+    /// A frame does not start at the expected offset.
     #[error("follow: the master sends {size} bytes from {frame}, but {end} comes next here")]
     Misplaced {
-        /// Where the frame belongs.
+        /// Physical offset of the frame.
         frame: u64,
-        /// Its size.
+        /// Size of the frame's body.
         size: usize,
-        /// What comes next here.
+        /// The expected offset.
         end: u64,
     },
-    /// The master speaks something else.
+    /// The peer does not speak the HA protocol.
     #[error("follow: {0}; is the address that of a master's HA port?")]
     Malformed(#[from] wire::Malformed),
-    /// The log did not take what the master sent.
+    /// The log rejected the received data.
     #[error(transparent)]
     Append(#[from] AppendLogError),
-    /// We were told to stop.
+    /// The stop signal was set.
     #[error("follow: stopped")]
     Stopped,
 }
 
-/// Follows a master over a connection until something ends it: reports where the log ends, appends what comes, and
-/// reports again after every read that brought something and at least every [`FollowerConfig::heartbeat`]. May be
-/// dropped at any time.
+/// Replicates from a master over `stream` until an error occurs. Reports the log's end first, after every append, and
+/// at least every [`SlaveConfig::heartbeat`]. Cancel safe.
 ///
 /// # Errors
-/// It ends only with an error; see [`FollowError`].
+/// Returns only with an error; see [`FollowError`].
 pub async fn follow(
     stream: impl Into<Socket>,
     log: &impl FollowedLog,
@@ -139,7 +140,7 @@ pub async fn follow(
     Connection::new(reader, writer, log, config, following).drive(stop).await
 }
 
-/// Bytes read at once.
+/// Size of the read buffer.
 const READ: usize = 256 * 1024;
 
 enum Event {
@@ -157,7 +158,7 @@ struct Connection<'a, R, W, L> {
     config: &'a FollowerConfig,
     following: &'a Following,
     flushed: watch::Receiver<u64>,
-    /// It asked for everything, and nothing has come yet.
+    /// The entire log was requested, and no record has arrived yet.
     asks_for_everything: bool,
     read: Vec<u8>,
     assembly: Assembly,
@@ -165,7 +166,7 @@ struct Connection<'a, R, W, L> {
     last_contact: Instant,
 }
 
-/// Says that the connection is gone, even when its future is dropped.
+/// Marks the slave as disconnected on drop, which covers cancellation.
 struct Closing<'a>(&'a Following);
 
 impl Drop for Closing<'_> {
@@ -182,7 +183,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin, L: FollowedLog> Connection
         config: &'a FollowerConfig,
         following: &'a Following,
     ) -> Connection<'a, R, W, L> {
-        // Once: the log may lose its last record to retention at any time.
+        // Query only once: retention may delete the log's last record at any time.
         let asks_for_everything = log.asks_for_everything();
         Connection {
             reader,
@@ -227,7 +228,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin, L: FollowedLog> Connection
                     if now() >= self.last_contact + self.config.housekeeping {
                         return Err(FollowError::Silent(self.config.housekeeping));
                     }
-                    // Set again only here, not at every read: it may wake too early, which does no harm.
+                    // Reset only here, not on every read. Waking up too early is harmless.
                     timer.as_mut().reset(self.next_deadline().into());
                 }
             }
@@ -267,7 +268,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin, L: FollowedLog> Connection
         if let Some(confirmed) = self.assembly.confirmed {
             self.log.confirm(confirmed);
         }
-        // After the append: a long one is none of the master's silence.
+        // Taken after the append, so that a slow append does not count towards the master's timeout.
         self.last_contact = now();
         self.following.on_read(n, self.assembly.master_end(), self.log.end(), self.last_contact);
         Ok(())
@@ -281,7 +282,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin, L: FollowedLog> Connection
         Ok(())
     }
 
-    /// Returns what the master may be told now, if anything.
+    /// Returns the offset to report, or `None` if the report has to wait for a flush.
     fn report(&mut self) -> Option<u64> {
         if self.asks_for_everything {
             return Some(0);
@@ -291,7 +292,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin, L: FollowedLog> Connection
             return Some(end);
         }
         let flushed = *self.flushed.borrow_and_update();
-        // At first, where to go on from and what is durable are one number, so what is there becomes durable first.
+        // The first report is both the resume offset and an acknowledgement, so the whole log must be flushed first.
         (flushed >= end || !self.reports.is_first()).then(|| flushed.min(end))
     }
 
@@ -316,7 +317,7 @@ mod tests {
     use crate::wire::{FrameHead, REPORT, encode_head};
     use testkit::wait::asynchronous::until;
 
-    /// A follower with one connection, of which the test is the master.
+    /// A slave with one connection. The test acts as the master.
     struct Rig {
         site: Site,
         log: Arc<StoreLog>,
@@ -355,7 +356,7 @@ mod tests {
         }
     }
 
-    /// A master's log.
+    /// Builds a master's log with one record per body size.
     fn log(bodies: impl IntoIterator<Item = usize>) -> Vec<u8> {
         let site = Site::new(4096);
         site.append(bodies);
@@ -516,7 +517,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_master_that_takes_no_reports_does_not_stop_the_appending() {
         let master = Site::new(64 << 10);
-        // Records of 102 bytes, each in a frame of its own: more reports than the pipe holds.
+        // Each 102-byte record has its own frame, which causes more reports than the pipe holds.
         let end = master.append([10; 400]);
         let bytes = master.log();
         let mut rig = rig(Site::new(64 << 10), false, 1000);

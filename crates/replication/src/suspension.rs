@@ -1,12 +1,12 @@
-//! Notices that this machine was suspended: the monotonic clock, which leases run on, stands still meanwhile, and the wall
-//! clock goes on. A wall clock that is set forward looks the same, which costs one lease.
+//! Detects that the machine was suspended. Leases use the monotonic clock, which stops during a suspend, while the wall
+//! clock keeps running. Setting the wall clock forward looks the same and only invalidates the current lease.
 
 use std::time::{Duration, Instant, SystemTime};
 
 /// Far less than the 500 ms by which an election timeout exceeds a lease.
 const TOLERANCE: Duration = Duration::from_millis(50);
 
-/// The wall clock, read between two readings of the monotonic one, so that a thread that is held up suspects nothing.
+/// A wall clock reading between two monotonic readings, so that a preempted thread is not mistaken for a suspend.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Clocks {
     before: Instant,
@@ -19,7 +19,7 @@ impl Clocks {
         Clocks { before: Instant::now(), wall: SystemTime::now(), after: Instant::now() }
     }
 
-    /// Moves on to a later reading, and says whether time has passed that the monotonic clock has missed.
+    /// Advances to a later reading and returns whether the monotonic clock has missed time.
     pub fn advance(&mut self, to: Clocks) -> bool {
         let from = std::mem::replace(self, to);
         to.wall.duration_since(from.wall).is_ok_and(|passed| passed > to.after - from.before + TOLERANCE)

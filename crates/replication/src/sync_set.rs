@@ -1,8 +1,8 @@
-//! An elected master's sync state set during one epoch: whose reports count, what is confirmed by them, and which set to
-//! ask the controllers for. Pure: events and `now` in.
+//! The sync state set of a master in controller mode, for one epoch. Computes the confirm offset and the set changes to
+//! request from the controllers. Does no I/O.
 //!
-//! Controllers elect only from the set. So a record is confirmed when everybody has it who is in the set, or may be
-//! without the master having heard so: an addition counts from when it is asked for, a removal from when it is granted.
+//! Controllers elect only members of the set. A record is therefore confirmed only when every member that is, or might
+//! already be, in the set has it: an addition counts as soon as it is requested, a removal only once it is granted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -13,30 +13,31 @@ use store::Epoch;
 use crate::sync_state::SyncState;
 use crate::wire::Hello;
 
-/// How long a member may hold up acknowledgements before it is to leave the set.
+/// How long a member may delay acknowledgements before its removal from the set is requested.
 const MAX_HOLD_UP: Duration = Duration::from_secs(1);
-/// How far behind a follower may be when acknowledgements begin to wait for it.
+/// Maximum lag at which a slave outside the set starts joining, which makes acknowledgements wait for it.
 const NEAR: Duration = Duration::from_millis(500);
-/// How long one that was too slow has to keep up before it is let back in; twice as long each time,
+/// How long a slave that was too slow must keep up before it may rejoin. Doubles each time.
 const FIRST_PROBATION: Duration = Duration::from_secs(1);
-/// up to this.
+/// Upper bound of the doubling probation period.
 const LONGEST_PROBATION: Duration = Duration::from_secs(60);
 
-/// See the module.
+/// The master's view of its sync state set and of each slave's progress.
 #[derive(Debug, Clone)]
 pub struct SyncSet {
     master: MemberId,
     epoch: Epoch,
     began: Instant,
-    /// The set is empty until the controllers' word is taken over.
+    /// The set is empty until the first assignment from the controllers.
     group: GroupState,
     policy: Policy,
     lease_until: Option<Instant>,
-    /// When a suspension was noticed last. A lease that was asked for until then is of unknown age.
+    /// When a machine suspend was last detected. The age of a lease requested before that is unknown.
     resumed: Option<Instant>,
-    /// Asked to be added under the present version. No answer ends that: an older request may still be under way.
+    /// Members whose addition was requested at the current version. Only a new version clears this, because an older
+    /// request may still be in flight after a response.
     asked: BTreeSet<MemberId>,
-    /// About to stop, or unable to store.
+    /// Members that are about to stop or cannot write to their store.
     unfit: BTreeSet<MemberId>,
     followers: BTreeMap<MemberId, Follower>,
     own: OwnEnd,
@@ -45,56 +46,57 @@ pub struct SyncSet {
 
 #[derive(Debug, Clone)]
 struct Follower {
-    /// `None` when it has closed.
+    /// Connection id; `None` after a disconnect.
     connection: Option<u64>,
     life: u64,
     sync: SyncState,
     heard: Instant,
     near_since: Option<Instant>,
-    /// Acknowledgements wait for it though it is not asked for yet: under load it would never be level otherwise.
+    /// Acknowledgements already wait for this slave, although its addition is not requested yet. Under load it would
+    /// otherwise never catch up.
     joining: bool,
     probation: Duration,
 }
 
-/// How far the master's own log is.
+/// End offsets of the master's own log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OwnEnd {
-    /// What followers can get.
+    /// Offset up to which slaves can replicate.
     pub written: u64,
-    /// What counts as stored here: the same, or what is flushed.
+    /// Offset that counts as stored on the master: the written or the flushed offset.
     pub stored: u64,
 }
 
-/// What to ask the controllers for.
+/// A change of the sync state set, to be requested from the controllers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SetChange {
-    /// The epoch and
+    /// The epoch on which the change is based.
     pub epoch: u64,
-    /// the version that it was decided on.
+    /// The version of the group state on which the change is based.
     pub version: u64,
-    /// The set to be.
+    /// The requested set.
     pub set: BTreeSet<MemberId>,
-    /// New and doubtful members that have all that is confirmed, with their lives.
+    /// Members that have all confirmed data and are new or had an unclean shutdown, with their incarnations.
     pub level: Vec<(MemberId, u64)>,
 }
 
-/// Why a master cannot acknowledge.
+/// Why a master cannot acknowledge sends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Stalled {
-    /// The set is below the floor.
+    /// The set is smaller than `minInSyncReplicas`.
     #[error("{in_sync} members are in sync, {floor} must be (minInSyncReplicas)")]
     TooFew {
-        /// Members of the set.
+        /// Size of the set.
         in_sync: usize,
-        /// How many there must be.
+        /// The required size.
         floor: usize,
     },
-    /// A member that counts is away or behind.
+    /// A member that must acknowledge is disconnected or lags.
     #[error(
         "member {0} of the sync state set does not keep up; it can leave the set only through the controllers, and while minInSyncReplicas others stay"
     )]
     WaitsFor(MemberId),
-    /// Nobody vouches that it is still the master.
+    /// Without a lease, the master may have been replaced.
     #[error("no controller has renewed this master's lease")]
     NoLease,
 }
@@ -123,7 +125,7 @@ impl SyncSet {
         self.epoch.epoch
     }
 
-    /// Controllers have answered a request that left at `sent`. What is old, or of another epoch, changes nothing.
+    /// Applies the controllers' response to a request sent at `sent`. Ignores outdated versions and other epochs.
     pub fn on_assignment(&mut self, assignment: &Assignment, sent: Instant) {
         let Assignment { group, policy, lease, .. } = assignment;
         if group.epoch != self.epoch.epoch || group.version < self.group.version {
@@ -145,22 +147,24 @@ impl SyncSet {
         self.asked.clear();
     }
 
-    /// More time may have passed before `now` than the clock has counted. Only a lease that is asked for later holds.
+    /// Invalidates the lease after a machine suspend. Only a lease requested after `now` is valid.
     pub fn on_resumed(&mut self, now: Instant) {
         (self.lease_until, self.resumed) = (None, Some(now));
     }
 
-    /// Another member's report proves that this one was not replaced. Without any, only a lease does.
+    /// Returns whether confirming requires a lease. A report from another member of the set proves that this master was
+    /// not replaced; a master that is alone has only its lease.
     pub fn needs_lease(&self) -> bool {
         self.policy.stop_without_lease || (self.group.set.len() == 1 && self.policy.replicas > 1)
     }
 
-    /// These members are about to stop, or unable to store: they are to leave the set before anybody has to wait for them.
+    /// Marks the members that are about to stop or cannot write, so that they leave the set before they delay
+    /// acknowledgements.
     pub fn on_unfit(&mut self, members: &BTreeSet<MemberId>) {
         self.unfit = members.iter().copied().filter(|member| *member != self.master).collect();
     }
 
-    /// A follower has the log up to `acked`. What it reported on earlier connections counts no more.
+    /// Registers a slave that has the log up to `acked`. Discards the reports of its earlier connections.
     pub fn on_connect(&mut self, connection: u64, hello: Hello, acked: u64, now: Instant) {
         let before = self.followers.get(&hello.member);
         let is_late = before.is_some_and(|before| before.connection > Some(connection));
@@ -179,7 +183,7 @@ impl SyncSet {
         self.followers.insert(hello.member, follower);
     }
 
-    /// A follower has the log up to `acked`.
+    /// Records that a slave has the log up to `acked`.
     pub fn on_report(&mut self, connection: u64, acked: u64, now: Instant) {
         if let Some(follower) = self.on(connection) {
             follower.sync.on_report(acked);
@@ -187,15 +191,15 @@ impl SyncSet {
         }
     }
 
-    /// A follower's connection has ended.
+    /// Marks a slave as disconnected.
     pub fn on_close(&mut self, connection: u64) {
         if let Some(follower) = self.on(connection) {
             (follower.connection, follower.joining) = (None, false);
         }
     }
 
-    /// Returns the offset up to which every later master has the log; it never goes back. To be called after every event,
-    /// and when the own log has moved.
+    /// Updates and returns the confirm offset, up to which every future master has the log. It never decreases. Call
+    /// after every event and whenever the local log advances.
     pub fn confirm(&mut self, own: OwnEnd, now: Instant) -> u64 {
         self.own = own;
         self.followers.values_mut().for_each(|follower| follower.sync.on_written(own.written, now));
@@ -208,13 +212,13 @@ impl SyncSet {
         self.confirmed
     }
 
-    /// Looks who outside the set has kept up for long enough. To be called several times a second.
+    /// Checks which slaves outside the set have kept up long enough to join. Call several times a second.
     pub fn on_tick(&mut self, now: Instant) {
         let healthy = self.group.set.iter().filter(|member| self.keeps_up(**member, now)).count();
         let (is_needed, silence) = (healthy < self.policy.floor, self.longest_silence());
         for (member, follower) in &mut self.followers {
             let lag = follower.sync.lag(self.own.written, NEAR, now);
-            // Without a life, controllers could not tell which process is meant.
+            // Without an incarnation, the controllers cannot identify the slave's process.
             let is_near = lag.in_sync && follower.is_heard(silence, now) && follower.life > 0;
             if self.group.set.contains(member) || self.unfit.contains(member) {
                 (follower.joining, follower.near_since) = (false, None);
@@ -229,23 +233,23 @@ impl SyncSet {
         }
     }
 
-    /// Says whether what is appended now can be expected to be confirmed.
+    /// Checks that a record appended now can be expected to be confirmed.
     ///
     /// # Errors
-    /// What stands in the way.
+    /// The reason why it cannot.
     pub fn check_writable(&self, now: Instant) -> Result<(), Stalled> {
         self.check_quorum(now)?;
         let late = self.counted().find(|member| !self.keeps_up(*member, now));
         late.map_or(Ok(()), |member| Err(Stalled::WaitsFor(member)))
     }
 
-    /// Returns for how long a silent follower stays connected, while nothing can be acknowledged. A master that hears nobody
-    /// must fall silent too, or its followers would never miss it.
+    /// Returns the timeout for silent slaves while the master cannot acknowledge, otherwise `None`. A master that
+    /// receives no reports must stop sending too, or its slaves would never detect the failure.
     pub fn patience(&self, now: Instant) -> Option<Duration> {
         self.check_writable(now).is_err().then(|| self.longest_silence())
     }
 
-    /// Returns what [`SyncSet::ask`] would ask for.
+    /// Returns the change that [`SyncSet::propose_change`] would request, without recording it.
     pub fn decide_change(&self, now: Instant) -> Option<SetChange> {
         let GroupState { epoch, version, set: before, doubtful, .. } = &self.group;
         if before.is_empty() {
@@ -259,25 +263,26 @@ impl SyncSet {
         let level: Vec<_> = level.map(|(member, follower)| (*member, follower.life)).collect();
         let mut set = before.clone();
         set.extend(level.iter().map(|(member, _)| *member));
-        // Those who are away first: where not all may go, one that is merely slow is of more use.
+        // Remove disconnected members first: if not all may be removed, one that is only slow is more useful.
         let mut failing: Vec<_> = before.iter().filter(|member| self.fails(**member, now)).collect();
         failing.sort_by_key(|member| self.connected(**member).map(|follower| follower.heard));
         for member in failing.into_iter().take(set.len().saturating_sub(self.policy.floor)) {
             set.remove(member);
         }
-        // The same set under a new version ends additions that were asked for in vain.
+        // Requesting an unchanged set creates a new version, which cancels pending additions.
         let is_due = set != *before || !level.is_empty() || !self.asked.is_empty();
         is_due.then_some(SetChange { epoch: *epoch, version: *version, set, level })
     }
 
-    /// Returns what to ask the controllers for, if anything. Whom it adds counts from now on.
+    /// Returns the change to request from the controllers, if any. Added members count for confirmation from this call
+    /// on.
     pub fn ask(&mut self, now: Instant) -> Option<SetChange> {
         let change = self.decide_change(now)?;
         self.asked.extend(change.set.difference(&self.group.set));
         Some(change)
     }
 
-    /// Returns the members that could take over, the one with most of the log first.
+    /// Returns the members that could become the master, longest log first.
     pub fn successors(&self, now: Instant) -> Vec<MemberId> {
         let sound =
             self.group.set.difference(&self.group.doubtful).copied().filter(|m| !self.unfit.contains(m));
@@ -301,7 +306,8 @@ impl SyncSet {
         self.group.set.iter().chain(&self.asked).copied().filter(|member| *member != self.master)
     }
 
-    /// What earlier masters acknowledged is before the epoch's beginning, and may not be confirmed here yet.
+    /// Also requires the epoch's start: earlier masters acknowledged data before it, which this master may not have
+    /// confirmed yet.
     fn is_level(&self, follower: &Follower) -> bool {
         let has_all = follower.sync.acked() >= self.confirmed.max(self.epoch.begin);
         has_all && follower.connection.is_some() && follower.life > 0
@@ -348,7 +354,7 @@ impl Follower {
 mod tests {
     use super::*;
 
-    /// Member 0 leads epoch 2, which began at 100. A member's connection has its number.
+    /// Member 0 is the master of epoch 2, which starts at offset 100. Connection ids equal member ids.
     struct Story {
         set: SyncSet,
         floor: usize,

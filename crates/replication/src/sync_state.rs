@@ -1,44 +1,45 @@
-//! How far behind someone is, in bytes and in time, and whether that counts as in sync. Pure: offsets and `now` in. A
-//! leader keeps one for each follower; a follower keeps one for itself.
+//! Tracks a slave's lag in bytes and in time, and whether it counts as in sync. The master has one tracker per slave,
+//! and each slave has one for itself.
 
 use std::time::{Duration, Instant};
 
-/// How far someone has come with a log that grows.
+/// A slave's progress through a growing log.
 ///
-/// Time is told by a mark: where the log ended at some moment. Whoever reaches it had everything there was then.
+/// Time lag is measured with a target: the log's end at some instant. A slave that reaches the target was caught up as
+/// of that instant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SyncState {
-    /// What it has.
+    /// Offset up to which the slave has the log.
     acked: u64,
-    /// The log's end when it was last looked at, and when that was.
+    /// The latest observed end of the log.
     seen: End,
-    /// An end not reached yet.
+    /// An earlier end of the log that the slave has not reached yet.
     mark: Option<End>,
-    /// When it had everything for the last time that is known; `None` if never since it came.
+    /// The latest time at which the slave is known to have been caught up; `None` if never since it connected.
     caught_up_at: Option<Instant>,
     connected_at: Instant,
 }
 
-/// Where a log ended at some moment.
+/// The log's end at some instant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct End {
     offset: u64,
     at: Instant,
 }
 
-/// How far behind someone is.
+/// How far a slave lags behind the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Lag {
-    /// Bytes it does not have.
+    /// Bytes that the slave is missing.
     pub bytes: u64,
-    /// For how long it has not had everything there was; for one that never had since it came, since it came.
+    /// Time since the slave was last caught up, or since it connected if it never was.
     pub time: Duration,
-    /// Whether it had everything within the allowed time. One that never had since it came is not in sync.
+    /// Whether the slave was caught up within the allowed time. False if it never was since it connected.
     pub in_sync: bool,
 }
 
 impl SyncState {
-    /// Someone comes who has `acked` of a log that ends at `written`.
+    /// Starts tracking a slave that has `acked` bytes of a log that ends at `written`.
     pub fn on_connect(acked: u64, written: u64, now: Instant) -> SyncState {
         let seen = End { offset: written, at: now };
         let behind = acked < written;
@@ -51,10 +52,10 @@ impl SyncState {
         }
     }
 
-    /// The log was looked at and ends at `written`. To be called at every growth, or time seems to have stood still.
+    /// Records the log's current end. Call whenever the log grows, or the time lag is underestimated.
     pub fn on_written(&mut self, written: u64, now: Instant) {
         if self.acked >= self.seen.offset {
-            // Until this growth there was nothing that it did not have.
+            // The slave was caught up until this call.
             self.caught_up_at = Some(now);
         }
         self.seen = End { offset: written.max(self.seen.offset), at: now };
@@ -63,7 +64,7 @@ impl SyncState {
         }
     }
 
-    /// It has the log up to `acked`; never less than before.
+    /// Records the slave's offset. Ignores a lower offset than before.
     pub fn on_report(&mut self, acked: u64) {
         self.acked = self.acked.max(acked);
         if let Some(mark) = self.mark
@@ -74,17 +75,17 @@ impl SyncState {
         }
     }
 
-    /// Returns what it has.
+    /// Returns the offset up to which the slave has the log.
     pub fn acked(&self) -> u64 {
         self.acked
     }
 
-    /// Returns when it had everything for the last time that is known.
+    /// Returns the latest time at which the slave is known to have been caught up.
     pub fn caught_up_at(&self) -> Option<Instant> {
         self.caught_up_at
     }
 
-    /// Returns how far it is behind a log that ends at `written` now.
+    /// Returns the slave's lag behind a log that currently ends at `written`.
     pub fn lag(mut self, written: u64, max_lag: Duration, now: Instant) -> Lag {
         self.on_written(written, now);
         if self.acked >= self.seen.offset {
@@ -111,7 +112,7 @@ mod tests {
     }
     use Event::{Report, Written};
 
-    /// Bytes, seconds and in sync when asked at `asked`, with the log's end as seen last.
+    /// Returns the lag as (bytes, seconds, in sync). `connect` is (acked, log end) and `query` is (second, log end).
     fn lag(connect: (u64, u64), events: &[(u64, Event)], asked: (u64, u64)) -> (u64, u64, bool) {
         let begin = Instant::now();
         let at = |s| begin + Duration::from_secs(s);

@@ -1,31 +1,31 @@
-//! Bytes per second for what is read from the disk for followers that are behind. Pure: bytes and `now` in, the time to
-//! send them out. One for all followers, because they share the disk; who comes first is served first.
+//! Rate limit on disk reads for lagging slaves. All slaves share one limit because they share the disk, and they are
+//! served in arrival order. Does no I/O.
 
 use std::time::{Duration, Instant};
 
-/// What was not used for this long may go out at once.
+/// Unused capacity accumulates for at most this long.
 const BURST: Duration = Duration::from_millis(100);
 
-/// A rate that reads are held to.
+/// Rate limiter that assigns each read the time at which it may be sent.
 #[derive(Debug)]
 pub struct Throttle {
     bytes_per_second: Option<u64>,
-    /// When everything booked will have been paid for.
+    /// When all reservations so far are used up at the configured rate.
     paid_at: Option<Instant>,
 }
 
 impl Throttle {
-    /// Makes one; without a rate, or with 0, it lets everything through.
+    /// Creates a throttle. `None` or 0 means unlimited.
     pub fn new(bytes_per_second: Option<u64>) -> Throttle {
         Throttle { bytes_per_second: bytes_per_second.filter(|rate| *rate > 0), paid_at: None }
     }
 
-    /// Changes the rate; what was booked before is forgotten, so those who wait for it need not any more.
+    /// Changes the rate and cancels all earlier reservations.
     pub fn set(&mut self, bytes_per_second: Option<u64>) {
         *self = Throttle::new(bytes_per_second);
     }
 
-    /// Books bytes that were read, and returns when they may be sent; `None` is at once.
+    /// Reserves capacity for `bytes` and returns when they may be sent; `None` means immediately.
     pub fn book(&mut self, bytes: usize, now: Instant) -> Option<Instant> {
         let rate = self.bytes_per_second?;
         let earliest = now.checked_sub(BURST).unwrap_or(now);
@@ -54,13 +54,13 @@ mod tests {
         let begin = Instant::now() + Duration::from_secs(1);
         let ms = |n| begin + Duration::from_millis(n);
         let mut throttle = Throttle::new(Some(1000));
-        // (booked at, bytes, may be sent at); the first ones have 100 ms of credit.
+        // (reserved at, bytes, may be sent at). The first row uses the 100 ms burst.
         for (at, bytes, want) in [
             (0, 500, None),
             (0, 500, Some(400)),
             (0, 1000, Some(900)),
             (1000, 100, Some(1900)),
-            // Paid for until 2000; a pause earns 100 ms, not more.
+            // Reserved until 2000. An idle period allows a burst of at most 100 ms.
             (5000, 200, None),
             (5000, 1, Some(5100)),
             (5101, 1, None),

@@ -1,49 +1,49 @@
-//! The bytes of the stream (P§6.1). All numbers are big-endian.
+//! Wire format of the HA protocol; see "Stream" in docs/protocol.md. All numbers are big-endian.
 //!
-//! | direction | bytes | meaning |
+//! | Direction | Bytes | Meaning |
 //! |---|---|---|
-//! | follower to leader | offset i64 | its log ends here; 0 at first: it has none |
-//! | leader to follower | offset i64, size i32, `size` bytes | the log's bytes at `offset`; size 0 is a heartbeat, then `offset` is what comes next |
+//! | slave to master | offset i64 | end of the slave's log; a first report of 0 means an empty log |
+//! | master to slave | offset i64, size i32, `size` bytes | log data at `offset`; size 0 is a heartbeat with the next offset |
 //!
-//! Where masters are elected there is more, which no Java broker speaks:
+//! Controller mode adds the following, which Java brokers do not support:
 //!
-//! | direction | bytes | meaning |
+//! | Direction | Bytes | Meaning |
 //! |---|---|---|
-//! | follower to leader, first | `0xFF 'G' 'E' 1`, member u32, life u64, epoch u64 | who it is, and which epoch it has promised |
-//! | leader to follower, between `size` and the bytes | confirmed u64 | consumers may read up to here |
+//! | slave to master, once at the start | `0xFF 'G' 'E' 1`, member u32, incarnation u64, epoch u64 | the slave's identity and accepted epoch |
+//! | master to slave, after `size` | confirmed u64 | offset up to which consumers may read |
 
-/// Bytes of a report.
+/// Size of a slave's offset report.
 pub const REPORT: usize = 8;
-/// Bytes before a frame's body.
+/// Size of a frame header.
 pub const HEAD: usize = 12;
-/// Bytes of a frame's body at most: what a Java follower can buffer.
+/// Maximum size of a frame's body, limited by the buffer of a Java slave.
 pub const MAX_BODY: usize = 4 << 20;
 
-/// Bytes of a [`Hello`].
+/// Size of an encoded [`Hello`].
 pub const HELLO: usize = 24;
-/// Bytes by which the head of an elected master's frame is longer.
+/// Size of the confirm offset that extends the frame header in controller mode.
 pub const CONFIRMED: usize = 8;
-/// Begins a hello; no report begins so.
+/// Prefix of a handshake. No valid report starts with it.
 const MAGIC: [u8; 4] = [0xFF, b'G', b'E', 1];
 
-/// Who follows an elected master.
+/// Handshake that identifies a slave to its master in controller mode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Hello {
-    /// Its number in the group.
+    /// The slave's member id in the broker group.
     pub member: u32,
-    /// Which process of that member; 0 when no controller has registered it.
+    /// Identifies the member's process; 0 if no controller has registered it.
     pub life: u64,
-    /// The epoch that it has promised, and whose log its own is a prefix of.
+    /// The epoch that the slave has accepted. Its log is a prefix of the log of that epoch's master.
     pub epoch: u64,
 }
 
 impl Hello {
-    /// Returns its bytes.
+    /// Returns the wire encoding.
     pub fn encode(self) -> Vec<u8> {
         [&MAGIC[..], &self.member.to_be_bytes(), &self.life.to_be_bytes(), &self.epoch.to_be_bytes()].concat()
     }
 
-    /// Returns `None` for anything else.
+    /// Decodes a handshake; `None` if the magic bytes do not match.
     pub fn decode(bytes: &[u8; HELLO]) -> Option<Hello> {
         let (member, rest) = bytes.strip_prefix(&MAGIC)?.split_first_chunk()?;
         let (life, epoch) =
@@ -52,27 +52,27 @@ impl Hello {
     }
 }
 
-/// What stands before a frame's body.
+/// Header that precedes a frame's body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FrameHead {
-    /// Where in the log the body belongs.
+    /// Physical offset of the body.
     pub offset: u64,
-    /// Bytes of the body.
+    /// Size of the body in bytes.
     pub size: usize,
 }
 
-/// What the front of a buffer holds.
+/// Result of decoding from a buffer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Decoded<T> {
-    /// A whole one.
+    /// A complete value.
     Value(T),
-    /// Only a part of it.
+    /// The buffer holds only part of a value.
     NeedMore,
-    /// Bytes no peer of ours sends; the connection is of no use any more.
+    /// Invalid bytes. The caller must close the connection.
     Malformed(Malformed),
 }
 
-/// Bytes that mean nothing.
+/// A violation of the wire format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
     /// An offset below 0.
@@ -83,12 +83,12 @@ pub enum Malformed {
     Size {
         /// The frame's offset.
         offset: i64,
-        /// Its size.
+        /// The size of the frame's body.
         size: i32,
     },
 }
 
-/// Returns the bytes of a frame's head.
+/// Encodes a frame header.
 pub fn encode_head(head: FrameHead) -> [u8; HEAD] {
     let mut bytes = [0; HEAD];
     bytes[..8].copy_from_slice(&head.offset.to_be_bytes());
@@ -96,7 +96,7 @@ pub fn encode_head(head: FrameHead) -> [u8; HEAD] {
     bytes
 }
 
-/// Decodes the head at the front of `bytes`.
+/// Decodes the frame header at the start of `bytes`.
 pub fn decode_head(bytes: &[u8]) -> Decoded<FrameHead> {
     let Some(([a, b, c, d, e, f, g, h, i, j, k, l], _)) = bytes.split_first_chunk::<HEAD>() else {
         return Decoded::NeedMore;
@@ -112,13 +112,13 @@ pub fn decode_head(bytes: &[u8]) -> Decoded<FrameHead> {
     Decoded::Value(FrameHead { offset: offset as u64, size: size as usize })
 }
 
-/// Returns the bytes of a report.
+/// Encodes an offset report.
 pub fn encode_report(offset: u64) -> [u8; REPORT] {
     offset.to_be_bytes()
 }
 
-/// Decodes the last whole report of `bytes`, which begin with a report; those before it say nothing new. Returns it
-/// with the bytes up to its end.
+/// Decodes the last complete report in `bytes`, which supersedes the earlier ones. `bytes` must start at a report
+/// boundary. Returns the offset and the number of bytes consumed.
 pub fn decode_last_report(bytes: &[u8]) -> Decoded<(u64, usize)> {
     let whole = bytes.len() - bytes.len() % REPORT;
     let Some((_, report)) = bytes[..whole].split_last_chunk::<REPORT>() else { return Decoded::NeedMore };

@@ -1,5 +1,5 @@
-//! A leader on real sockets, its followers played by hand: what is confirmed, who is missing, who is refused, and that
-//! nobody waits for anybody else.
+//! Tests the master on real sockets with scripted slaves: confirmation, missing slaves, connection limits, and
+//! isolation between slaves.
 
 use std::io::Write;
 use std::net::SocketAddr;
@@ -53,7 +53,7 @@ async fn send_report(stream: &mut TcpStream, offset: u64) {
     stream.write_all(&wire::encode_report(offset)).await.unwrap();
 }
 
-/// Reads frames until the log up to `end` has come.
+/// Reads frames until the log is received up to `end`.
 async fn read_to(stream: &mut TcpStream, end: u64) -> Vec<u8> {
     let (mut next, mut bytes) = (0, Vec::new());
     while next < end {
@@ -75,8 +75,8 @@ async fn wait_for(replicated: &mut watch::Receiver<u64>, wanted: u64) {
 
 #[tokio::test]
 async fn as_many_members_as_required_confirm() {
-    // What three followers have of 1000 bytes, and what that confirms with 1 to 4 members required; with 1 it need
-    // not move, but here it does, because somebody reports.
+    // Acks of up to three slaves for a log of 1000 bytes, and the confirmed offset for 1 to 4 required members. With 1
+    // the offset need not advance, but here the reports advance it.
     for (acks, confirmed) in [
         (&[700][..], [1000, 700, 0, 0]),
         (&[700, 800], [1000, 800, 700, 0]),
@@ -127,7 +127,7 @@ async fn what_is_confirmed_stays_so_when_followers_leave() {
     serving.leader.set_required_acks(3);
     wait_for(&mut replicated, 0).await;
     let _third = serving.follower(400).await;
-    // It might be the second one, come again, until that has something it was sent since.
+    // The third connection might be the second slave reconnecting, until the second acknowledges newly sent data.
     send_report(&mut second, 1000).await;
     until("the report", async || serving.leader.followers()[0].acked == 1000).await;
     assert_eq!((*replicated.borrow_and_update(), serving.leader.confirmed_by(2)), (0, 1000));
@@ -175,7 +175,7 @@ async fn a_connection_that_has_not_reported_is_no_follower() {
 #[tokio::test]
 async fn a_follower_that_does_not_read_holds_nobody_up() {
     let site = Site::new(8 << 20);
-    // More than the sockets' buffers take.
+    // More than the socket buffers hold.
     let half = site.append([50_000; 400]);
     let serving = Serving::start(site, Serving::required(2)).await;
     let stuck = serving.follower(0).await;
@@ -277,7 +277,7 @@ async fn only_what_is_odd_about_followers_is_warned_of() {
     assert!(text.contains("follower connected") && text.contains("follower gone: "), "{text}");
 }
 
-/// Log lines.
+/// Captures log output.
 #[derive(Clone, Default)]
 struct Lines(Arc<Mutex<Vec<u8>>>);
 

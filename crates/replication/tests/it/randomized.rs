@@ -1,6 +1,6 @@
-//! Random lives of a leader's two followers: connections that end, clean ends, kills and power losses, retention on
-//! both sides. Nothing counts as replicated that fewer members have than required, what a follower reported as durable
-//! survives, and in the end all logs are the same. A failure names its seed; replay it with `LIVES_SEED=<seed>`.
+//! Randomized test of a master and two slaves, with disconnects, clean shutdowns, kills, power losses and retention on
+//! both sides. Checks that the replicated offset never exceeds what the required members have, that data reported as
+//! durable survives, and that all logs end up identical. Replay a failure with `LIVES_SEED=<seed>`.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -30,7 +30,7 @@ use crate::support::{StoreLog, append};
 const SEEDS: u64 = 12;
 const STEPS: usize = 150;
 const SEGMENT: u64 = 16 << 10;
-/// So long that the stores' threads remove nothing by the real clock.
+/// Long enough that the background threads, which use the real clock, delete nothing.
 const RESERVED_MS: i64 = 1 << 50;
 const EXPIRED: i64 = 1 << 51;
 
@@ -55,12 +55,12 @@ struct Follower {
     disk: MemoryDisk,
     store: Option<Arc<Store>>,
     connection: Option<(SocketAddr, JoinHandle<FollowError>)>,
-    /// An earlier connection that the leader has not seen end.
+    /// An earlier connection that the master still considers open.
     lingering: Option<TcpStream>,
     flushed_acks: bool,
-    /// The most it ever had, as it reports it.
+    /// The highest offset that the slave could ever have reported.
     had: u64,
-    /// What survives power loss.
+    /// Offset up to which the log must survive a power loss.
     durable: u64,
 }
 
@@ -80,7 +80,7 @@ impl Follower {
         self.connection.as_ref().is_some_and(|(_, task)| !task.is_finished())
     }
 
-    /// Notes what it has; before anything that may take it away.
+    /// Records the current offsets. Call before anything that may lower them.
     fn look(&mut self) {
         let flushed = self.store().flushed_offset();
         self.durable = self.durable.max(flushed);
@@ -112,7 +112,7 @@ impl Follower {
         self.connection = Some((addr, task));
     }
 
-    /// Leaves a connection behind that is never heard again.
+    /// Leaves behind a connection that reports once and then stays silent.
     async fn linger(&mut self, addr: SocketAddr, leader: &Leader, master: &Store) {
         self.disconnect().await;
         let end = if self.flushed_acks { self.store().flushed_offset() } else { self.store().written() };
@@ -134,7 +134,7 @@ impl Follower {
         self.look();
     }
 
-    /// Ends it in some way and begins again.
+    /// Restarts the store after a clean shutdown, a power loss or a kill.
     async fn restart(&mut self, random: &mut Random) {
         self.disconnect().await;
         let way = random.below(3);
@@ -152,13 +152,13 @@ impl Follower {
     }
 }
 
-/// Checks that as many members as required have had what counts as replicated.
+/// Checks that the required number of members have had the log up to the replicated offset.
 fn check(leader: &Leader, required: usize, followers: &mut [Follower], master: &Store) {
     let replicated = *leader.replicated().borrow();
     followers.iter_mut().for_each(Follower::look);
     let mut had: Vec<_> = followers.iter().map(|follower| follower.had).collect();
     had.sort_by(|a, b| b.cmp(a));
-    // What is removed at the master is asked of nobody.
+    // Slaves need not have data that the master has deleted.
     let most = had[required - 2].max(master.begin());
     assert!(replicated <= most, "{replicated} of {had:?}, {required} members required");
 }

@@ -1,4 +1,5 @@
-//! Both sides together, on real sockets: whatever happens to the connection, the follower's files are the leader's.
+//! Tests master and slave together on real sockets: the slave's files must equal the master's, whatever happens to the
+//! connection.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -20,7 +21,7 @@ use crate::support::{Site, StoreLog, append};
 
 const SEGMENT: u64 = 64 << 10;
 
-/// A site that leads.
+/// A store with a running replication server.
 struct Leading {
     site: Site,
     leader: Arc<Leader>,
@@ -39,7 +40,7 @@ impl Leading {
     }
 }
 
-/// A site that follows over one connection.
+/// A slave that replicates over one connection.
 struct Followed {
     following: Arc<Following>,
     ended: JoinHandle<FollowError>,
@@ -76,7 +77,7 @@ async fn until_equal(follower: &Site, leader: &Site) {
     assert!(follower.files() == leader.files(), "the logs differ");
     for id in 0..3 {
         let bounds = |site: &Site| site.store.queue("T", id).map(|queue| queue.bounds());
-        // Entries follow the end of the log.
+        // Index entries are added after the log's end advances.
         until("the same queues", async || bounds(follower) == bounds(leader)).await;
     }
 }
@@ -164,7 +165,7 @@ async fn however_the_connection_is_cut_the_logs_become_the_same() {
         });
         let site = Site::new(SEGMENT);
         while !done.load(Ordering::Acquire) || site.store.written() < leading.site.store.written() {
-            // Mostly short lives, some long enough to come on.
+            // Mostly short-lived connections, and some long enough to make progress.
             let bits = 6 + random.below(13);
             let relay = cut_after(leading.addr, random.below(1 << bits), random.below(1 << 13)).await;
             let followed = follow_at(&site, relay, false).await;
@@ -188,7 +189,7 @@ async fn however_the_connection_is_cut_the_logs_become_the_same() {
     assert!(cuts > 200, "{cuts} cuts");
 }
 
-/// Listens for one connection and passes it on to `to`, until so many bytes have come from there, or so many went there.
+/// Relays one connection to `to`, and closes it after `down` bytes from there or `up` bytes to there.
 async fn cut_after(to: SocketAddr, down: u64, up: u64) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let addr = listener.local_addr().unwrap();
@@ -218,7 +219,8 @@ async fn pass(from: &mut (impl AsyncRead + Unpin), to: &mut (impl AsyncWrite + U
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn appends_and_reports_that_race_lose_no_wake_up() {
-    // Two records, the second while the leader is busy with the first; a lost wake-up would wait for a heartbeat.
+    // The second record is appended while the master sends the first. A lost wakeup would stall until the next
+    // heartbeat.
     let hour = Duration::from_secs(3600);
     let config =
         LeaderConfig { required_acks: 2, heartbeat: hour, housekeeping: 2 * hour, ..LeaderConfig::default() };

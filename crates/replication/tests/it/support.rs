@@ -1,4 +1,4 @@
-//! What the tests share: stores in memory and a log that follows.
+//! Shared test helpers: in-memory stores and a `FollowedLog` on top of them.
 
 use std::io;
 use std::path::Path;
@@ -13,7 +13,7 @@ use store::disk::{Create, Disk};
 use store::{AppendLogError, Batch, Store, StoreConfig};
 use tokio::sync::watch;
 
-/// A store in memory and its disk. Its threads do not run: nothing is flushed unless a test does it.
+/// An in-memory store and its disk. No background threads run, so nothing is flushed unless a test does it.
 pub struct Site {
     pub store: Arc<Store>,
     pub disk: FaultyDisk,
@@ -38,7 +38,7 @@ impl Site {
         self.store.written()
     }
 
-    /// The files of the log, by name, up to the log's end.
+    /// Returns the name and content of each segment file, up to the log's end.
     pub fn files(&self) -> Vec<(String, Vec<u8>)> {
         let dir = Path::new("/s/commitlog");
         let mut names = self.disk.list(dir).unwrap();
@@ -57,13 +57,13 @@ impl Site {
         files
     }
 
-    /// The log from its begin to its end.
+    /// Returns all bytes of the log.
     pub fn log(&self) -> Vec<u8> {
         self.files().into_iter().flat_map(|(_, bytes)| bytes).collect()
     }
 }
 
-/// Appends a record, to one of three queues, with a body of a length.
+/// Appends a record with a body of `len` bytes to one of three queues.
 pub fn append(store: &Store, len: usize) -> u64 {
     let body = vec![len as u8; len];
     let record = NewRecord::of("T", (len % 3) as i32, &body);
@@ -72,7 +72,7 @@ pub fn append(store: &Store, len: usize) -> u64 {
     store.append(&mut batch, 1).unwrap()
 }
 
-/// A store that follows.
+/// Implements `FollowedLog` for a store.
 pub struct StoreLog {
     pub store: Arc<Store>,
     pub flushed_acks: AtomicBool,
