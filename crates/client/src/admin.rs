@@ -1,4 +1,4 @@
-//! Operations on a whole cluster: made of requests to every broker that matters and to every name server.
+//! Cluster-wide topic operations, which send requests to all affected brokers and name servers.
 
 use std::collections::BTreeMap;
 
@@ -14,26 +14,26 @@ use crate::readers::Readers;
 use crate::routes::{RouteError, RoutedQueue, Routes};
 use crate::{Client, namesrv, replica, survey};
 
-/// Why an operation was not carried out everywhere.
+/// Error of a cluster-wide operation, which may have been applied in part.
 #[derive(Debug, thiserror::Error)]
 pub enum AdminError {
-    /// The name servers do not answer, or do not know the topic.
+    /// The name servers do not respond, or do not know the topic.
     #[error(transparent)]
     Route(#[from] RouteError),
     /// The cluster does not exist or has no master.
     #[error("no master of cluster {cluster} is registered; registered clusters: {known}")]
     NoCluster {
-        /// What was asked for.
+        /// The requested cluster.
         cluster: String,
-        /// What there is.
+        /// The registered clusters.
         known: String,
     },
     /// No name server knows the cluster.
     #[error("cluster {cluster} is not known to the name server; known are: {known}")]
     UnknownCluster {
-        /// What was asked for.
+        /// The requested cluster.
         cluster: String,
-        /// What there is.
+        /// The registered clusters.
         known: String,
     },
     /// No broker lets the topic be read.
@@ -47,13 +47,13 @@ pub enum AdminError {
     MasterAway {
         /// What was to be done.
         doing: String,
-        /// Whose master it is.
+        /// The broker groups without a master.
         groups: String,
     },
-    /// One server failed; servers asked before it have carried it out, those after it were not asked.
+    /// One server failed. Earlier servers have applied the operation, later ones were not contacted.
     #[error("{doing}: {source}")]
     Server {
-        /// What was being done.
+        /// The attempted operation.
         doing: String,
         /// Why it failed.
         source: RequestError,
@@ -63,28 +63,27 @@ pub enum AdminError {
 /// Which masters an operation is for.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Scope {
-    /// Those of all clusters that the name servers know.
+    /// The masters of all clusters that the name servers know.
     #[default]
     Everywhere,
-    /// Those of one cluster.
+    /// The masters of one cluster.
     Cluster(String),
 }
 
-/// What is asked for of a topic. What is left open stays as it is; of a new one it is usual.
+/// Requested settings of a topic. Unset fields keep their value, or get the default in a new topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TopicWish {
-    /// Its name.
     pub topic: String,
     /// Queues on each broker.
     pub queues: Option<i32>,
 }
 
-/// Queues that a new topic has on each broker, unless told otherwise.
+/// Default number of queues per broker for a new topic.
 pub const USUAL_QUEUES: i32 = 8;
 
 impl TopicWish {
-    /// Returns what a broker is to have. `model` is how another one has it; `held` the last queue with messages: that can
-    /// still be read when producers have left it.
+    /// Returns the config to apply on one broker. `template` is the topic's config on another broker. `last_used` is
+    /// the highest queue id with messages, which stays readable when the queue count shrinks.
     fn config(
         &self,
         before: Option<&TopicConfig>,
@@ -106,47 +105,47 @@ impl TopicWish {
     }
 }
 
-/// What became of a topic.
+/// Result of creating or updating a topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TopicPut {
-    /// In the order of the brokers' names.
+    /// The change on each master, sorted by broker name.
     pub on: Vec<TopicOn>,
-    /// Groups without a master now: they have the topic as before.
+    /// Broker groups that have no master and were left unchanged.
     pub without_master: Vec<String>,
 }
 
-/// A topic on one broker.
+/// A topic's config on one broker before and after an update.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TopicOn {
     /// Broker group.
     pub broker_name: String,
     /// `None`: the broker did not have it.
     pub before: Option<TopicConfig>,
-    /// As it is now.
+    /// The config after the update.
     pub after: TopicConfig,
 }
 
-/// What a queue holds.
+/// The offset range of a queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QueueBounds {
     /// The queue.
     pub queue: RoutedQueue,
-    /// Who can be asked for what is in it.
+    /// The brokers that can serve reads of the queue.
     pub readers: Readers,
     /// Its first offset.
     pub min_offset: i64,
-    /// One past its last.
+    /// One past the last offset.
     pub max_offset: i64,
 }
 
-/// Carries out operations; cheap to clone.
+/// Admin client for cluster-wide operations. Cheap to clone.
 #[derive(Clone)]
 pub struct Admin {
     routes: Routes,
 }
 
 impl Admin {
-    /// Creates an admin of the cluster that these routes lead to.
+    /// Creates an admin client that uses the name servers and connections of `routes`.
     pub fn new(routes: Routes) -> Self {
         Self { routes }
     }
@@ -156,7 +155,7 @@ impl Admin {
         Ok(self.routes.ask_first(|client| async move { namesrv::cluster_info(&client).await }).await?)
     }
 
-    /// Returns all brokers by cluster, once it is certain that one of the clusters has this name.
+    /// Returns all brokers by cluster, or an error if `cluster` is unknown.
     pub async fn cluster_info_with(&self, cluster: &str) -> Result<ClusterInfo, AdminError> {
         let info = self.cluster_info().await?;
         if info.cluster_addr_table.contains_key(cluster) {
@@ -197,7 +196,7 @@ impl Admin {
             };
             let after = wish.config(before.as_ref(), model.as_ref(), held);
             if before.as_ref() != Some(&after) {
-                // Attributes it has are kept; some may not even be named again.
+                // The broker keeps existing attributes, and rejects some of them if they are sent again.
                 let attributes = if before.is_some() { BTreeMap::new() } else { after.attributes.clone() };
                 let config = &TopicConfig { attributes, ..after.clone() };
                 let create = |client| async move { broker::create_topic(&client, config).await };
@@ -208,7 +207,7 @@ impl Admin {
         Ok(TopicPut { on, without_master: groups.without_master })
     }
 
-    /// Says whether a broker that can be reached has a topic, whatever name servers know.
+    /// Returns whether any reachable broker has the topic, even if the name servers have no route for it.
     pub async fn has_topic(&self, topic: &str) -> Result<bool, AdminError> {
         for group in self.cluster_info().await?.broker_addr_table.values() {
             for addr in group.broker_addrs.values() {
@@ -216,7 +215,7 @@ impl Admin {
                 match found {
                     Ok(Some(_)) => return Ok(true),
                     Ok(None) => break,
-                    // The next member of the group knows it too.
+                    // Try the next member of the group.
                     Err(_) => {}
                 }
             }
@@ -224,11 +223,11 @@ impl Admin {
         Ok(false)
     }
 
-    /// Deletes a topic and its messages from every master, whose slaves follow, then from every name server. Returns the
-    /// name servers that did not answer: they forget it when they start anew.
+    /// Deletes a topic and its messages from every master (slaves sync the deletion), then from every name server.
+    /// Returns the unreachable name servers, which drop the topic when they restart.
     ///
     /// # Errors
-    /// Before anything is deleted, that a master is away: what it holds would come back with it.
+    /// Fails before deleting anything if a master is unavailable, because the topic would return with it.
     pub async fn delete_topic(&self, topic: &str, scope: &Scope) -> Result<Vec<String>, AdminError> {
         let groups = groups(&self.cluster_info().await?, scope)?;
         let cluster = match scope {
@@ -260,10 +259,10 @@ impl Admin {
         Ok(unreached)
     }
 
-    /// Returns what each queue of a topic holds. Of a group whose master is away a slave says it.
+    /// Returns the offset range of each queue of a topic. Queries a slave if the master is unavailable.
     ///
     /// # Errors
-    /// Also that no broker lets the topic be read: that is not the same as an empty one.
+    /// Also fails if the topic is not readable on any broker, to distinguish that from an empty topic.
     pub async fn queue_bounds(&self, topic: &str) -> Result<Vec<QueueBounds>, AdminError> {
         let route = self.routes.refresh(topic).await?;
         if route.read.is_empty() {
@@ -302,7 +301,7 @@ fn server(doing: impl Fn() -> String) -> impl FnOnce(RequestError) -> AdminError
     move |source| AdminError::Server { doing: doing(), source }
 }
 
-/// Returns a topic as a broker has it. One that does not know the request has all of them in one answer.
+/// Returns a topic's config on a broker. Falls back to fetching all topics if the broker rejects the request.
 pub async fn find_topic(client: &Client, topic: &str) -> Result<Option<TopicConfig>, RequestError> {
     match broker::topic_config(client, topic).await {
         Ok(config) => Ok(Some(config)),
@@ -314,17 +313,17 @@ pub async fn find_topic(client: &Client, topic: &str) -> Result<Option<TopicConf
     }
 }
 
-/// Returns the number of the last queue that holds messages.
+/// Returns the highest id of a queue that has messages.
 fn highest_held(queues: &BTreeMap<i32, TopicOffset>) -> Option<i32> {
     queues.iter().filter(|(_, held)| held.max_offset > held.min_offset).map(|(id, _)| *id).max()
 }
 
-/// The groups of a scope, in the order of their names.
+/// The broker groups in a scope, sorted by name.
 #[derive(Debug, PartialEq, Eq)]
 struct Groups {
     /// Name and address of each master.
     masters: Vec<(String, String)>,
-    /// Those of which only slaves are registered.
+    /// Groups that have only slaves registered.
     without_master: Vec<String>,
 }
 
@@ -403,7 +402,7 @@ mod tests {
 
     type Log = Arc<Mutex<Vec<(i32, String)>>>;
 
-    /// An admin of these groups; what name server and master are asked to change is noted.
+    /// Creates an admin client for these groups. Requests that modify a broker or name server are recorded in `order`.
     async fn admin(order: &Log, groups: &[(&str, i64)]) -> Admin {
         let (at_broker, at_name_server) = (order.clone(), order.clone());
         let note = |log: &Log, asked: &scripted::Asked| {

@@ -1,11 +1,10 @@
-//! What a broker answers to `GET /admin/v1/status` on its admin port: the one place where its JSON is described.
+//! JSON schema of the response to `GET /admin/v1/status` on a broker's admin port.
 //!
-//! Times are milliseconds since 1970, sizes are bytes, offsets are those of the log. A field that is not known is
-//! absent, never 0.
+//! Times are Unix milliseconds, sizes are bytes, offsets are physical offsets. An unknown value is absent, never 0.
 
 use serde::{Deserialize, Serialize};
 
-/// The state of a broker, as it sees itself.
+/// The status that a broker reports about itself.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct AdminStatus {
@@ -14,42 +13,43 @@ pub struct AdminStatus {
     pub broker_name: String,
     /// 0 is the master.
     pub broker_id: i64,
-    /// Where masters are elected: the epoch that it leads or follows in.
+    /// The current master epoch, if masters are elected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub epoch: Option<u64>,
-    /// Absent as long as the store has none.
+    /// Absent until the store has an id.
     pub store_id: Option<String>,
     pub state: StoreState,
-    /// What `/readyz` says.
+    /// The result of `/readyz`.
     pub ready: bool,
-    /// Why it is not ready, and why the last live settings it was given do not hold; empty when all is well.
+    /// Why the broker is not ready, and why its latest live settings were rejected. Empty if neither applies.
     pub reason: String,
     /// First and last offset of the log; absent while the store is not open.
     pub log_begin: Option<u64>,
     pub log_end: Option<u64>,
     /// For a slave: the end of its master's log at their last contact.
     pub master_end: Option<u64>,
-    /// For a slave: what it lacks, and for how long it has; both 0 when it has everything.
+    /// For a slave: replication lag in bytes and in time. Both are 0 when it has caught up.
     pub lag_bytes: Option<u64>,
     pub lag_millis: Option<u64>,
-    /// A master is in sync with itself; a slave by `haMaxTimeSlaveNotCatchup`, or by being in the sync state set.
+    /// Always true for a master. For a slave, based on `haMaxTimeSlaveNotCatchup` or on membership in the sync state
+    /// set.
     pub in_sync: bool,
-    /// For a master: who follows.
+    /// For a master: the connected slaves.
     #[serde(default)]
     pub followers: Vec<Follower>,
-    /// The name servers that have taken its registration, `host:port`.
+    /// The name servers that accepted its registration, as `host:port`.
     #[serde(default)]
     pub registered_at: Vec<String>,
-    /// Of the live settings it runs with; 0 without any.
+    /// Revision of the live settings in effect, or 0 if there are none.
     pub config_revision: u64,
-    /// A digest of all settings that hold, live and static.
+    /// A digest of all settings in effect, live and static.
     pub config_hash: String,
-    /// What holds of its `brokerPermission`: 6 to write and read, 4 to read, 0 in no route. 6 for as long as a master that
-    /// lost it still takes messages (`writeGraceMillis`).
+    /// The effective `brokerPermission`: 6 is read-write, 4 read-only, 0 not in any route. Stays 6 while a master that
+    /// lost write permission still accepts messages (`writeGraceMillis`).
     pub permission: u8,
     pub disk_used_percent: Option<u32>,
-    /// What needs a person though the broker is well, each a reason of `docs/troubleshooting.md`, `: ` and a few words without
-    /// `; `. Of a master only.
+    /// Warnings for an administrator from an otherwise healthy master. Each has the form `<reason>: <text>`, with a
+    /// reason from `docs/troubleshooting.md` and a text that does not contain `; `.
     #[serde(default)]
     pub attention: Vec<String>,
 }
@@ -64,7 +64,7 @@ pub enum Role {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum StoreState {
     Ok,
-    /// It reads its log after a start.
+    /// The commit log is being recovered after a start.
     Recovering,
     /// The store is another member's; it is not opened and nothing is served.
     StoreIdentityMismatch,
@@ -76,7 +76,7 @@ pub enum StoreState {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Follower {
-    /// From where it is connected.
+    /// Remote address of the connection.
     pub address: String,
     pub lag_bytes: u64,
     pub in_sync: bool,

@@ -23,13 +23,13 @@ use remoting::{Client, Response};
 
 use crate::error::{Asked, RequestError};
 
-/// How long a broker may take for anything but a send and a pull.
+/// Timeout of all broker requests except sends and pulls.
 pub const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What became of a message that a broker has stored.
+/// The durability that a stored message reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Durability {
-    /// As the broker's configuration asks.
+    /// The durability that the broker is configured for.
     AsAsked,
     /// Stored, but not on the disk in time.
     FlushDiskTimeout,
@@ -39,42 +39,41 @@ pub enum Durability {
     NoReplica,
 }
 
-/// A stored message, or the first of a stored batch.
+/// Result of a send. For a batch it describes the first message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sent {
-    /// Id made of the broker's address and the position; a comma list for a batch.
+    /// Offset message id (broker address and physical offset). Comma-separated for a batch.
     pub offset_id: String,
-    /// Queue it went to.
+    /// The queue that stores the message.
     pub queue_id: i32,
-    /// Position there.
+    /// Offset in that queue.
     pub queue_offset: i64,
-    /// How safe it is.
+    /// Flush and replication status.
     pub durability: Durability,
 }
 
-/// What a pull found.
+/// Outcome of a pull.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Found {
-    /// Messages.
+    /// Messages were found.
     Messages,
     /// The queue has no message at the offset yet.
     NothingNew,
-    /// Messages, but the filter matches none; go on behind them.
+    /// No message matched the filter. Continue at the next offset.
     NothingMatches,
-    /// The queue never had, or no longer has, the offset; go on where the answer says.
+    /// The offset is out of range. Continue at the offset in the response.
     OffsetMoved,
 }
 
-/// The answer to a pull.
+/// The response to a pull.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pulled {
-    /// What it found.
     pub found: Found,
-    /// Where to go on.
+    /// Offset for the next pull.
     pub next_offset: i64,
     /// First offset of the queue.
     pub min_offset: i64,
-    /// One past its last.
+    /// One past the last offset of the queue.
     pub max_offset: i64,
     /// Whole records, one after the other.
     pub records: Bytes,
@@ -83,17 +82,14 @@ pub struct Pulled {
 /// One queue of a topic on a broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Queue<'a> {
-    /// The topic.
     pub topic: &'a str,
-    /// Its number.
     pub id: i32,
 }
 
-/// Sends a message, or a batch if the header says so. Not durable before it returns; when it fails, the
-/// message may have been stored all the same.
+/// Sends a message, or a batch if `header.batch` is set. The message may have been stored even if the call fails.
 ///
 /// # Errors
-/// Refused with any code but those of [`Durability`].
+/// Any response code that does not map to a [`Durability`].
 pub async fn send(
     client: &Client,
     header: &SendMessage<'_>,
@@ -119,11 +115,11 @@ pub async fn send(
     })
 }
 
-/// Asks for messages of a queue. With `PULL_SUSPEND` the broker may hold the request for the header's
-/// time, so `timeout` has to be longer.
+/// Pulls messages from a queue. With `PULL_SUSPEND` the broker may suspend the request for the time in the header, so
+/// `timeout` must be longer.
 ///
 /// # Errors
-/// Refused with any code but those of [`Found`].
+/// Any response code that does not map to a [`PullStatus`].
 pub async fn pull(
     client: &Client,
     header: &PullMessage<'_>,
@@ -148,7 +144,7 @@ pub async fn pull(
     })
 }
 
-/// Returns where a group goes on in a queue, or `None` when it never committed there.
+/// Returns a group's committed offset in a queue, or `None` if it has none.
 pub async fn consumer_offset(
     client: &Client,
     group: &str,
@@ -169,7 +165,7 @@ pub async fn consumer_offset(
     }
 }
 
-/// Says where a group goes on in a queue, and waits until the broker has heard it.
+/// Commits a group's offset in a queue and waits for the response.
 pub async fn commit_offset(
     client: &Client,
     group: &str,
@@ -179,7 +175,7 @@ pub async fn commit_offset(
     plain(client, RequestCode::UPDATE_CONSUMER_OFFSET, &commit(group, queue, offset), &[]).await
 }
 
-/// The fields of a commit.
+/// Builds the header of an offset commit.
 pub(crate) fn commit<'a>(group: &'a str, queue: Queue<'a>, offset: i64) -> UpdateConsumerOffset<'a> {
     UpdateConsumerOffset {
         consumer_group: Cow::Borrowed(group),
@@ -304,7 +300,7 @@ pub async fn topic_config(client: &Client, topic: &str) -> Result<TopicConfig, R
     TopicConfig::decode(&response.body).map_err(|error| asked.unreadable(error))
 }
 
-/// Returns a broker's runtime facts by name, the ends of its log among them.
+/// Returns a broker's runtime statistics, including the commit log's offset range.
 pub async fn runtime_info(client: &Client) -> Result<BTreeMap<String, String>, RequestError> {
     let asked = Asked { client, code: RequestCode::GET_BROKER_RUNTIME_INFO, timeout: TIMEOUT };
     let response = asked.success(&NoFields, &[]).await?;
@@ -316,10 +312,10 @@ pub async fn set_config(client: &Client, key: &str, value: &str) -> Result<(), R
     plain(client, RequestCode::UPDATE_BROKER_CONFIG, &NoFields, format!("{key}={value}\n").as_bytes()).await
 }
 
-/// Returns how far a master's followers are, or a slave's own link.
+/// Returns the replication status: of the slaves on a master, or of its own connection on a slave.
 ///
 /// # Errors
-/// Refused by brokers before 5.0, which do not know the request.
+/// Brokers before 5.0 do not support the request.
 pub async fn ha_status(client: &Client) -> Result<HaRuntimeInfo, RequestError> {
     let asked = Asked { client, code: RequestCode::GET_BROKER_HA_STATUS, timeout: TIMEOUT };
     let response = asked.success(&NoFields, &[]).await?;

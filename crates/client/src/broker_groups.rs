@@ -1,4 +1,4 @@
-//! The broker groups of a cluster, and who of each can be asked.
+//! Lists the broker groups of a cluster and sends requests to their members.
 
 use std::time::Duration;
 
@@ -12,25 +12,25 @@ use crate::readers::Readers;
 use crate::routes::Routes;
 use crate::{Client, Connections};
 
-/// How long brokers may take to register at a name server that has just started, and how often it is asked.
+/// Time that brokers get to register with a name server that has just started, and the poll interval.
 const REGISTERED_WITHIN: Duration = Duration::from_secs(3);
 const ASK_AGAIN: Duration = Duration::from_millis(100);
 
-/// A broker group of which somebody is registered.
+/// A broker group with at least one registered member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerGroup {
-    /// Its name.
+    /// Broker name.
     pub name: String,
-    /// Where its master is; nothing is changed without one.
+    /// Address of the master. Updates require one.
     pub master: Option<String>,
     readers: Readers,
 }
 
 impl BrokerGroup {
-    /// Asks the master, and while it does not answer a slave.
+    /// Sends a request to the master, or to a slave if the master does not respond.
     ///
     /// # Errors
-    /// The first one's, where nobody answers; it says what was being done, and where.
+    /// If no member responds, the first error, with the operation and the group name.
     pub async fn ask<T, F>(
         &self,
         connections: &Connections,
@@ -43,10 +43,10 @@ impl BrokerGroup {
         self.readers.clone().ask(connections, ask).await.map_err(|source| self.failed(doing, source))
     }
 
-    /// Asks the master alone.
+    /// Sends a request to the master only.
     ///
     /// # Errors
-    /// Also that none is registered.
+    /// Also fails if no master is registered.
     pub async fn ask_master<T, F>(
         &self,
         connections: &Connections,
@@ -71,11 +71,10 @@ impl BrokerGroup {
     }
 }
 
-/// Returns the broker groups that routes lead to, in the order of their names. Those of a name server that has just started
-/// get a moment to register.
+/// Returns the broker groups, sorted by name. Waits briefly for brokers to register if the name server knows none.
 ///
 /// # Errors
-/// Also that there are none.
+/// Also fails if there are no groups.
 pub async fn broker_groups(routes: &Routes) -> Result<Vec<BrokerGroup>, AdminError> {
     let (admin, give_up) = (Admin::new(routes.clone()), Instant::now() + REGISTERED_WITHIN);
     loop {
@@ -103,7 +102,7 @@ pub fn groups(info: &ClusterInfo, cluster: Option<&str>) -> Vec<BrokerGroup> {
     ours.filter(|broker| !broker.broker_addrs.is_empty()).map(group).collect()
 }
 
-/// Returns the names of those without a master.
+/// Returns the names of the groups that have no master.
 pub fn without_master(groups: &[BrokerGroup]) -> Vec<&str> {
     groups.iter().filter(|group| group.master.is_none()).map(|group| group.name.as_str()).collect()
 }

@@ -1,4 +1,4 @@
-//! One connection per server, shared by everyone who talks to it, made anew when it is lost.
+//! Connection pool with one shared connection per server. Reconnects on demand.
 
 use std::collections::HashMap;
 use std::io;
@@ -8,7 +8,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use remoting::{CallError, Client, ClientOptions, Signer};
 
-/// Open connections by address; clones share them. There are as many as a cluster has servers.
+/// Open connections by address, at most one per server. Clones share the pool.
 #[derive(Clone, Default)]
 pub struct Connections {
     options: ClientOptions,
@@ -16,33 +16,33 @@ pub struct Connections {
     open: Arc<Mutex<HashMap<String, Client>>>,
 }
 
-/// How servers are reached from where their own addresses lead nowhere.
+/// Access to servers whose advertised addresses are not directly reachable.
 pub trait Way: Send + Sync {
-    /// Opens a way to a server, for one connection, and returns the address at which it begins.
+    /// Opens a tunnel to a server for one connection and returns the address to connect to.
     fn open<'a>(&'a self, addr: &'a str) -> Opened<'a>;
 }
 
-/// What comes of opening a way.
+/// Future that resolves to the local address of a tunnel.
 pub type Opened<'a> = Pin<Box<dyn Future<Output = io::Result<String>> + Send + 'a>>;
 
 impl Connections {
-    /// Creates an empty set whose connections will have these options.
+    /// Creates an empty pool whose connections use these options.
     pub fn new(options: ClientOptions) -> Self {
         Self { options, ..Self::default() }
     }
 
-    /// Creates an empty set whose connections go another way than straight to the address.
+    /// Creates an empty pool that connects through a tunnel.
     pub fn by(way: Arc<dyn Way>, options: ClientOptions) -> Self {
         Self { options, way: Some(way), ..Self::default() }
     }
 
-    /// Creates an empty set that goes the same way and signs as another user.
+    /// Creates an empty pool with the same options and tunnel that signs requests as `user`.
     pub fn signed_by(&self, user: crate::Credentials) -> Self {
         let options = ClientOptions { signer: Signer::new(Some(user)), ..self.options.clone() };
         Self { options, way: self.way.clone(), ..Self::default() }
     }
 
-    /// Returns what signs the requests of all these connections.
+    /// Returns the request signer that the connections share.
     pub fn signer(&self) -> &Signer {
         &self.options.signer
     }
@@ -67,7 +67,7 @@ impl Connections {
         };
         let mut open = self.open.lock();
         open.retain(|_, client| !client.is_lost());
-        // Of two that connected at once, the later one's connection stays.
+        // If two callers connected concurrently, the pool keeps the later connection.
         open.insert(addr.to_owned(), client.clone());
         Ok(client)
     }

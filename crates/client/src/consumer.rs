@@ -1,6 +1,5 @@
-//! A small consumer: pulls all queues of a topic at once, with long polling, and hands messages out one
-//! batch after the other. It is no member of its group: queues are not shared with other consumers, so
-//! give it a group of its own.
+//! Minimal pull consumer that long-polls all queues of a topic and returns messages in batches. It does not take part
+//! in rebalancing, so it needs its own consumer group.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,27 +17,27 @@ use crate::message::{Received, UnreadableRecords, read_records};
 use crate::readers::Readers;
 use crate::routes::{FRESH_FOR, Route, RouteError, RoutedQueue, Routes};
 
-/// How long a broker may hold a pull.
+/// Maximum time that a broker may suspend a pull.
 const SUSPEND: Duration = Duration::from_secs(15);
 
-/// How long a pull may take: the time it may be held, and that of a slow answer.
+/// Timeout of a pull: the suspend time plus a margin for a slow response.
 const PULL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How long to wait after a failure before the queue is tried again.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// A broker that answers "nothing new" sooner than this does not hold pulls; then we wait ourselves.
+/// An empty response within this time means that the broker does not long-poll, so the consumer sleeps instead.
 const HELD_AT_LEAST: Duration = Duration::from_millis(200);
 
-/// How many batches wait to be taken; the queues pause when there are more.
+/// Maximum number of buffered batches. Pulling pauses when the buffer is full.
 const MAX_WAITING_BATCHES: usize = 16;
 
-/// Where a group begins that has never committed.
+/// Start position of a group without a committed offset.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Start {
     /// At the oldest message.
     First,
-    /// Behind the newest message.
+    /// After the newest message.
     #[default]
     Last,
 }
@@ -48,13 +47,12 @@ pub enum Start {
 pub struct ConsumerOptions {
     /// Consumer group, under which offsets are committed.
     pub group: String,
-    /// The topic.
     pub topic: String,
     /// `*`, or tags joined by `||`.
     pub tags: String,
     /// Where to begin without a committed offset.
     pub start: Start,
-    /// Most messages of one pull.
+    /// Maximum number of messages per pull.
     pub batch: i32,
 }
 
@@ -65,10 +63,10 @@ impl ConsumerOptions {
     }
 }
 
-/// Why no messages came.
+/// Error while consuming a topic.
 #[derive(Debug, thiserror::Error)]
 pub enum ConsumeError {
-    /// The name servers do not say where the topic is.
+    /// The route lookup failed.
     #[error("consume topic {topic}: {source}")]
     Route {
         /// The topic.
@@ -76,24 +74,20 @@ pub enum ConsumeError {
         /// Why.
         source: RouteError,
     },
-    /// A broker does not answer or refuses; the consumer goes on trying.
+    /// A request to a broker failed. The consumer keeps retrying.
     #[error("consume topic {topic}, queue {queue_id} of {broker_name}: {source}")]
     Queue {
-        /// The topic.
         topic: String,
         /// Broker group.
         broker_name: String,
-        /// Queue.
         queue_id: i32,
-        /// Why.
         source: RequestError,
     },
-    /// Something in an answer is no message; all others of it are handed out.
+    /// A response contains a corrupt record. Its other messages are still returned.
     #[error("consume topic {topic}: {source}")]
     Unreadable {
-        /// The topic.
         topic: String,
-        /// Which one.
+        /// The records that could not be decoded.
         source: UnreadableRecords,
     },
 }
@@ -111,7 +105,7 @@ impl Consumer {
     /// Starts to pull every queue of the topic, now and whenever the route gains one.
     ///
     /// # Errors
-    /// [`ConsumeError::Route`] when the topic does not exist or no name server answers.
+    /// [`ConsumeError::Route`] when the topic does not exist or no name server responds.
     pub async fn start(routes: Routes, options: ConsumerOptions) -> Result<Self, ConsumeError> {
         let route = routes.refresh(&options.topic).await;
         let route = route.map_err(|source| ConsumeError::Route { topic: options.topic.clone(), source })?;
@@ -126,10 +120,10 @@ impl Consumer {
     /// Waits for messages of one queue, in the order of their offsets. Safe to cancel: nothing is lost.
     ///
     /// # Errors
-    /// What keeps a queue from being pulled. The consumer goes on; so may the caller.
+    /// The error of a failed pull. The consumer keeps retrying, so the caller may call again.
     pub async fn next(&mut self) -> Result<Vec<Received>, ConsumeError> {
         let Some(batch) = self.batches.recv().await else {
-            // Its tasks end only with it.
+            // Not reached: the pull tasks run until the consumer is dropped.
             return std::future::pending().await;
         };
         let batch = batch?;
@@ -139,10 +133,10 @@ impl Consumer {
         Ok(batch)
     }
 
-    /// Commits everything that [`Consumer::next`] has handed out, for the group to go on behind it.
+    /// Commits the offsets of all messages that [`Consumer::next`] has returned.
     ///
     /// # Errors
-    /// The first queue whose broker did not take it; call again later.
+    /// The first queue whose commit failed. Call again later.
     pub async fn commit(&mut self) -> Result<(), ConsumeError> {
         let topic = self.options.topic.clone();
         let route = self.routes.get(&topic).await;
@@ -222,7 +216,7 @@ impl QueuePuller {
             }
             self.readers.pass_over();
             tokio::time::sleep(RETRY_AFTER).await;
-            // All have had their turn.
+            // Every member of the group has been tried.
             if self.readers.first() == self.queue.addr {
                 self.find_again(self.routes.refresh(&self.options.topic).await);
             }
@@ -295,7 +289,7 @@ impl QueuePuller {
         }
     }
 
-    // Without an answer it stays where it was.
+    // Updates the queue's brokers from a route. Keeps the current ones if the lookup failed.
     fn find_again(&mut self, route: Result<Arc<Route>, RouteError>) {
         let Ok(route) = route else { return };
         let same = |queue: &&RoutedQueue| {
@@ -308,11 +302,11 @@ impl QueuePuller {
     }
 }
 
-/// Why a queue is no longer pulled from where it was.
+/// Reason why a pull loop ended.
 enum End {
-    /// Nobody takes messages any more.
+    /// The consumer was dropped.
     ConsumerGone,
-    /// The group may have another master by now, or one again.
+    /// The route needs a refresh, because the master may have changed or returned.
     RouteIsOld,
 }
 

@@ -1,4 +1,4 @@
-//! Why a request did not get the answer it wanted, and the one way to send it.
+//! The request error type, and a helper that sends a request and builds such errors.
 
 use std::time::Duration;
 
@@ -9,27 +9,27 @@ use remoting::{CallError, Client, Response};
 /// Why a request failed.
 #[derive(Debug, thiserror::Error)]
 pub enum RequestError {
-    /// No answer; unless the connection could not be made, the request may have been carried out.
+    /// No response. The request may have been executed, unless connecting failed.
     #[error(transparent)]
     Call(#[from] CallError),
-    /// The server answered with a code that is not success.
+    /// The server returned an error response.
     #[error("{addr} refused {request}: {code}{}{remark}", if remark.is_empty() { "" } else { ", " })]
     Refused {
         /// The server.
         addr: String,
-        /// What was asked.
+        /// Name of the request code.
         request: &'static str,
-        /// Its code.
+        /// The response code.
         code: ResponseCode,
-        /// Its words.
+        /// The response remark.
         remark: String,
     },
-    /// The answer is none that this request can have.
+    /// The response could not be decoded.
     #[error("{addr} answered {request} unreadably: {problem}")]
     Unreadable {
         /// The server.
         addr: String,
-        /// What was asked.
+        /// Name of the request code.
         request: &'static str,
         /// What is wrong with it.
         problem: String,
@@ -37,7 +37,7 @@ pub enum RequestError {
 }
 
 impl RequestError {
-    /// Returns the code of a refusal; `None` when there was no or no readable answer.
+    /// Returns the code of an error response, or `None` if there was no valid response.
     pub fn refusal(&self) -> Option<ResponseCode> {
         match self {
             RequestError::Refused { code, .. } => Some(*code),
@@ -54,12 +54,12 @@ pub(crate) struct Asked<'a> {
 }
 
 impl Asked<'_> {
-    /// Sends the request; an answer of any code is `Ok`.
+    /// Sends the request and returns the response, whatever its code.
     pub async fn any(&self, ext: &impl EncodeExt, body: &[u8]) -> Result<Response, RequestError> {
         Ok(self.client.call(self.code, ext, body, self.timeout).await?)
     }
 
-    /// Sends the request; only success is `Ok`.
+    /// Sends the request and turns any code but `SUCCESS` into an error.
     pub async fn success(&self, ext: &impl EncodeExt, body: &[u8]) -> Result<Response, RequestError> {
         let response = self.any(ext, body).await?;
         match response.code {
@@ -68,7 +68,7 @@ impl Asked<'_> {
         }
     }
 
-    /// Reads the custom fields of an answer.
+    /// Decodes the custom header of a response.
     pub fn reply<'r, T: DecodeExt<'r>>(&self, response: &'r Response) -> Result<T, RequestError> {
         T::decode(&response.fields()).map_err(|error| self.unreadable(error))
     }

@@ -1,6 +1,5 @@
-//! Amounts as people read them: `1.2 MiB`, `3.4 s`. Pure.
 
-/// Writes an amount of bytes in the unit that leaves one to four digits before the point.
+/// Formats a size in the unit that leaves one to four digits before the point.
 pub fn bytes(bytes: i64) -> String {
     if bytes < 1_024 {
         return format!("{bytes} B");
@@ -16,7 +15,7 @@ pub fn bytes(bytes: i64) -> String {
     format!("{amount:.1} {}", units[unit])
 }
 
-/// Writes a time given in ms; minutes and hours lose what is below a second.
+/// Formats a duration given in ms, with at most two units.
 pub fn time(ms: i64) -> String {
     let seconds = ms / 1_000;
     match seconds {
@@ -27,7 +26,7 @@ pub fn time(ms: i64) -> String {
     }
 }
 
-/// Writes milliseconds since 1970 as UTC.
+/// Formats Unix milliseconds as an RFC 3339 time in UTC.
 pub fn utc(ms: i64) -> String {
     let (seconds, millis) = (ms.div_euclid(1_000), ms.rem_euclid(1_000));
     let (days, second) = (seconds.div_euclid(86_400), seconds.rem_euclid(86_400));
@@ -51,14 +50,14 @@ fn civil(days: i64) -> (i64, i64, i64) {
     (year, month, day)
 }
 
-/// Escapes what could disturb a terminal, line ends too.
+/// Escapes control characters, including line breaks, for terminal output.
 pub fn one_line(text: &str) -> String {
     let escaped =
         |letter: char| if letter.is_control() { letter.escape_default().to_string() } else { letter.into() };
     text.chars().map(escaped).collect()
 }
 
-/// Writes how often something happened.
+/// Formats a count as `1 time` or `N times`.
 pub fn times(count: i32) -> String {
     if count == 1 { "1 time".to_owned() } else { format!("{count} times") }
 }

@@ -1,7 +1,9 @@
-//! Operations on consumer groups: made of requests to every broker that knows them.
+//! Consumer group operations, which send requests to every broker that knows the group.
 //!
-//! - [`requests`]: one function per request; [`members`]: who is in a group, and what each of them does
-//! - [`moves`]: having a group go on elsewhere, first on paper; `settings`: creating and deleting one
+//! - [`requests`]: one function per request
+//! - [`members`]: connected consumers with their subscriptions and queues
+//! - [`reset`]: planning and applying offset resets and copies
+//! - `settings`: creating and deleting a group
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -26,53 +28,51 @@ pub mod moves;
 pub mod requests;
 mod settings;
 
-/// Begins the names of groups that brokers have for themselves.
+/// Name prefix of the brokers' internal consumer groups.
 const SYSTEM_PREFIX: &str = "CID_RMQ_SYS_";
 /// How long one message may take to be looked at.
 const LOOK: Duration = Duration::from_secs(5);
 /// A group that every broker knows from its start; nothing is ever committed for it.
 const READER: &str = "TOOLS_CONSUMER";
 
-/// Looks after consumer groups; cheap to clone.
+/// Admin client for consumer groups. Cheap to clone.
 #[derive(Clone)]
 pub struct Groups {
     routes: Routes,
 }
 
-/// A group in one line.
+/// Summary of a consumer group for listings.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Summary {
-    /// What it reads, its retry topic too.
+    /// The topics it consumes, including its retry topic.
     pub topics: BTreeSet<String>,
-    /// Ids of its members that are connected.
+    /// Client ids of the connected members.
     pub members: BTreeSet<String>,
-    /// Whether they share messages; `None` while none is connected.
+    /// Clustering or broadcasting. `None` while no member is connected.
     pub message_model: Option<MessageModel>,
     /// Messages that it has not read yet.
     pub lag: i64,
-    /// Its settings, of the first broker that has the group.
+    /// The settings on the first broker that has the group.
     pub settings: Option<SubscriptionGroupConfig>,
 }
 
-/// How far a group is in a queue.
+/// A group's offset in one queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Position {
-    /// The topic.
     pub topic: String,
     /// Broker group.
     pub broker_name: String,
-    /// Queue.
     pub queue_id: i32,
     /// The next offset that the group consumes; `None` where it never committed one.
     pub committed: Option<i64>,
-    /// The first offset that is there.
+    /// The first available offset.
     pub min_offset: i64,
     /// One past the last.
     pub max_offset: i64,
 }
 
 impl Position {
-    /// Returns where the group goes on. A queue that it never read begins at its first message.
+    /// Returns the offset the group consumes next. Without a commit, that is the queue's first offset.
     pub fn next(&self) -> i64 {
         self.committed.unwrap_or(self.min_offset).max(self.min_offset)
     }
@@ -83,26 +83,26 @@ impl Position {
     }
 }
 
-/// What is known of a group on brokers.
+/// The state of a consumer group on all brokers.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Described {
     /// Its settings by broker group.
     pub settings: BTreeMap<String, SubscriptionGroupConfig>,
-    /// Where it is in each queue that it reads, and since when the next message waits there (ms since 1970), if one does.
+    /// The position in each queue, with the store time (Unix ms) of the next unread message, if any.
     pub queues: Vec<(Position, Option<i64>)>,
     /// Messages that it has not acknowledged in lite topics.
     pub lite_lag: i64,
-    /// Broker groups without a master: what is known of them a slave says.
+    /// Broker groups without a master, whose data comes from a slave.
     pub without_master: Vec<String>,
 }
 
-/// Says whether a group is the brokers' own.
+/// Returns whether a group is internal to the brokers.
 pub fn is_system_group(group: &str) -> bool {
     SYSTEM_GROUPS.contains(&group) || group.starts_with(SYSTEM_PREFIX)
 }
 
 impl Groups {
-    /// Looks after the groups of the cluster that these routes lead to.
+    /// Creates a client that uses the name servers and connections of `routes`.
     pub fn new(routes: Routes) -> Self {
         Self { routes }
     }
@@ -125,7 +125,7 @@ impl Groups {
         Ok((groups, owned(without_master(&brokers))))
     }
 
-    /// Returns what brokers know of a group; nothing when none knows it.
+    /// Returns the state of a group on all brokers. Empty if no broker knows it.
     pub async fn describe(&self, group: &str) -> Result<Described, AdminError> {
         let brokers = broker_groups(&self.routes).await?;
         let mut described =
@@ -152,7 +152,7 @@ impl Groups {
         Ok(described)
     }
 
-    /// Returns when the next message of a group was stored. `None` when there is none, or nobody lets it be read now.
+    /// Returns the store time of the group's next message, or `None` if there is none or it cannot be read.
     async fn waits_since(&self, broker: &BrokerGroup, position: &Position) -> Option<i64> {
         if position.lag() == 0 {
             return None;
@@ -226,7 +226,7 @@ async fn list_at(client: Client) -> Result<BTreeMap<String, Summary>, RequestErr
     Ok(groups)
 }
 
-/// Returns what a group has not acknowledged in lite topics. Only a master knows.
+/// Returns the number of unacknowledged messages in lite topics. Only a master has it, so a slave yields 0.
 async fn lite_lag(client: &Client, group: Option<&SubscriptionGroupConfig>) -> Result<i64, RequestError> {
     let Some(group) = group.filter(|group| group.lite_parent().is_some()) else { return Ok(0) };
     let no_master = [ResponseCode::SLAVE_NOT_AVAILABLE, ResponseCode::SERVICE_NOT_AVAILABLE].map(Some);
@@ -247,8 +247,8 @@ fn position(topic: &str, queue_id: i32, committed: Option<i64>, bounds: &TopicOf
     }
 }
 
-/// Returns where a group is in the queues of one broker: in topics that it has read, that its members subscribe to, and in
-/// `more`.
+/// Returns a group's positions on one broker, for the topics it has consumed, those its members subscribe to, and those
+/// in `more`.
 async fn positions(
     client: &Client,
     group: &str,
@@ -269,7 +269,7 @@ async fn positions(
         for (id, bounds) in survey::queues(client, topic).await? {
             let committed = match committed.get(&(topic.as_str(), id)) {
                 Some(offset @ 1..) => Some(*offset),
-                // 0 also stands for none there.
+                // The stats report 0 for a missing offset too, so query it explicitly.
                 _ => broker::consumer_offset(client, group, Queue { topic, id }).await?,
             };
             positions.push(position(topic, id, committed, &bounds));

@@ -1,4 +1,5 @@
-//! Whether a cluster is as it should be, by what its brokers say: one row per broker, and every problem in words. This file is pure.
+//! Evaluates cluster health from the brokers' reports: one row per broker, and a list of problems. This file does no
+//! I/O.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,7 +20,7 @@ pub use observe::observe;
 /// Reasons in a broker's `attention` that are shown but do not make a cluster unhealthy. Every other reason does.
 pub const ADVISORY: [&str; 4] = ["DeadLetters", "LogRepaired", "StoragePressure", "TransactionsUndecided"];
 
-/// Java's rule where a master says nothing better: a slave with a smaller gap is in sync.
+/// Java's default: a slave with a smaller gap is in sync. Used if the master reports no HA status.
 const IN_SYNC_BELOW: i64 = 256 << 20;
 
 /// A broker that a name server knows.
@@ -30,42 +31,42 @@ pub struct Observed {
     pub group: String,
     pub id: i64,
     pub address: String,
-    /// What it said, or why it said nothing.
+    /// Its report, or the error of the request.
     pub answer: Result<Answer, String>,
-    /// Whether it said nothing because the caller lacks the right to ask.
+    /// Whether the request failed for lack of permission.
     pub denied: bool,
 }
 
-/// What a broker said of itself.
+/// The runtime state that a broker reports.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Answer {
-    /// All its runtime facts by name.
+    /// All runtime statistics by name.
     pub facts: BTreeMap<String, String>,
     pub log_end: Option<i64>,
     /// How full the disk of its store is.
     pub disk_used_percent: Option<i64>,
-    /// Whether the disk is so full that sends are refused.
+    /// Whether the disk is so full that sends are rejected.
     pub disk_full: bool,
-    /// Whether it is only to be read; Java's brokers do not say.
+    /// Whether the broker is read-only. Java brokers do not report it.
     pub read_only: bool,
-    /// What needs a person though the broker is well, as in [`crate::admin_status::AdminStatus`]; Java's brokers do not say.
+    /// Warnings, as in [`crate::admin_status::AdminStatus`]. Java brokers report none.
     pub attention: Vec<String>,
-    /// `None`: it does not know the request.
+    /// `None` if the broker does not support the HA status request.
     pub replication: Option<HaRuntimeInfo>,
     /// Only where controllers elect its group's master.
     pub election: Option<Election>,
 }
 
-/// What a broker knows of the elections in its group.
+/// A broker's view of the master election in its group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Election {
-    /// Its ordinal, which stays when its id in routes changes.
+    /// The member's ordinal, which is stable when its broker id changes.
     pub member: u32,
     pub epoch: u64,
     pub sync_state_set: BTreeSet<u32>,
-    /// How many members the group is to have.
+    /// The desired number of members.
     pub replicas: Option<usize>,
-    /// Whether a leading controller has answered its last request.
+    /// Whether the controller leader responded to its last request.
     pub controllers_answer: Option<bool>,
 }
 
@@ -85,15 +86,15 @@ impl Election {
     }
 }
 
-/// From this part of its disk on a broker refuses sends that does not say so itself: Java's default.
+/// Disk usage ratio at which a broker that does not report `diskFull` rejects sends (Java's default).
 const REFUSED_FROM: f64 = 0.9;
 
 impl Answer {
-    /// Reads a broker's runtime facts.
+    /// Builds a report from a broker's runtime statistics.
     pub fn read(facts: &BTreeMap<String, String>, replication: Option<HaRuntimeInfo>) -> Answer {
         let fact = |name: &str| facts.get(name).map(String::as_str);
         let used = fact("commitLogDiskRatio").and_then(|ratio| ratio.parse::<f64>().ok());
-        // An empty Java store says -1.
+        // An empty Java store reports -1.
         let used = used.filter(|ratio| (0.0..=1.0).contains(ratio));
         let permission = fact("brokerPermission").and_then(|permission| permission.parse::<i32>().ok());
         Answer {
@@ -116,7 +117,7 @@ impl Answer {
     }
 }
 
-/// Splits the fact `attention` into its entries, `Reason: words`. The words may contain the separator.
+/// Splits the `attention` statistic into entries of the form `Reason: text`. The text may contain the separator.
 fn entries(attention: &str) -> Vec<String> {
     let mut entries: Vec<String> = Vec::new();
     for part in attention.split("; ").filter(|part| !part.is_empty()) {
@@ -143,46 +144,46 @@ pub struct Row {
     pub role: &'static str,
     pub address: String,
     pub reachable: bool,
-    /// Whether the caller lacks the right to ask it.
+    /// Whether the caller lacks permission to query it.
     pub denied: bool,
-    /// Where its log ends.
+    /// End offset of its commit log.
     pub log_end: Option<i64>,
-    /// Up to where its master knows that a slave has the log.
+    /// The offset that a slave has acknowledged to its master.
     pub acked: Option<i64>,
     /// Bytes of the master's log that a slave has not acknowledged.
     pub lag_bytes: Option<i64>,
-    /// For how long a slave has not had everything.
+    /// How long a slave has been lagging.
     pub lag_ms: Option<i64>,
     /// Whether its master counts a slave as in sync.
     pub in_sync: Option<bool>,
     /// Whether a slave is sent messages that are no longer in its master's memory.
     pub catching_up: Option<bool>,
-    /// On a master: how many members of its group are in sync, itself among them.
+    /// On a master: the number of in-sync members, including itself.
     pub in_sync_members: Option<usize>,
     /// How full the disk of its store is.
     pub disk_used_percent: Option<i64>,
-    /// On a master: whether it takes messages.
+    /// On a master: whether it accepts sends.
     pub takes_messages: Option<bool>,
     /// How many members of the group the name server knows.
     pub members: usize,
-    /// Why it is not as it should be.
+    /// Why the broker is unhealthy.
     pub problem: Option<String>,
     #[serde(flatten)]
     pub election: Option<Election>,
 }
 
-/// What is shown of all brokers.
+/// The health of all brokers.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Status {
     /// By cluster, group and id.
     pub rows: Vec<Row>,
-    /// Everything that is not as it should be, in words.
+    /// Descriptions of everything that makes the cluster unhealthy.
     pub problems: Vec<String>,
-    /// What needs a person though the brokers are well, in words.
+    /// Warnings that do not make the cluster unhealthy.
     pub attention: Vec<String>,
 }
 
-/// Puts together what the brokers said.
+/// Evaluates the brokers' reports.
 pub fn judge(observed: Vec<Observed>) -> Status {
     let mut groups: BTreeMap<(String, String), Vec<Observed>> = BTreeMap::new();
     for broker in observed {
@@ -205,14 +206,14 @@ pub fn judge(observed: Vec<Observed>) -> Status {
     status
 }
 
-/// One master that is only to be read is on its way somewhere; when all are, nobody can send.
+/// Reports clusters in which no master accepts sends. A single read-only master is normal, for example during a drain.
 fn closed_clusters(rows: &[Row]) -> Vec<String> {
     let mut clusters: BTreeMap<&str, Vec<&Row>> = BTreeMap::new();
     for master in rows.iter().filter(|row| row.id == MASTER_ID) {
         clusters.entry(&master.cluster).or_default().push(master);
     }
     clusters.retain(|_, masters| {
-        // Where each has a problem of its own, that says it.
+        // Skip clusters where each such master already reports a problem.
         masters.iter().any(|master| master.takes_messages == Some(false) && master.problem.is_none())
             && masters.iter().all(|master| master.takes_messages != Some(true))
     });
@@ -220,7 +221,8 @@ fn closed_clusters(rows: &[Row]) -> Vec<String> {
     closed.map(|cluster| format!("{cluster} takes no messages: its masters are only to be read")).collect()
 }
 
-/// `expected` members have the largest group of the cluster: a manifest makes all alike.
+/// Evaluates one broker group. `expected` is the size of the cluster's largest group, because a manifest gives all
+/// groups the same size.
 fn judge_group(name: &str, mut members: Vec<Observed>, expected: usize, status: &mut Status) {
     members.sort_by_key(|member| member.id);
     let registered: BTreeSet<i64> = members.iter().map(|member| member.id).collect();
@@ -274,12 +276,13 @@ fn judge_group(name: &str, mut members: Vec<Observed>, expected: usize, status: 
             }
         }
     }
-    // The disks of a group fill together, and each member says so.
+    // All members of a group report the same storage warning.
     status.attention.dedup();
     status.rows.append(&mut rows);
 }
 
-/// With controllers, in sync is who is in the master's set, and the master waits for all of those.
+/// Checks the sync state set. With controllers it defines which members are in sync, and the master waits for all of
+/// them.
 fn judge_set(name: &str, set: &BTreeSet<u32>, rows: &mut [Row], status: &mut Status) {
     let mut missing = set.clone();
     for row in rows {
@@ -332,13 +335,13 @@ fn full(answer: &Answer) -> String {
     format!("takes no messages: its disk is {used}full")
 }
 
-/// Says how far a slave is; `follower` is its connection at its master.
+/// Fills in a slave's replication lag from its connection on the master.
 fn fill_slave(row: &mut Row, master: &Answer, follower: Option<&HaConnectionRuntimeInfo>) {
     let gap = master.log_end.zip(row.log_end).map(|(master, slave)| (master - slave).max(0));
     let Some(follower) = follower else {
         row.lag_bytes = gap;
         row.in_sync = match master.replication {
-            // It says nothing about its slaves.
+            // The master reports no HA status.
             None => gap.map(|gap| gap < IN_SYNC_BELOW),
             Some(_) => Some(false),
         };
@@ -429,7 +432,7 @@ mod tests {
         }
     }
 
-    /// A slave of ours; of Java, without its own end of the link.
+    /// Builds a Gantry slave's report, or a Java slave's if `local_addr` is `None`.
     fn slave(log_end: i64, local_addr: Option<&str>) -> Result<Answer, String> {
         let link = HaClientRuntimeInfo {
             activated: local_addr.is_some(),

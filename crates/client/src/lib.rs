@@ -1,28 +1,28 @@
-//! Calls to our servers: typed requests first, conveniences on top.
+//! Client library for Gantry servers: typed requests, and higher-level operations built on them.
 //!
-//! | Module                    | Holds                                                           |
-//! |---------------------------|-----------------------------------------------------------------|
-//! | [`namesrv`], [`broker`]   | one function per request we send                                |
-//! | [`replica`]               | the requests of a slave to its master                           |
-//! | [`users`]                 | the requests about users and their rights                       |
-//! | [`survey`]                | looks at a broker as a whole: what it holds and for whom        |
-//! | [`connections`]           | one connection per address, made anew when it is lost           |
-//! | [`routes`]                | where the queues of a topic are, remembered for half a minute   |
-//! | [`readers`]               | whoever of a group can be read while its master is away         |
-//! | [`producer`], [`consumer`]| small; for the proxy, the benchmark, the command line and tests |
-//! | [`search`], [`tracks`]    | finds single messages, and what became of them with each group  |
-//! | [`again`]                 | a stored message as a new one                                   |
-//! | [`system_topics`]         | which topics no user made                                       |
-//! | [`together`]              | several questions at the same time                              |
-//! | [`admin`]                 | operations on a whole cluster, made of those calls              |
-//! | [`groups`]                | those on consumer groups: who is in them, how far they are, going on elsewhere |
-//! | [`transactions`]          | those on transactions that are open or were given up            |
-//! | [`broker_groups`]         | the broker groups of a cluster, and who of each can be asked    |
-//! | [`health`], [`words`]     | whether brokers are as they should be; amounts as people read them |
-//! | [`admin_status`]          | what a broker says about itself on its admin port, as JSON      |
-//! | [`message`]               | messages as an application sees them                            |
+//! | Module | Contents |
+//! |---|---|
+//! | [`namesrv`], [`broker`] | one function per request |
+//! | [`replica`] | requests from a slave to its master |
+//! | [`users`] | user and ACL requests |
+//! | [`survey`] | queries for a broker's topics, groups and clients |
+//! | [`connections`] | connection pool with one connection per address |
+//! | [`routes`] | topic routes, cached for 30 seconds |
+//! | [`readers`] | read failover to slaves |
+//! | [`producer`], [`consumer`] | minimal clients for the CLI, the console and tests |
+//! | [`search`], [`tracks`] | message lookup, and consumption status per group |
+//! | [`resend`] | resending of a stored message |
+//! | [`system_topics`] | detection of system topics |
+//! | [`parallel`] | concurrent requests |
+//! | [`admin`] | cluster-wide operations |
+//! | [`groups`] | consumer groups: members, lag, offset reset |
+//! | [`transactions`] | open and discarded transactions |
+//! | [`broker_groups`] | the broker groups of a cluster |
+//! | [`health`], [`format`] | broker health checks; human-readable formatting |
+//! | [`admin_status`] | JSON status from a broker's admin port |
+//! | [`message`] | application-level message types |
 //!
-//! Nothing here knows how a server works inside, and no server is linked here.
+//! This crate does not depend on any server crate.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod admin;

@@ -1,5 +1,4 @@
-//! Messages as an application sees them: what it sends, what it receives, and the key that names a
-//! message from the first to the last.
+//! Application-level message types, record decoding, and unique keys (message ids).
 
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::io::Read;
@@ -15,37 +14,36 @@ use protocol::message::{self, Decoded, Record, SYS_COMPRESSED, SYS_COMPRESSION};
 use protocol::properties::{self, names};
 use ruzstd::decoding::StreamingDecoder as ZstdDecoder;
 
-/// The most bytes that a compressed body may unfold to.
+/// Maximum size of a decompressed body.
 pub const MAX_INFLATED: u64 = 16 << 20;
-/// What is said of a message whose body is not the one that was sent.
+/// The `damage` text of a message whose body fails the CRC check.
 pub const WRONG_CHECKSUM: &str = "its checksum is wrong";
 
 /// A message to be sent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Message {
-    /// The topic.
     pub topic: String,
     /// The content.
     pub body: Vec<u8>,
-    /// What consumers can filter by.
+    /// The tag that consumers can filter by.
     pub tag: Option<String>,
-    /// What it can be looked up by.
+    /// Keys for message lookup.
     pub keys: Vec<String>,
-    /// Anything else the application wants to carry; not the reserved names.
+    /// User properties. Reserved names are not allowed.
     pub properties: Vec<(String, String)>,
-    /// A number of the application's.
+    /// Application-defined flag.
     pub flag: i32,
-    /// Whether `body` is compressed already, and how: bits of `sysFlag`.
+    /// Compression bits of `sysFlag`, if `body` is already compressed.
     pub compression: i32,
 }
 
 impl Message {
-    /// Creates a message that has only a content.
+    /// Creates a message without tag, keys or properties.
     pub fn new(topic: impl Into<String>, body: impl Into<Vec<u8>>) -> Self {
         Self { topic: topic.into(), body: body.into(), ..Self::default() }
     }
 
-    /// Returns the properties as the wire has them, named by `unique_key`.
+    /// Encodes the properties in wire format, including `unique_key`.
     pub(crate) fn encode_properties(&self, unique_key: &str) -> String {
         let mut text = String::new();
         for (name, value) in &self.properties {
@@ -66,39 +64,37 @@ impl Message {
 /// A received message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Received {
-    /// The topic.
     pub topic: String,
     /// Broker group it came from.
     pub broker_name: String,
-    /// Queue.
     pub queue_id: i32,
-    /// Position there.
+    /// Offset in the queue.
     pub queue_offset: i64,
-    /// Where its record begins in the log of its broker.
+    /// Physical offset of the record in the commit log.
     pub log_offset: i64,
-    /// The content, unfolded if it was compressed.
+    /// The body, decompressed if necessary.
     pub body: Bytes,
-    /// Why `body` is what the broker has and not what was sent; `None` where it is what was sent.
+    /// Set if the body is corrupt or cannot be decompressed. `body` then holds the stored bytes.
     pub damage: Option<&'static str>,
     /// All properties, the reserved ones too.
     pub properties: Vec<(String, String)>,
-    /// Where the producer was.
+    /// The producer's address.
     pub born_host: SocketAddr,
-    /// When the producer made it, ms since 1970.
+    /// Creation time on the producer, in Unix ms.
     pub born_timestamp: i64,
     /// When the broker stored it, ms since 1970.
     pub store_timestamp: i64,
     /// The address of the broker that stored it first.
     pub store_host: SocketAddr,
-    /// A number of the application's.
+    /// Application-defined flag.
     pub flag: i32,
     /// The content as it is stored.
     pub stored_body: Bytes,
-    /// Whether that is compressed, and how: bits of `sysFlag`.
+    /// Compression bits of `sysFlag` for `stored_body`.
     pub compression: i32,
-    /// How often it was consumed in vain.
+    /// Number of failed consumption attempts.
     pub reconsume_times: i32,
-    /// The id that users see: the unique key, or made of the position where there is none.
+    /// The id shown to users: the unique key, or the offset message id if there is none.
     pub id: String,
 }
 
@@ -113,7 +109,7 @@ impl Received {
         self.property(names::TAGS)
     }
 
-    /// Returns the id that is made of its place.
+    /// Returns the offset message id, which encodes the store host and the physical offset.
     pub fn offset_id(&self) -> String {
         message::offset_msg_id(self.store_host, self.log_offset)
     }
@@ -155,25 +151,25 @@ impl Received {
 /// The records of a pull.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Records {
-    /// All that can be read, in the order of their offsets.
+    /// The decoded messages, in offset order.
     pub messages: Vec<Received>,
-    /// What cannot: no message is made of it, and those behind it are there all the same.
+    /// Records that could not be decoded and were skipped.
     pub unreadable: Option<UnreadableRecords>,
 }
 
-/// Bytes in the answer to a pull that are no record.
+/// Invalid records in a pull response.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{count} of the records behind queue offset {behind} cannot be read: {problem}")]
 pub struct UnreadableRecords {
-    /// How many, as far as they can be told apart.
+    /// Number of invalid records, as far as their boundaries are known.
     pub count: usize,
-    /// Offset of the last message before the first of them, -1 if they begin the answer.
+    /// Queue offset of the last message before the first invalid record, or -1 if there is none.
     pub behind: i64,
     /// What is wrong with the first.
     pub problem: &'static str,
 }
 
-/// Reads the records of a pull. One that cannot be read hides none of the others.
+/// Decodes the records of a pull response, skipping invalid ones.
 pub fn read_records(records: &[u8], broker_name: &str) -> Records {
     let mut read = Records::default();
     let mut rest = records;
@@ -196,7 +192,7 @@ pub fn read_records(records: &[u8], broker_name: &str) -> Records {
     read
 }
 
-/// Reads records one at a time, so that only one body is unfolded at once. `None` stands for one that cannot be read.
+/// Decodes records lazily, so that only one body is decompressed at a time. Yields `None` for an invalid record.
 pub fn each_record(mut records: &[u8], broker_name: &str) -> impl Iterator<Item = Option<Received>> {
     std::iter::from_fn(move || {
         let record = records.split_off(..size_of(records)).filter(|record| !record.is_empty())?;
@@ -204,14 +200,14 @@ pub fn each_record(mut records: &[u8], broker_name: &str) -> impl Iterator<Item 
     })
 }
 
-/// Returns how long a record says that it is, or all there is where that cannot be.
+/// Returns a record's declared size, or the remaining length if that size is invalid.
 fn size_of(record: &[u8]) -> usize {
     let said = record.first_chunk().map(|size| u32::from_be_bytes(*size) as usize);
     said.filter(|size| (4..=record.len()).contains(size)).unwrap_or(record.len())
 }
 
-/// Unfolds a body that is marked as compressed. How, its first bytes say: of the flag's bits for that, clients leave out
-/// some, and gzip has none.
+/// Decompresses a body that is flagged as compressed. Detects the codec by its magic bytes, because some clients omit
+/// the codec bits and gzip has none.
 fn unfold(stored: &Bytes, sys_flag: i32) -> Result<Bytes, &'static str> {
     const FAILED: &str = "it is marked as compressed and cannot be unfolded";
     if sys_flag & SYS_COMPRESSED == 0 {
@@ -228,16 +224,15 @@ fn unfold(stored: &Bytes, sys_flag: i32) -> Result<Bytes, &'static str> {
     .ok_or("it unfolds to more than 16 MiB")
 }
 
-/// Returns what a decoder gives, `None` if that is more than [`MAX_INFLATED`].
+/// Reads a decoder to its end. Returns `None` if the output exceeds [`MAX_DECOMPRESSED_BYTES`].
 fn read_all(decoder: impl Read) -> std::io::Result<Option<Bytes>> {
     let mut plain = Vec::new();
     let length = decoder.take(MAX_INFLATED + 1).read_to_end(&mut plain)?;
     Ok((length as u64 <= MAX_INFLATED).then(|| plain.into()))
 }
 
-/// Returns a new unique key in the form of Java's clients (P§4.5), which tools read the time from: 32
-/// upper-case hexadecimal digits of address and process (random here), milliseconds since the month
-/// began, and a counter.
+/// Returns a new unique key in the Java client's format, from which tools read the time: 32 upper-case hex digits for
+/// address and process (random here), milliseconds since the start of the month, and a counter.
 pub fn unique_key() -> String {
     static PROCESS: OnceLock<u128> = OnceLock::new();
     static COUNT: AtomicU16 = AtomicU16::new(0);
@@ -251,21 +246,20 @@ pub fn unique_key() -> String {
     format!("{key:032X}")
 }
 
-/// Returns a unique key of the same form that is always the same for a text and a time (ms since 1970): who sends under it can
-/// ask later whether that was done. Never change how it is made.
+/// Derives a deterministic unique key from a text and a time (Unix ms), so that a sender can check later whether it has
+/// sent the message. The derivation must never change.
 pub fn unique_key_of(text: &str, time_ms: i64) -> String {
     // FNV-1a in 128 bits.
     const BASIS: u128 = 0x6C62_272E_07BB_0142_62B8_2175_6295_C58D;
     const PRIME: u128 = 0x0000_0000_0100_0000_0000_0000_0000_013B;
     let hash = text.bytes().fold(BASIS, |hash, byte| (hash ^ u128::from(byte)).wrapping_mul(PRIME));
     let time = u128::from(ms_of_month(u64::try_from(time_ms).unwrap_or(0)));
-    // The time stands where tools look for it.
+    // Put the time at the position where tools read it.
     format!("{:032X}", hash & !(0xFFFF_FFFF << 16) | time << 16)
 }
 
 const DAY_MS: u64 = 24 * 3600 * 1000;
 
-// The calendar of 400-year cycles that begin on 1 March of the year 0, where leap days come last.
 fn ms_of_month(since_epoch_ms: u64) -> u32 {
     let day_of_cycle = (since_epoch_ms / DAY_MS + 719_468) % 146_097;
     let year = (day_of_cycle - day_of_cycle / 1460 + day_of_cycle / 36_524 - day_of_cycle / 146_096) / 365;
@@ -303,7 +297,7 @@ mod tests {
         zlib.finish().unwrap()
     }
 
-    /// Java's 5.x client writes any of the first three, producers of the 5.x protocol gzip.
+    /// The Java 5.x client uses zlib, LZ4 or zstd. gRPC producers use gzip.
     #[test]
     fn bodies_are_unfolded_whatever_official_clients_compressed_them_with() {
         let body = [b'x'; 50_000];

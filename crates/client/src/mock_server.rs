@@ -1,4 +1,4 @@
-//! A server for the tests of this crate whose answers are a closure.
+//! Mock server for this crate's tests that responds through a closure.
 
 use protocol::bodies::route::{BrokerData, MASTER_ID, QueueData, TopicRouteData};
 use protocol::codes::ResponseCode;
@@ -8,7 +8,7 @@ use protocol::requests::Fields;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
-/// A request as a script sees it.
+/// A request received by the mock server.
 pub struct Asked {
     pub code: i32,
     pub fields: Vec<(String, String)>,
@@ -21,7 +21,7 @@ impl Asked {
     }
 }
 
-/// What a script answers.
+/// A response for the mock server to send.
 #[derive(Default)]
 pub struct Answer {
     code: i32,

@@ -19,33 +19,33 @@ use tokio::time::Instant;
 
 use crate::error::{Asked, RequestError};
 
-/// How long a name server may take; it answers from memory.
+/// Request timeout. It is short because name servers respond from memory.
 pub const TIMEOUT: Duration = Duration::from_secs(3);
 
-/// How long a registration may take, as in Java: it may be large.
+/// Timeout of a registration, as in Java. The body may be large.
 pub const REGISTER_TIMEOUT: Duration = Duration::from_secs(24);
 
-/// What a name server tells a broker that registers.
+/// A name server's response to a broker registration.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Registered {
-    /// Where the master sends its log from.
+    /// The master's replication (HA) address.
     pub ha_server_addr: Option<String>,
     /// Where the master serves clients.
     pub master_addr: Option<String>,
     /// Topics whose queues have a fixed order.
     pub order_topics: KvTable,
-    /// Whether the broker was registered already; `None` of a name server that does not understand partial registrations.
+    /// Whether the broker was already registered. `None` if the name server does not support partial registrations.
     pub was_registered: Option<bool>,
 }
 
-/// How long a name server that has just started is asked again for a topic that it does not know, and how often.
+/// How long and how often to retry a route lookup on a name server that has just started.
 const COMES_WITHIN: Duration = Duration::from_secs(3);
 const ASK_AGAIN: Duration = Duration::from_millis(100);
 
-/// Returns where the queues of a topic are. A name server that has just started gets a moment to hear of it.
+/// Returns the route of a topic. Retries briefly if the name server has just started.
 ///
 /// # Errors
-/// Refused with `TOPIC_NOT_EXIST` when no broker has announced the topic.
+/// `TOPIC_NOT_EXIST` if no broker has registered the topic.
 pub async fn topic_route(client: &Client, topic: &str) -> Result<TopicRouteData, RequestError> {
     let header = GetRouteInfo {
         topic: Cow::Borrowed(topic),
@@ -66,10 +66,10 @@ pub async fn topic_route(client: &Client, topic: &str) -> Result<TopicRouteData,
     }
 }
 
-/// Announces a broker and its topics; the checksum of the body is filled in here.
+/// Registers a broker and its topics. Computes the body checksum.
 ///
 /// # Errors
-/// Any; the broker goes on and registers again later.
+/// No error is fatal: the broker registers again later.
 pub async fn register_broker(
     client: &Client,
     header: &RegisterBroker<'_>,
@@ -79,7 +79,7 @@ pub async fn register_broker(
     register_encoded(client, header, &body).await
 }
 
-/// As [`register_broker`], with a body that is encoded already.
+/// Registers a broker with an already encoded body.
 pub async fn register_encoded(
     client: &Client,
     header: &RegisterBroker<'_>,
@@ -117,7 +117,7 @@ pub async fn topic_list(client: &Client) -> Result<TopicList, RequestError> {
     body(client, RequestCode::GET_ALL_TOPIC_LIST_FROM_NAMESERVER, &NoFields).await
 }
 
-/// Forgets a topic, in one cluster or in all.
+/// Deletes a topic's route, in one cluster or in all.
 pub async fn delete_topic(client: &Client, topic: &str, cluster: Option<&str>) -> Result<(), RequestError> {
     let header =
         DeleteTopicInNamesrv { topic: Cow::Borrowed(topic), cluster_name: cluster.map(Cow::Borrowed) };

@@ -1,9 +1,9 @@
-//! Several questions at the same time.
+//! Runs requests concurrently.
 
 use std::panic::resume_unwind;
 
-/// Runs all of them at once and returns what came of each, in their order. They go on to their end, also when nobody waits any
-/// more. Whoever calls it bounds how many there are.
+/// Spawns all tasks and returns their results in input order. The tasks run to completion even if this future is
+/// dropped. The caller must bound their number.
 pub async fn together<T, F>(tasks: impl IntoIterator<Item = F>) -> Vec<T>
 where
     F: Future<Output = T> + Send + 'static,
@@ -14,7 +14,7 @@ where
     for task in running {
         match task.await {
             Ok(value) => done.push(value),
-            // Nobody aborts them.
+            // The tasks are never aborted, so the error is a panic.
             Err(error) => resume_unwind(error.into_panic()),
         }
     }

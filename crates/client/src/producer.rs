@@ -1,5 +1,5 @@
-//! A small producer: sends one message or one batch and waits for the answer; queues in turn, another
-//! broker when one fails, topics created on first use as Java's producer has them created.
+//! Minimal producer that sends one message or batch at a time. It selects queues round-robin, retries on another
+//! broker, and triggers topic auto-creation like the Java producer.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -44,29 +44,28 @@ impl Default for ProducerOptions {
     }
 }
 
-/// A message that is stored, and where.
+/// Result of a successful send.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Receipt {
-    /// The id that users see: the unique key; of a batch the first one's.
+    /// The id shown to users: the unique key. For a batch, that of the first message.
     pub id: String,
     /// Broker group.
     pub broker_name: String,
-    /// The broker's answer.
+    /// The broker's response.
     pub sent: Sent,
 }
 
-/// Why a message was not sent, as far as is known.
+/// Error of a send. The message may have been stored if a response was lost.
 #[derive(Debug, thiserror::Error)]
 pub enum SendError {
     /// No broker takes the topic.
     #[error("send to topic {topic}: no broker lets it be written{}", away(without_master))]
     NotWriteable {
-        /// The topic.
         topic: String,
-        /// Groups that have the topic and no master now.
+        /// Broker groups that have the topic but no master.
         without_master: Vec<String>,
     },
-    /// The name servers do not say where the topic is.
+    /// The route lookup failed.
     #[error("send to topic {topic}: {source}")]
     Route {
         /// The topic.
@@ -74,20 +73,18 @@ pub enum SendError {
         /// Why.
         source: RouteError,
     },
-    /// A broker refused for good, or all attempts failed; the last one's error.
+    /// A broker returned a non-retryable error, or all attempts failed.
     #[error("send to topic {topic} after {attempts} attempts: {source}")]
     Failed {
-        /// The topic.
         topic: String,
         /// Attempts made.
         attempts: usize,
-        /// Why the last failed.
+        /// The error of the last attempt.
         source: RequestError,
     },
     /// The messages cannot be sent as they are.
     #[error("send to topic {topic}: {problem}")]
     Unsendable {
-        /// The topic.
         topic: String,
         /// What is wrong.
         problem: &'static str,
@@ -128,11 +125,11 @@ impl Producer {
         Self { options, routes, turn: Arc::new(turn.into()) }
     }
 
-    /// Sends a message and waits until it is stored. After an error it may be stored all the same: the
-    /// answer may have been lost.
+    /// Sends a message and waits until it is stored. The message may be stored despite an error, if the response was
+    /// lost.
     ///
     /// # Errors
-    /// See [`SendError`]; attempts at other brokers have been made where that can help.
+    /// See [`SendError`]. Retryable errors have already been retried on other brokers.
     pub async fn send(&self, message: &Message) -> Result<Receipt, SendError> {
         self.send_as(unique_key(), message).await
     }
@@ -175,7 +172,7 @@ impl Producer {
             push_batch_item(&mut body, &item);
         }
         let id = ids[0].clone();
-        // Each item has its own properties; the batch only says that its sender waits for it to be safe.
+        // Each item has its own properties. The batch only sets `WAIT`, to wait for flush and replication.
         let mut properties = String::new();
         properties::push(&mut properties, names::WAIT, "true");
         let outgoing = Outgoing {
@@ -214,7 +211,7 @@ impl Producer {
                 Err(error) if attempts <= self.options.retries && may_help_elsewhere(&error) => {
                     tracing::debug!("send to {} failed, trying another queue: {error}", queue.addr);
                     failed_brokers.insert(queue.broker_name.clone());
-                    // The failed broker may have moved. If nobody knows, the old route has to do.
+                    // The failed broker may have moved. Keep the old route if the refresh fails.
                     let _ = self.routes.refresh(topic).await;
                 }
                 Err(source) => return Err(SendError::Failed { topic: topic.to_owned(), attempts, source }),
@@ -222,7 +219,7 @@ impl Producer {
         }
     }
 
-    // A topic that nobody knows yet is sent to the brokers that would create it (P§8.2).
+    // For an unknown topic, use the brokers that have auto-creation enabled.
     async fn route(&self, topic: &str) -> Result<Arc<Route>, RouteError> {
         match self.routes.get(topic).await {
             Err(RouteError::NoTopic(_)) => {
@@ -276,7 +273,7 @@ fn choose<'a>(queues: &'a [RoutedQueue], turn: usize, failed: &BTreeSet<String>)
     }
 }
 
-// The codes after which Java's producer tries another broker (P§1.7).
+// Matches the codes after which the Java producer retries on another broker.
 fn may_help_elsewhere(error: &RequestError) -> bool {
     match error {
         RequestError::Call(_) => true,

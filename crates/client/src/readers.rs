@@ -1,4 +1,4 @@
-//! Whoever of a broker group can be read: the master, and while it is away a slave.
+//! Read failover in a broker group: reads go to the master, or to a slave while the master is unavailable.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -6,40 +6,41 @@ use crate::error::RequestError;
 use crate::routes::{Route, RoutedQueue};
 use crate::{Client, Connections};
 
-/// The members of a group, the one that is asked first in front.
+/// The member addresses of a broker group, in the order they are tried.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Readers {
     addresses: VecDeque<String>,
 }
 
 impl Readers {
-    /// Returns those of a queue's group: the one the route leads to, then the others in the order of their numbers.
+    /// Returns the members of a queue's group: the routed address first, then the others by broker id.
     pub fn of(route: &Route, queue: &RoutedQueue) -> Readers {
         let members = route.members.get(&queue.broker_name).into_iter().flat_map(|members| members.values());
         let others = members.filter(|addr| **addr != queue.addr);
         Readers { addresses: std::iter::once(&queue.addr).chain(others).cloned().collect() }
     }
 
-    /// Returns the members of a group by their numbers, of which the master's is the first.
+    /// Returns the members of a group by broker id, so the master is first.
     pub fn of_members(members: &BTreeMap<i64, String>) -> Readers {
         Readers { addresses: members.values().cloned().collect() }
     }
 
-    /// Returns who is asked next.
+    /// Returns the address to try next.
     pub fn first(&self) -> &str {
-        // There is always one: the queue's own.
+        // A registered broker group has at least one member.
         self.addresses.front().map_or("", String::as_str)
     }
 
-    /// Passes over the first one, which did not answer.
+    /// Moves the first address to the end, after it failed to respond.
     pub fn pass_over(&mut self) {
         self.addresses.rotate_left(1);
     }
 
-    /// Asks one after the other until one answers; that one is asked first from then on.
+    /// Tries the members in order until one responds. That member is tried first from then on.
     ///
     /// # Errors
-    /// The first one's, where nobody answers; a refusal of the first is an answer.
+    /// The first member's error, if no member succeeds. An error response from the first member is returned without
+    /// failover.
     pub async fn ask<T, F>(
         &mut self,
         connections: &Connections,
@@ -58,7 +59,7 @@ impl Readers {
                 (Ok(answer), _) => return Ok(answer),
                 (Err(error @ RequestError::Call(_)), false) => first_error = Some(error),
                 (Err(error), false) => return Err(error),
-                // A slave that is not to be read says less than why the master is not there.
+                // The master's connection error is more useful than a slave's rejection.
                 (Err(_), true) => {}
             }
             self.pass_over();

@@ -1,4 +1,4 @@
-//! Requests of a slave to its master, one function each. Java masters answer all of them.
+//! Requests from a slave to its master, one function each.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -20,65 +20,64 @@ use remoting::Client;
 use crate::broker::{Queue, commit};
 use crate::error::{Asked, RequestError};
 
-/// How long a master may take for each; Java's slaves wait as long.
+/// Request timeout, the same as on Java slaves.
 pub const TIMEOUT: Duration = Duration::from_secs(3);
-/// How long it may take for a response that grows with its tables: the largest has hundreds of megabytes.
+/// Timeout of requests for whole tables, whose responses can have hundreds of megabytes.
 pub const TABLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// A larger body is decoded on a blocking thread, so that heartbeats and sends do not wait for it.
 const MAX_DECODED_INLINE: usize = 256 << 10;
 
-/// A slave, as it introduces itself.
+/// The identity that a slave sends to its master.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Member<'a> {
-    /// Cluster.
     pub cluster: &'a str,
     /// Group of master and slaves.
     pub broker_name: &'a str,
-    /// Its number in the group.
+    /// Broker id within the broker group.
     pub broker_id: i64,
     /// Identity of its store.
     pub store_id: &'a str,
 }
 
-/// A master, as it introduces itself.
+/// The information that a master returns about itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Master {
-    /// Where it sends its log from; `None` of a broker that is no master.
+    /// The replication (HA) address. `None` if the broker is not a master.
     pub ha_address: Option<String>,
-    /// Where it serves clients.
+    /// The address for clients.
     pub address: Option<String>,
-    /// What only a Gantry master says.
+    /// Present only if the master is a Gantry broker.
     pub gantry: Option<GantryMaster>,
 }
 
-/// What a Gantry master says of itself beyond Java's words.
+/// Gantry's extensions to the HA info response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GantryMaster {
     /// Its cluster.
     pub cluster: String,
     /// Its group.
     pub broker_name: String,
-    /// Deleted topics, and below which physical offset their messages are.
+    /// Deleted topics, each with the physical offset below which its messages lie.
     pub dropped: BTreeMap<String, u64>,
-    /// Its log, if it was elected.
+    /// The state of its commit log, if controllers elected it.
     pub elected: Option<ElectedLog>,
-    /// Its tables have lost entries.
+    /// Whether the master's metadata tables have lost entries.
     pub tables_damaged: bool,
 }
 
-/// What a master's log holds.
+/// The offset range of a master's commit log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogBounds {
     /// Physical offset of its first byte.
     pub begin: u64,
-    /// Physical offset behind its last.
+    /// Physical offset after its last byte.
     pub end: u64,
 }
 
-/// Introduces a slave to its master (906).
+/// Sends a slave's identity to its master and returns the master's HA info.
 ///
 /// # Errors
-/// Refused when the master belongs to another group; its words name both.
+/// Rejected if the master belongs to another group. The remark names both groups.
 pub async fn introduce(client: &Client, member: Member<'_>) -> Result<Master, RequestError> {
     let header = ExchangeHaInfo {
         master_ha_address: None,
@@ -105,7 +104,7 @@ pub async fn introduce(client: &Client, member: Member<'_>) -> Result<Master, Re
     Ok(Master { ha_address, address, gantry })
 }
 
-/// Returns what the master's log holds (28).
+/// Returns the offset range of the master's commit log.
 pub async fn log_bounds(client: &Client) -> Result<LogBounds, RequestError> {
     let asked = asked(client, RequestCode::GET_BROKER_RUNTIME_INFO);
     let table: KvTable = body(&asked).await?;
@@ -114,39 +113,39 @@ pub async fn log_bounds(client: &Client) -> Result<LogBounds, RequestError> {
         text.parse().map_err(|_| asked.unreadable(format!("{key} is {text:?}, not an offset")))
     };
     let end = number("commitLogMaxOffset")?;
-    // An empty Java broker says that its log begins at -1.
+    // An empty Java broker reports a minimum offset of -1.
     let nothing = table.table.get("commitLogMinOffset").is_some_and(|begin| begin == "-1");
     Ok(LogBounds { begin: if nothing { end } else { number("commitLogMinOffset")? }, end })
 }
 
-/// Returns the record at a physical offset (33), `None` when the master has none there.
+/// Returns the record at a physical offset, `None` when the master has none there.
 pub async fn record_at(client: &Client, offset: u64) -> Result<Option<Bytes>, RequestError> {
     let asked = asked(client, RequestCode::VIEW_MESSAGE_BY_ID);
     let response = asked.any(&ViewMessage { topic: None, offset: offset as i64 }, &[]).await?;
     match response.code {
         ResponseCode::SUCCESS => Ok(Some(response.body)),
-        // How a broker says that there is none.
+        // Brokers use this code if there is no record at the offset.
         ResponseCode::SYSTEM_ERROR => Ok(None),
         _ => Err(asked.refused(response)),
     }
 }
 
-/// Returns the front of a range of the log, as far as another replica has it intact (19020).
+/// Fetches the intact prefix of a commit log range from another replica.
 pub async fn log_range(client: &Client, range: &LogRange) -> Result<Bytes, RequestError> {
     Ok(asked(client, RequestCode::GET_LOG_RANGE).success(&NoFields, &range.encode()).await?.body)
 }
 
-/// Returns all topics (21).
+/// Returns all topics.
 pub async fn topics(client: &Client) -> Result<TopicConfigAndMappingSerializeWrapper, RequestError> {
     body(&for_table(client, RequestCode::GET_ALL_TOPIC_CONFIG)).await
 }
 
-/// Returns all subscription groups (201).
+/// Returns all subscription groups.
 pub async fn groups(client: &Client) -> Result<SubscriptionGroupWrapper, RequestError> {
     body(&for_table(client, RequestCode::GET_ALL_SUBSCRIPTIONGROUP_CONFIG)).await
 }
 
-/// Returns which groups pop (402); none with a master of RocketMQ 4.
+/// Returns the request modes (pull or POP) of all groups. Empty for a RocketMQ 4 master.
 pub async fn request_modes(client: &Client) -> Result<MessageRequestModes, RequestError> {
     match body(&for_table(client, RequestCode::GET_ALL_MESSAGE_REQUEST_MODE)).await {
         Err(e) if e.refusal() == Some(ResponseCode::REQUEST_CODE_NOT_SUPPORTED) => {
@@ -156,27 +155,27 @@ pub async fn request_modes(client: &Client) -> Result<MessageRequestModes, Reque
     }
 }
 
-/// Returns all consumer offsets (43), by `topic@group`.
+/// Returns all consumer offsets, by `topic@group`.
 pub async fn offsets(client: &Client) -> Result<BTreeMap<String, BTreeMap<i32, i64>>, RequestError> {
     let all: ConsumerOffsetSerializeWrapper =
         body(&for_table(client, RequestCode::GET_ALL_CONSUMER_OFFSET)).await?;
     Ok(all.offset_table)
 }
 
-/// Returns the next offset of each delay level (45).
+/// Returns the next offset of each delay level.
 pub async fn delay_offsets(client: &Client) -> Result<BTreeMap<i32, i64>, RequestError> {
     let all: DelayOffsetSerializeWrapper = body(&asked(client, RequestCode::GET_ALL_DELAY_OFFSET)).await?;
     Ok(all.offset_table)
 }
 
-/// Returns how far timers are delivered (60).
+/// Returns the timer checkpoint.
 pub async fn timers(client: &Client) -> Result<TimerCheckpoint, RequestError> {
     let asked = asked(client, RequestCode::GET_TIMER_CHECK_POINT);
     let response = asked.success(&NoFields, &[]).await?;
     TimerCheckpoint::decode(&response.body).ok_or_else(|| asked.unreadable("the checkpoint is too short"))
 }
 
-/// Returns all settings (26).
+/// Returns all settings.
 pub async fn settings(client: &Client) -> Result<BTreeMap<String, String>, RequestError> {
     let response = asked(client, RequestCode::GET_BROKER_CONFIG).success(&NoFields, &[]).await?;
     let text = String::from_utf8_lossy(&response.body);
@@ -184,12 +183,12 @@ pub async fn settings(client: &Client) -> Result<BTreeMap<String, String>, Reque
     Ok(pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect())
 }
 
-/// Has a Java master move the pops that it keeps in RocksDB into its log (200056).
+/// Makes a Java master move its POP state from RocksDB into its commit log.
 pub async fn pops_to_log(client: &Client) -> Result<(), RequestError> {
     asked(client, RequestCode::POP_ROLLBACK).success(&NoFields, &[]).await.map(drop)
 }
 
-/// Hands the master an offset that a group committed elsewhere (15).
+/// Sends the master an offset that a group committed on another member.
 pub async fn push_offset(
     client: &Client,
     group: &str,

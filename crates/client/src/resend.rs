@@ -1,4 +1,4 @@
-//! A stored message as a new one: what of it is its application's, and which topic it was sent to first. Pure.
+//! Builds a new message from a stored one for resending, and finds its original topic. Does no I/O.
 
 use protocol::names::{
     CHECK_MAX_TIME_TOPIC, DLQ_PREFIX, HALF_TOPIC, RETRY_PREFIX, SCHEDULE_TOPIC, TIMER_TOPIC,
@@ -8,7 +8,7 @@ use protocol::properties::names;
 use crate::message::{Message, Received, WRONG_CHECKSUM, unique_key_of};
 use crate::words::{one_line, times, utc};
 
-/// Properties that producers, brokers and consumers give a message on its way (P§4.4). A new message gets its own.
+/// System properties that producers, brokers and consumers set. They are not copied to the new message.
 const OF_THE_WAY: [&str; 57] = [
     names::TAGS,
     names::KEYS,
@@ -69,13 +69,15 @@ const OF_THE_WAY: [&str; 57] = [
     "__CRC32#",
 ];
 
-/// Says whether a record is not in the topic that its message was sent to, but where it waits, is tried again or was given up.
+/// Returns whether a record is in a schedule, timer, transaction, retry or dead-letter topic instead of its original
+/// topic.
 pub fn is_on_its_way(stored: &Received) -> bool {
     [SCHEDULE_TOPIC, TIMER_TOPIC, HALF_TOPIC, CHECK_MAX_TIME_TOPIC].contains(&stored.topic.as_str())
         || [RETRY_PREFIX, DLQ_PREFIX].iter().any(|prefix| stored.topic.starts_with(prefix))
 }
 
-/// Returns the topic that a message was sent to first; `None` when one that [is on its way](is_on_its_way) does not say.
+/// Returns the topic that a message was originally sent to, or `None` if a record in an internal topic does not name
+/// it.
 pub fn first_topic(stored: &Received) -> Option<&str> {
     if !is_on_its_way(stored) {
         return Some(&stored.topic);
@@ -84,13 +86,13 @@ pub fn first_topic(stored: &Received) -> Option<&str> {
     named.iter().find_map(|name| stored.property(name).filter(|topic| !topic.is_empty()))
 }
 
-/// Returns a new message with the content, tag, keys and properties that an application gave a stored one.
+/// Returns a new message with the body, tag, keys and user properties of a stored one.
 pub fn again(stored: &Received, topic: &str) -> Message {
     let of_the_application = |(name, _): &&(String, String)| !OF_THE_WAY.contains(&name.as_str());
     let keys = stored.property(names::KEYS).unwrap_or_default();
     Message {
         topic: topic.to_owned(),
-        // As it is stored: unfolded it may be larger than a broker takes.
+        // Keep it compressed: the decompressed body may exceed the broker's size limit.
         body: stored.stored_body.to_vec(),
         compression: stored.compression,
         flag: stored.flag,
@@ -100,7 +102,7 @@ pub fn again(stored: &Received, topic: &str) -> Message {
     }
 }
 
-/// Says why a message must not be sent again. `records` are all that have its id.
+/// Checks that a message may be resent. `records` are all records with its id.
 pub fn check(message: &Received, records: &[Received]) -> Result<(), String> {
     let id = one_line(&message.id);
     if [HALF_TOPIC, CHECK_MAX_TIME_TOPIC].contains(&message.topic.as_str()) {
@@ -120,12 +122,12 @@ pub fn check(message: &Received, records: &[Received]) -> Result<(), String> {
     Ok(())
 }
 
-/// Returns the id of the message that is made of a dead letter. Never change it: letters would be sent twice.
+/// Returns the id for the resent copy of a dead letter. It must never change, or dead letters would be resent twice.
 pub fn copy_id(letter: &Received) -> String {
     unique_key_of(&letter.offset_id(), letter.store_timestamp)
 }
 
-/// Says how a message came to where it is, unless it is simply where its producer sent it.
+/// Describes how a message reached its topic (delay, retry, transaction). Returns `None` for a plain send.
 pub fn way(message: &Received) -> Option<String> {
     let property = |name| message.property(name).filter(|value| !value.is_empty());
     let first = first_topic(message).unwrap_or("unknown");

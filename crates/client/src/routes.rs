@@ -1,4 +1,4 @@
-//! Where the queues of topics are: asked of the name servers, remembered for half a minute.
+//! Topic routes, fetched from the name servers and cached for 30 seconds.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -13,36 +13,35 @@ use tokio::time::Instant;
 use crate::error::RequestError;
 use crate::{Client, Connections, namesrv};
 
-/// How long a route is used before it is asked for again.
+/// How long a cached route is used before it is fetched again.
 pub const FRESH_FOR: Duration = Duration::from_secs(30);
 
-/// How many routes are remembered; beyond that all are forgotten and asked for again.
+/// Maximum number of cached routes. The cache is cleared when it is full.
 pub const MAX_ROUTES: usize = 10_000;
 
-/// A queue and the broker to ask for it.
+/// A queue and the broker that serves it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RoutedQueue {
     /// Broker group.
     pub broker_name: String,
-    /// Address of its master; of a queue to read, of the first slave where no master is registered.
+    /// Address of the master. For a read queue without a master, that of the first slave.
     pub addr: String,
-    /// Queue.
     pub queue_id: i32,
 }
 
-/// Where a topic is written and read; brokers in the order of their names. Without a master a group is only read.
+/// The write and read queues of a topic, sorted by broker name. A group without a master has only read queues.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Route {
     /// Queues to send to.
     pub write: Vec<RoutedQueue>,
     /// Queues to pull from.
     pub read: Vec<RoutedQueue>,
-    /// Addresses of the members of each group by their numbers; the master's is 0.
+    /// Member addresses by broker name and broker id. The master has id 0.
     pub members: BTreeMap<String, BTreeMap<i64, String>>,
 }
 
 impl Route {
-    /// Reads a route as the name server has it.
+    /// Builds a route from a name server's response.
     pub fn new(data: &TopicRouteData) -> Self {
         let mut route = Route::default();
         let mut brokers: Vec<_> = data.queue_datas.iter().collect();
@@ -69,19 +68,19 @@ impl Route {
         route
     }
 
-    /// Returns the groups that take nothing because no master of theirs is registered.
+    /// Returns the groups that cannot be written to because they have no master.
     pub fn without_master(&self) -> Vec<&str> {
         let groups = self.members.iter().filter(|(_, members)| !members.contains_key(&MASTER_ID));
         groups.map(|(name, _)| name.as_str()).collect()
     }
 }
 
-/// Routes of all topics that were asked for; clones share them.
+/// Cache of topic routes. Clones share it.
 #[derive(Clone)]
 pub struct Routes {
     connections: Connections,
     name_servers: Arc<[String]>,
-    /// Only brokers of this cluster count.
+    /// If set, routes include only brokers of this cluster.
     cluster: Option<Arc<str>>,
     known: Arc<Mutex<HashMap<String, Known>>>,
 }
@@ -92,13 +91,13 @@ struct Known {
     route: Arc<Route>,
 }
 
-/// Why a name server could not be asked.
+/// Error of a name server request.
 #[derive(Debug, thiserror::Error)]
 pub enum RouteError {
     /// No name server knows the topic.
     #[error("topic {0} does not exist")]
     NoTopic(String),
-    /// No name server answered; the last one's error.
+    /// All name servers failed. Holds the first error response, or else the last error.
     #[error("no name server answers, the last says: {0}")]
     NoNameServer(#[source] RequestError),
     /// The list of name servers is empty.
@@ -107,21 +106,21 @@ pub enum RouteError {
 }
 
 impl Routes {
-    /// Creates an empty cache; `name_servers` is `host:port`, several joined by `;`, as clients know it.
+    /// Creates an empty cache. `name_servers` is a list of `host:port` separated by `;`.
     pub fn new(connections: Connections, name_servers: &str) -> Self {
         let addresses = name_servers.split(';').map(str::trim).filter(|addr| !addr.is_empty());
         let name_servers = addresses.map(str::to_owned).collect();
         Self { connections, name_servers, cluster: None, known: Arc::default() }
     }
 
-    /// Leads to the brokers of one cluster alone, where the name servers know several.
+    /// Restricts routes to one cluster, for name servers that serve several.
     pub fn only(mut self, cluster: &str) -> Self {
         self.cluster = Some(cluster.into());
         self.known = Arc::default();
         self
     }
 
-    /// Leads to the same cluster, over connections of its own that sign as this user.
+    /// Returns a copy with its own connections, which sign requests as `user`.
     pub fn signed_by(&self, user: crate::Credentials) -> Self {
         Self { connections: self.connections.signed_by(user), ..self.clone() }
     }
@@ -131,7 +130,7 @@ impl Routes {
         self.cluster.as_deref()
     }
 
-    /// Returns the connections that the routes lead to.
+    /// Returns the connection pool.
     pub fn connections(&self) -> &Connections {
         &self.connections
     }
@@ -141,7 +140,7 @@ impl Routes {
         &self.name_servers
     }
 
-    /// Returns a route that is at most [`FRESH_FOR`] old.
+    /// Returns a route that is at most [`ROUTE_TTL`] old.
     pub async fn get(&self, topic: &str) -> Result<Arc<Route>, RouteError> {
         let known = self.known.lock().get(topic).cloned();
         match known {
@@ -150,7 +149,7 @@ impl Routes {
         }
     }
 
-    /// Asks for a route, whatever is known, and remembers it.
+    /// Fetches a route, bypassing the cache, and caches it.
     pub async fn refresh(&self, topic: &str) -> Result<Arc<Route>, RouteError> {
         let answer = self.ask_first(|client| async move { namesrv::topic_route(&client, topic).await }).await;
         let mut data = match answer {
@@ -174,8 +173,8 @@ impl Routes {
         Ok(route)
     }
 
-    /// Asks one name server after the other until one answers without an error. What one refuses says more than that
-    /// another is not there.
+    /// Tries the name servers in order until one succeeds. If all fail, an error response takes precedence over a
+    /// connection error.
     pub async fn ask_first<T, F>(&self, ask: impl Fn(Client) -> F) -> Result<T, RouteError>
     where
         F: Future<Output = Result<T, RequestError>>,

@@ -1,5 +1,5 @@
-//! Finds single messages in a whole cluster: by id and by key. Every broker group is asked; of one whose master is away a slave
-//! answers, and one that does not answer at all is named beside what the others have.
+//! Looks up messages by id or key in all broker groups of a cluster. Queries a slave if a master is unavailable, and
+//! reports unreachable groups along with the results.
 
 use std::borrow::Cow;
 use std::net::SocketAddr;
@@ -33,7 +33,7 @@ pub const MOST_OF_A_BROKER: usize = 32;
 const REGISTERED_WITHIN: Duration = Duration::from_secs(3);
 const ASK_AGAIN: Duration = Duration::from_millis(100);
 
-/// Asks all broker groups of a cluster; cheap to clone.
+/// Message lookup across all broker groups of a cluster. Cheap to clone.
 #[derive(Clone)]
 pub struct Search {
     connections: Connections,
@@ -45,31 +45,31 @@ struct Group {
     name: String,
     has_master: bool,
     addresses: Vec<String>,
-    /// Whoever answered last is asked first.
+    /// The member that responded last is tried first.
     readers: Mutex<Readers>,
 }
 
-/// What is looked for by a key.
+/// Parameters of a lookup by key.
 #[derive(Clone, Debug)]
 pub struct Wanted {
-    /// Where.
+    /// The topics to search.
     pub topics: Vec<String>,
-    /// A key of the application's, or the unique key.
+    /// A user key or the unique key.
     pub key: KeyOf,
-    /// Between which times it was stored, ms since 1970.
+    /// Range of store times, in Unix ms.
     pub times: RangeInclusive<i64>,
 }
 
-/// What a message is found by.
+/// The key to look up.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KeyOf {
     /// Its unique key, which clients show as its id.
     Message(String),
-    /// One of the keys that its application gave it; others may have the same.
+    /// A key set by the application, which several messages may share.
     Application(String),
 }
 
-/// What was found.
+/// Result of a lookup.
 #[derive(Debug, Default)]
 pub struct Found {
     /// In the order in which they were stored.
@@ -80,21 +80,21 @@ pub struct Found {
     pub is_cut: bool,
 }
 
-/// A broker group that did not answer.
+/// A broker group that did not respond.
 #[derive(Debug, thiserror::Error)]
 #[error("broker group {broker_name} does not answer: {source}")]
 pub struct Silent {
     /// The group.
     pub broker_name: String,
-    /// Why.
     pub source: RequestError,
 }
 
 impl Search {
-    /// Asks a name server for the groups. Those of one that has just started get a moment to register.
+    /// Fetches the broker groups and connects to them. Waits briefly for brokers to register if the name server knows
+    /// none.
     ///
     /// # Errors
-    /// Also that there are none.
+    /// Also fails if there are no groups.
     pub async fn start(routes: &Routes) -> Result<Search, AdminError> {
         let (admin, give_up) = (Admin::new(routes.clone()), Instant::now() + REGISTERED_WITHIN);
         let groups = loop {
@@ -117,7 +117,7 @@ impl Search {
         Ok(search)
     }
 
-    /// Returns the groups without a master now.
+    /// Returns the groups that have no master.
     pub fn without_master(&self) -> impl Iterator<Item = &str> {
         self.groups.iter().filter(|group| !group.has_master).map(|group| group.name.as_str())
     }
@@ -163,8 +163,8 @@ impl Search {
         found
     }
 
-    /// Finds messages by the id that clients show, which is mostly the unique key, or by one that is made of a message's place.
-    /// With a unique key also the records by which a message waited, was tried again or was given up.
+    /// Finds messages by unique key or offset message id. A unique key also matches the message's delay, retry and
+    /// dead-letter records.
     pub async fn by_id(&self, id: &str, topics: Vec<String>) -> Found {
         if let Some((address, offset)) = read_offset_msg_id(id) {
             let found = self.by_offset_id(address, offset).await;
@@ -199,7 +199,7 @@ impl Search {
         found
     }
 
-    /// Asks a group by its name; `None` when the name server did not know it.
+    /// Sends a request to the named group. Returns `None` if the group is unknown.
     pub(crate) async fn ask_group<T, F>(
         &self,
         name: &str,
@@ -236,7 +236,7 @@ fn groups(info: ClusterInfo, cluster: Option<&str>) -> Vec<Group> {
 }
 
 impl Group {
-    /// Finds out who can be reached, and leaves a connection: many questions at once would each open one.
+    /// Connects to the first reachable member in advance. Otherwise concurrent queries would each open a connection.
     async fn connect(&self, connections: &Connections) {
         let mut readers = self.readers.lock().clone();
         for _ in &self.addresses {
@@ -278,7 +278,7 @@ impl Wanted {
     }
 }
 
-/// Returns the records of a topic with a key (12); none when there are none.
+/// Returns the records of a topic that have a key. Empty if there are none.
 pub async fn query(client: &Client, header: &QueryMessage<'_>) -> Result<Bytes, RequestError> {
     let asked = Asked { client, code: RequestCode::QUERY_MESSAGE, timeout: TIMEOUT };
     let response = asked.any(header, &[]).await?;
@@ -289,10 +289,10 @@ pub async fn query(client: &Client, header: &QueryMessage<'_>) -> Result<Bytes, 
     }
 }
 
-/// Returns the record at a physical offset (33).
+/// Returns the record at a physical offset.
 ///
 /// # Errors
-/// Refused when there is none.
+/// The broker returns an error response if there is no such record.
 pub async fn view(client: &Client, topic: Option<&str>, offset: i64) -> Result<Bytes, RequestError> {
     let asked = Asked { client, code: RequestCode::VIEW_MESSAGE_BY_ID, timeout: TIMEOUT };
     Ok(asked.success(&ViewMessage { topic: topic.map(Cow::Borrowed), offset }, &[]).await?.body)
@@ -368,7 +368,7 @@ mod tests {
         assert!(search.by_key(&later).await.messages.is_empty());
     }
 
-    /// An id comes from anywhere: nobody outside the cluster is connected to for it.
+    /// An id is untrusted input, so the lookup must not connect to the address in it.
     #[tokio::test]
     async fn an_offset_id_is_looked_for_at_the_clusters_brokers_wherever_it_points() {
         let outside = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -381,7 +381,7 @@ mod tests {
         };
         let broker = scripted::start(answer).await;
         let search = search(&[("a", &[&broker])]).await;
-        // Its broker has moved: the group has the record all the same.
+        // The broker's address has changed, but the group still has the record.
         let moved = search.by_offset_id(address, 7).await.messages;
         assert_eq!(moved[0].offset_id(), protocol::message::offset_msg_id(address, 7));
         for missing in [8, 9] {

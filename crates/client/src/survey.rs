@@ -1,5 +1,5 @@
-//! Requests that look at a broker as a whole: what it holds and for whom. With those of [`crate::replica`] they tell
-//! whether a broker may go. Java brokers answer all of them.
+//! Queries for a broker's queues, pending messages and clients. Together with [`crate::replica`] they determine whether
+//! a broker can be removed. Java brokers support all of them.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,13 +18,13 @@ use remoting::Client;
 use crate::broker::TIMEOUT;
 use crate::error::{Asked, RequestError};
 
-/// Returns the topics that are the broker's own (305); its name and its cluster's are among them.
+/// Returns the broker's system topics, including those named after the broker and its cluster.
 pub async fn system_topics(client: &Client) -> Result<BTreeSet<String>, RequestError> {
     let list: TopicList = body(client, RequestCode::GET_SYSTEM_TOPIC_LIST_FROM_BROKER, &NoFields).await?;
     Ok(list.topic_list.into_iter().collect())
 }
 
-/// Returns what each queue of a topic holds (202); no queues when the broker does not have the topic.
+/// Returns the offset range of each queue of a topic. Empty if the broker does not have the topic.
 pub async fn queues(client: &Client, topic: &str) -> Result<BTreeMap<i32, TopicOffset>, RequestError> {
     let header = TopicName { topic: Cow::Borrowed(topic) };
     let asked = body::<TopicStatsTable>(client, RequestCode::GET_TOPIC_STATS_INFO, &header);
@@ -32,7 +32,7 @@ pub async fn queues(client: &Client, topic: &str) -> Result<BTreeMap<i32, TopicO
     Ok(table.offset_table.into_iter().map(|(queue, offsets)| (queue.queue_id, offsets)).collect())
 }
 
-/// Returns who is connected for a consumer group and what they subscribe to (203); `None` when nobody is.
+/// Returns a group's connected consumers and their subscriptions, or `None` if none is connected.
 pub async fn consumers(client: &Client, group: &str) -> Result<Option<ConsumerConnection>, RequestError> {
     let header = ConsumerGroup { consumer_group: Cow::Borrowed(group) };
     let asked = body::<ConsumerConnection>(client, RequestCode::GET_CONSUMER_CONNECTION_LIST, &header);
@@ -40,12 +40,12 @@ pub async fn consumers(client: &Client, group: &str) -> Result<Option<ConsumerCo
     Ok(connected.filter(|connected| !connected.connection_set.is_empty()))
 }
 
-/// Returns the producers that are connected, by group (328).
+/// Returns the producers that are connected, by group.
 pub async fn producers(client: &Client) -> Result<ProducerTableInfo, RequestError> {
     body(client, RequestCode::GET_ALL_PRODUCER_INFO, &NoFields).await
 }
 
-/// Returns how many timer messages wait (61); none on a broker without timers, such as RocketMQ 4.
+/// Returns the number of pending timer messages. 0 on a broker without timers, such as RocketMQ 4.
 pub async fn pending_timers(client: &Client) -> Result<u64, RequestError> {
     match body::<TimerMetrics>(client, RequestCode::GET_TIMER_METRICS, &NoFields).await {
         Err(RequestError::Refused { remark, .. }) if remark == "The timer message store is null" => Ok(0),
@@ -55,7 +55,7 @@ pub async fn pending_timers(client: &Client) -> Result<u64, RequestError> {
     }
 }
 
-/// Returns the same for each topic.
+/// Returns the number of pending timer messages by topic.
 pub async fn pending_timers_by_topic(client: &Client) -> Result<BTreeMap<String, u64>, RequestError> {
     let metrics: TimerMetrics = body(client, RequestCode::GET_TIMER_METRICS, &NoFields).await?;
     Ok(metrics
@@ -65,7 +65,7 @@ pub async fn pending_timers_by_topic(client: &Client) -> Result<BTreeMap<String,
         .collect())
 }
 
-/// Returns how far the queues of delayed messages are, by delay level (45); the queue of level 1 is number 0.
+/// Returns the next offset of each delay level. Waits longer than a slave does in [`crate::replica::delay_offsets`].
 pub async fn delay_offsets(client: &Client) -> Result<BTreeMap<i32, i64>, RequestError> {
     let offsets: DelayOffsetSerializeWrapper =
         body(client, RequestCode::GET_ALL_DELAY_OFFSET, &NoFields).await?;
@@ -73,9 +73,6 @@ pub async fn delay_offsets(client: &Client) -> Result<BTreeMap<i32, i64>, Reques
 }
 
 /// Returns how many messages a group has not acknowledged in the lite topics of its parent.
-///
-/// # Errors
-/// Every [`RequestError`].
 pub async fn unread_lite_messages(client: &Client, group: &str) -> Result<u64, RequestError> {
     let header = GetLiteGroupInfo { group: group.to_owned(), lite_topic: None, top_k: 1 };
     let info: LiteGroupInfo = body(client, RequestCode::GET_LITE_GROUP_INFO, &header).await?;

@@ -1,4 +1,4 @@
-//! Which topics no user made. Pure.
+//! Distinguishes system topics from user topics.
 
 use protocol::bodies::cluster_info::ClusterInfo;
 use protocol::names::{
@@ -6,7 +6,7 @@ use protocol::names::{
     OP_HALF_TOPIC, RETRY_PREFIX, SCHEDULE_TOPIC, SELF_TEST_TOPIC, TIMER_TOPIC, TRACE_TOPIC,
 };
 
-/// Topics that every broker has for itself.
+/// Built-in topics of every broker.
 const SYSTEM_TOPICS: [&str; 10] = [
     AUTO_CREATE_TOPIC,
     BENCHMARK_TOPIC,
@@ -19,11 +19,10 @@ const SYSTEM_TOPICS: [&str; 10] = [
     TIMER_TOPIC,
     TRACE_TOPIC,
 ];
-/// Ends the names of topics for replies; one per cluster.
+/// Name suffix of a cluster's reply topic.
 const REPLY_SUFFIX: &str = "_REPLY_TOPIC";
 
-/// Topics that no user made: those each broker starts with, one named after each cluster and broker, and
-/// what groups could not consume.
+/// Returns whether a topic is built in, named after a cluster or broker, or a retry, dead-letter or reply topic.
 pub fn is_system_topic(topic: &str, info: &ClusterInfo) -> bool {
     SYSTEM_TOPICS.contains(&topic)
         || topic.starts_with(RETRY_PREFIX)

@@ -1,5 +1,5 @@
-//! What became of a message with each consumer group of its topic. A group that failed on it has taken it all the same, so that its
-//! offset alone would say "consumed": the records of its later tries say more.
+//! Determines the consumption status of a message for each consumer group of its topic. A group's offset also passes
+//! messages that it failed to consume, so retry and dead-letter records are checked too.
 
 use std::borrow::Cow;
 
@@ -19,46 +19,45 @@ use crate::message::Received;
 use crate::search::{KeyOf, Search, Silent, Wanted};
 use crate::{Client, survey};
 
-/// What became of a message with one group.
+/// Consumption status of a message for one group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
-    /// Taken, and not given back.
+    /// Consumed, with no retry pending.
     Consumed,
-    /// Given back: it is tried again.
+    /// Consumption failed and a retry is pending.
     TriedAgain,
-    /// Given up: it is among the group's dead letters.
+    /// Moved to the group's dead-letter topic.
     DeadLetter,
-    /// Its tag is none that the group subscribes to.
+    /// The group does not subscribe to its tag.
     Filtered,
-    /// The group has not come so far, or has not said so yet: clients do every 5 seconds.
+    /// The group's committed offset has not passed it. Clients commit every 5 seconds.
     NotYet,
-    /// The same, and nobody is connected that would take it.
+    /// Not consumed, and no consumer of the topic is connected.
     NotOnline,
     /// Every consumer gets all messages and keeps its offsets for itself.
     Broadcast,
 }
 
-/// One group and the message.
+/// Consumption details of a message for one group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Track {
     /// The consumer group.
     pub group: String,
-    /// What became of it.
     pub state: State,
-    /// How often the group failed on it.
+    /// Number of failed consumption attempts.
     pub failed: i32,
-    /// Where the group goes on in the message's queue; `None` when it never said.
+    /// The group's committed offset in the message's queue, if any.
     pub next_offset: Option<i64>,
     /// Clients that are connected and subscribe to the topic.
     pub clients: usize,
 }
 
-/// All groups of a topic and a message.
+/// Consumption details of a message for all groups of its topic.
 #[derive(Debug)]
 pub struct Tracks {
-    /// In the order of their names.
+    /// Sorted by group name.
     pub groups: Vec<Track>,
-    /// Broker groups that did not answer: they may know of later tries.
+    /// Broker groups that did not respond and may have more retry records.
     pub silent: Vec<Silent>,
 }
 
@@ -94,7 +93,7 @@ impl Place<'_> {
         let next_offset = self.next_offset(group, self.message).await?;
         let connected =
             self.ask(broker_name, |client| async move { survey::consumers(&client, group).await });
-        // Who is connected for other topics does not take it.
+        // Ignore consumers that subscribe only to other topics.
         let online = connected.await?.filter(|connected| connected.subscription_table.contains_key(topic));
         let last = last_try(tries, group);
         let last_try = match last {
@@ -116,7 +115,7 @@ impl Place<'_> {
         })
     }
 
-    /// Returns where a group goes on in the queue of a message.
+    /// Returns a group's committed offset in the queue of a message.
     async fn next_offset(&self, group: &str, message: &Received) -> Result<Option<i64>, AdminError> {
         let queue = Queue { topic: &message.topic, id: message.queue_id };
         let asked = |client| async move { consumer_offset(&client, group, queue).await };
@@ -136,17 +135,17 @@ impl Place<'_> {
     }
 }
 
-/// What is known of a group's last try.
+/// State of a group's latest retry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Try {
-    /// For its time, or for a consumer.
+    /// Waiting for its delay or for a consumer.
     Waits,
     Taken,
     Dead,
 }
 
-/// Returns the group that failed on a message, if this is the record of a later try, or a dead letter. A try that waits for its time
-/// names the retry topic that it is for.
+/// Returns the consumer group of a retry or dead-letter record. A scheduled retry names its retry topic in
+/// `REAL_TOPIC`.
 fn group_of_try(record: &Received) -> Option<&str> {
     let topic = match record.topic.as_str() {
         SCHEDULE_TOPIC => record.property(names::REAL_TOPIC)?,
@@ -183,13 +182,13 @@ fn decide(
     }
 }
 
-/// Says whether a message passes a filter by tags; one by SQL only brokers understand.
+/// Returns whether a message passes a tag filter. SQL filters are not evaluated here.
 fn passes(message: &Received, subscription: &SubscriptionData) -> bool {
     let tags = &subscription.tags_set;
     tags.is_empty() || tags.contains(message.tag().unwrap_or_default())
 }
 
-/// Returns the groups that consume a topic (300): those connected and those with offsets on it.
+/// Returns the groups that consume a topic: those connected and those with offsets on it.
 pub async fn groups_of(client: &Client, topic: &str) -> Result<GroupList, RequestError> {
     let asked = Asked { client, code: RequestCode::QUERY_TOPIC_CONSUME_BY_WHO, timeout: TIMEOUT };
     let response = asked.success(&TopicName { topic: Cow::Borrowed(topic) }, &[]).await?;

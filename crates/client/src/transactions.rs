@@ -1,4 +1,4 @@
-//! Operations on transactions: which are open, which were given up, and having their producers asked anew.
+//! Lists open and discarded transactions, and requests transaction checks from their producers.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -25,32 +25,33 @@ use crate::routes::Routes;
 
 /// How long a pull may take.
 const PULL_WITHIN: Duration = Duration::from_secs(10);
-/// Messages of one pull.
+/// Maximum number of messages per pull.
 const BATCH: i32 = 32;
-/// Transactions that a broker lists in one answer.
+/// Maximum number of transactions per response.
 const PAGE: i32 = 256;
 
-/// Looks after transactions; cheap to clone.
+/// Admin client for transactions. Cheap to clone.
 #[derive(Clone)]
 pub struct Transactions {
     routes: Routes,
 }
 
-/// What is open at one broker group.
+/// The open transactions of one broker group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Open {
-    /// Its master says it.
+    /// The list that the master returned.
     Known(OpenTransactions),
-    /// Its master does not know the request, as Java's and older ones do; at most as many are open.
+    /// An upper bound, for Java and older Gantry masters that do not support the request.
     AtMost(i64),
     /// No master is registered.
     NoMaster,
 }
 
-/// A transaction that was given up: its message is kept, and consumers do not get it.
+/// A transaction that the broker discarded after the maximum number of checks. Its message is retained but not
+/// delivered.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GivenUp {
-    /// Names it in requests.
+    /// The id to use in requests.
     pub offset_msg_id: String,
     /// The unique key, which is the transaction's id as well; empty where the producer gave none.
     pub msg_id: String,
@@ -60,17 +61,18 @@ pub struct GivenUp {
     pub topic: String,
     /// When the producer sent it, ms since 1970.
     pub born_at: i64,
-    /// When it was given up, ms since 1970.
+    /// When it was discarded, in Unix ms.
     pub given_up_at: i64,
 }
 
 impl Transactions {
-    /// Looks after the transactions of the cluster that these routes lead to.
+    /// Creates a client that uses the name servers and connections of `routes`.
     pub fn new(routes: Routes) -> Self {
         Self { routes }
     }
 
-    /// Returns what is open by broker group; the oldest `most` of a producer group, or of all, one by one.
+    /// Returns the open transactions by broker group. Lists the oldest `limit` individually, optionally only those of
+    /// one producer group.
     pub async fn open(
         &self,
         producer_group: Option<&str>,
@@ -103,7 +105,7 @@ impl Transactions {
         Ok(all)
     }
 
-    /// Returns a half message, or what is kept of one that was given up.
+    /// Returns the half message of an open or discarded transaction.
     pub async fn message(
         &self,
         broker_name: &str,
@@ -119,7 +121,7 @@ impl Transactions {
         Ok(record.and_then(|record| read_records(&record, broker_name).messages.pop()))
     }
 
-    /// Says whether consumers got the message of a transaction: it was committed.
+    /// Returns whether a transaction was committed, by looking up its message in the target topic.
     pub async fn is_delivered(
         &self,
         broker_name: &str,
@@ -152,7 +154,7 @@ impl Transactions {
         brokers.into_iter().find(|broker| broker.name == name).ok_or_else(away)
     }
 
-    /// Has the producer of a half message asked anew, now; one that was given up is open again.
+    /// Makes the broker check a half message with its producer immediately. Reopens a discarded transaction.
     pub async fn resume(&self, broker_name: &str, offset_msg_id: &str) -> Result<(), AdminError> {
         let doing = format!("have the producer of {offset_msg_id} asked");
         let broker = self.broker(broker_name, &doing).await?;
@@ -189,7 +191,7 @@ async fn open_at(client: &Client, producer_group: Option<&str>, most: usize) -> 
     }
 }
 
-/// Returns how many half messages are behind the first one without a verdict, by what every broker says.
+/// Returns the number of half messages from the first unresolved one on. Uses only requests that all brokers support.
 async fn unsettled(client: &Client) -> Result<i64, RequestError> {
     let queue = Queue { topic: HALF_TOPIC, id: 0 };
     let settled = broker::consumer_offset(client, HALF_READER, queue).await?.unwrap_or(0);
@@ -228,7 +230,7 @@ async fn given_up_at(client: &Client, most: usize) -> Result<Vec<GivenUp>, Reque
             found.push(given_up(&record));
             rest = &rest[record.total_size..];
         }
-        // Retention may take them meanwhile.
+        // Retention may delete the messages during the scan.
         if pulled.next_offset <= next || pulled.found == Found::NothingNew {
             break;
         }

@@ -1,4 +1,4 @@
-//! Users and rights of one broker (3001 to 3010), Gantry's or Java's. Whoever changes them tells every master.
+//! User and ACL requests to one Gantry or Java broker. The caller must send a change to every master.
 
 use std::time::Duration;
 
@@ -10,13 +10,13 @@ use remoting::Client;
 
 use crate::error::{Asked, RequestError};
 
-/// Creates a user; refused if the name is taken.
+/// Creates a user. Fails if the name is taken.
 pub async fn create_user(client: &Client, user: &UserInfo, timeout: Duration) -> Result<(), RequestError> {
     let asked = Asked { client, code: RequestCode::CREATE_USER, timeout };
     change(asked, &[("username", &user.username)], &user.encode()).await
 }
 
-/// Changes what `user` names of an existing user.
+/// Updates the fields of an existing user that are set in `user`.
 pub async fn update_user(client: &Client, user: &UserInfo, timeout: Duration) -> Result<(), RequestError> {
     let asked = Asked { client, code: RequestCode::UPDATE_USER, timeout };
     change(asked, &[("username", &user.username)], &user.encode()).await
@@ -30,12 +30,12 @@ pub async fn put_user(client: &Client, user: &UserInfo, timeout: Duration) -> Re
     }
 }
 
-/// Deletes a user with all rights; succeeds too if there is none.
+/// Deletes a user and its ACL. Also succeeds if the user does not exist.
 pub async fn delete_user(client: &Client, name: &str, timeout: Duration) -> Result<(), RequestError> {
     change(Asked { client, code: RequestCode::DELETE_USER, timeout }, &[("username", name)], &[]).await
 }
 
-/// Returns a user. Gantry tells passwords to super users only.
+/// Returns a user. Gantry returns passwords to super users only.
 pub async fn get_user(
     client: &Client,
     name: &str,
@@ -50,13 +50,13 @@ pub async fn list_users(client: &Client, timeout: Duration) -> Result<Vec<UserIn
     read(asked, &[]).await.map(Option::unwrap_or_default)
 }
 
-/// Adds entries to a user's rights; each replaces the one for its resource.
+/// Adds entries to a user's ACL. Each replaces the existing entry for its resource.
 pub async fn put_acl(client: &Client, acl: &AclInfo, timeout: Duration) -> Result<(), RequestError> {
     let asked = Asked { client, code: RequestCode::UPDATE_ACL, timeout };
     change(asked, &[("subject", &acl.subject)], &acl.encode()).await
 }
 
-/// Leaves a user with exactly these entries. Gantry does it in one step.
+/// Replaces a user's ACL with these entries. This is atomic on Gantry brokers.
 pub async fn set_acl(client: &Client, acl: &AclInfo, timeout: Duration) -> Result<(), RequestError> {
     let (asked, subject) = (|code| Asked { client, code, timeout }, ("subject", acl.subject.as_str()));
     let wanted = keys(acl);
@@ -67,7 +67,7 @@ pub async fn set_acl(client: &Client, acl: &AclInfo, timeout: Duration) -> Resul
     if wanted.is_empty() {
         return change(asked(RequestCode::DELETE_ACL), &[subject], &[]).await;
     }
-    // Java only adds. Brokers answer with their own spelling of the words, so case does not count.
+    // Java brokers only add entries, so delete the rest. Brokers normalize the spelling, so ignore case.
     for (policy, resource) in keys(&left) {
         if !wanted
             .iter()
@@ -93,7 +93,7 @@ pub async fn delete_acl(
     change(Asked { client, code: RequestCode::DELETE_ACL, timeout }, &fields, &[]).await
 }
 
-/// Returns a user's rights, if there are any.
+/// Returns a user's ACL, if it has one.
 pub async fn get_acl(
     client: &Client,
     name: &str,
@@ -102,7 +102,7 @@ pub async fn get_acl(
     read(Asked { client, code: RequestCode::GET_ACL, timeout }, &[("subject", &subject(name))]).await
 }
 
-/// Returns the rights of all users who have any.
+/// Returns the ACLs of all users.
 pub async fn list_acls(client: &Client, timeout: Duration) -> Result<Vec<AclInfo>, RequestError> {
     let asked = Asked { client, code: RequestCode::LIST_ACL, timeout };
     read(asked, &[]).await.map(Option::unwrap_or_default)
@@ -130,7 +130,7 @@ async fn change(asked: Asked<'_>, fields: &[(&str, &str)], body: &[u8]) -> Resul
 
 async fn read<T: JsonBody>(asked: Asked<'_>, fields: &[(&str, &str)]) -> Result<Option<T>, RequestError> {
     let body = asked.success(&Fields(fields), &[]).await?.body;
-    // The decoder's own words could quote a password.
+    // The decoder's error message could contain a password.
     let decode = || T::decode(&body).map_err(|_| asked.unreadable("the body holds no users or rights"));
     (!body.is_empty()).then(decode).transpose()
 }

@@ -1,4 +1,4 @@
-//! Who is in a consumer group, and what each of them says that it does.
+//! Lists the connected members of a consumer group with their subscriptions and queues.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use crate::admin::AdminError;
 use crate::broker_groups::{BrokerGroup, broker_groups};
 use crate::survey;
 
-/// Members asked at once what they do.
+/// Maximum number of concurrent running info requests.
 const ASKED_AT_ONCE: usize = 64;
 
 /// A member of a group.
@@ -22,22 +22,22 @@ const ASKED_AT_ONCE: usize = 64;
 pub struct Member {
     /// Its client id.
     pub id: String,
-    /// Its end of the connections to brokers.
+    /// Client addresses of its broker connections.
     pub addresses: BTreeSet<String>,
-    /// The language it is written in, as it says.
+    /// The language that the client reports.
     pub language: String,
     /// Its version as a number.
     pub version: i32,
-    /// What it reads and does; `None` when it did not say.
+    /// Its subscriptions and queues, or `None` if it did not report them.
     pub doing: Option<Doing>,
 }
 
-/// What a member says of itself.
+/// The running info that a member reports.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Doing {
-    /// Topic -> what it wants of it.
+    /// Filter expression by topic.
     pub subscriptions: BTreeMap<String, String>,
-    /// The queues that it holds.
+    /// The queues assigned to it.
     pub queues: BTreeSet<MessageQueue>,
 }
 
@@ -46,23 +46,24 @@ pub struct Doing {
 pub struct Members {
     /// In the order of their ids.
     pub members: Vec<Member>,
-    /// How they get messages.
+    /// Pull, push or POP.
     pub consume_type: ConsumeType,
-    /// Whether they share them.
+    /// Clustering or broadcasting.
     pub message_model: MessageModel,
-    /// Ids that several members have at once: brokers take them for one, and messages are left or read twice.
+    /// Client ids used by several members. Brokers treat those as one client, so messages are missed or consumed twice.
     pub shared_ids: BTreeSet<String>,
 }
 
 impl Members {
-    /// Returns who holds a queue, as far as members have said it.
+    /// Returns the id of the member that reports the queue as assigned to it.
     pub fn holder(&self, queue: &MessageQueue) -> Option<&str> {
         let holds =
             |member: &&Member| member.doing.as_ref().is_some_and(|doing| doing.queues.contains(queue));
         self.members.iter().find(holds).map(|member| member.id.as_str())
     }
 
-    /// Returns the topics to which members subscribe differently: what they want, and who wants it. `None`: nothing.
+    /// Returns the topics with inconsistent subscriptions, each with the client ids by filter expression. `None` means
+    /// not subscribed.
     pub fn disagreements(&self) -> BTreeMap<&str, BTreeMap<Option<&str>, Vec<&str>>> {
         let said: Vec<(&str, &Doing)> = self
             .members
@@ -115,7 +116,7 @@ impl From<ConsumerRunningInfo> for Doing {
     }
 }
 
-/// Writes down what a member wants of a topic. The order of tags says nothing.
+/// Returns the filter expression in a comparable form, with tags sorted.
 fn wish(subscription: &SubscriptionData) -> String {
     let expression = subscription.sub_string.trim();
     if subscription.expression_type == "SQL92" {
@@ -126,7 +127,7 @@ fn wish(subscription: &SubscriptionData) -> String {
 }
 
 impl Groups {
-    /// Returns who is connected for a group, and what each member says of itself.
+    /// Returns the connected members of a group with their running info.
     pub async fn members(&self, group: &str) -> Result<Members, AdminError> {
         let mut members = Members::default();
         let mut known_at: BTreeMap<String, BrokerGroup> = BTreeMap::new();
@@ -148,7 +149,7 @@ impl Groups {
                 asked.spawn(async move {
                     let (id, group) = (&id, &group);
                     let ask = |client| async move { requests::running_info(&client, group, id).await };
-                    // Who does not answer, as other programs than Java's may, is listed all the same.
+                    // Non-Java clients may not respond. They are listed without running info.
                     let info = broker.ask(&connections, "ask a consumer what it does", ask).await.ok();
                     (id.clone(), info.map(Doing::from))
                 });

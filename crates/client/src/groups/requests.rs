@@ -1,4 +1,4 @@
-//! Requests about one consumer group, one function each. Java's brokers answer all of them.
+//! Requests about one consumer group, one function each. Java brokers support all of them.
 
 use std::collections::BTreeMap;
 
@@ -17,23 +17,23 @@ use crate::Client;
 use crate::broker::TIMEOUT;
 use crate::error::{Asked, RequestError};
 
-/// Where a group is to go on in a topic.
+/// The position in a topic to reset a group to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Target {
-    /// In all queues, at what was stored at this time or later; ms since 1970.
+    /// In all queues, the first message stored at or after this time (Unix ms).
     Time(i64),
-    /// In all queues, behind the last message.
+    /// In all queues, after the last message.
     End,
     /// In one queue, at this offset.
     Offset {
         /// The queue.
         queue_id: i32,
-        /// Where.
+        /// The new offset.
         offset: i64,
     },
 }
 
-/// Returns a group's settings (352); `None` when the broker does not know the group.
+/// Returns a group's settings; `None` when the broker does not know the group.
 pub async fn settings(client: &Client, group: &str) -> Result<Option<SubscriptionGroupConfig>, RequestError> {
     match body(client, RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, &GroupName { group: group.into() }).await {
         Err(error) if error.refusal() == Some(ResponseCode::SUBSCRIPTION_GROUP_NOT_EXIST) => Ok(None),
@@ -45,27 +45,27 @@ pub async fn settings(client: &Client, group: &str) -> Result<Option<Subscriptio
     }
 }
 
-/// Fails at a broker of RocketMQ 4, which would take [`Target::Offset`] for the beginning of all queues. It is known by
-/// its lack of request 352.
+/// Fails on a RocketMQ 4 broker, which would treat [`Target::Offset`] as a reset of all queues to the beginning. Such a
+/// broker is detected by its lack of `GET_SUBSCRIPTIONGROUP_CONFIG`.
 pub async fn check_resets_by_offset(client: &Client, group: &str) -> Result<(), RequestError> {
     let asked = Asked { client, code: RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, timeout: TIMEOUT };
     asked.success(&GroupName { group: group.into() }, &[]).await.map(drop)
 }
 
-/// Deletes a group with its offsets (207).
+/// Deletes a group with its offsets.
 pub async fn delete(client: &Client, group: &str) -> Result<(), RequestError> {
     let header = DeleteSubscriptionGroup { group_name: group.into(), clean_offset: true };
     let asked = Asked { client, code: RequestCode::DELETE_SUBSCRIPTIONGROUP, timeout: TIMEOUT };
     asked.success(&header, &[]).await.map(drop)
 }
 
-/// Returns how far a group is in the topics that it has read (208).
+/// Returns a group's offsets in the topics it has consumed.
 pub async fn consume_stats(client: &Client, group: &str) -> Result<ConsumeStats, RequestError> {
     let header = GetConsumeStats { consumer_group: group.into(), topic: None, topic_list: None };
     body(client, RequestCode::GET_CONSUME_STATS, &header).await
 }
 
-/// Has a group go on elsewhere in a topic, also while its consumers run (222). Returns the new offsets by queue.
+/// Resets a group's offsets in a topic, even while its consumers run. Returns the new offsets by queue.
 pub async fn reset(
     client: &Client,
     group: &str,
@@ -89,7 +89,7 @@ pub async fn reset(
     Ok(reset.offset_table.into_iter().map(|(queue, offset)| (queue.queue_id, offset)).collect())
 }
 
-/// Gives a group the offsets of another one on a topic (314).
+/// Copies one group's offsets in a topic to another group.
 pub async fn copy(client: &Client, from: &str, to: &str, topic: &str) -> Result<(), RequestError> {
     let header = CloneGroupOffset {
         src_group: from.into(),
@@ -101,7 +101,7 @@ pub async fn copy(client: &Client, from: &str, to: &str, topic: &str) -> Result<
     asked.success(&header, &[]).await.map(drop)
 }
 
-/// Asks a consumer through its broker what it does (307).
+/// Fetches a consumer's running info through its broker.
 pub async fn running_info(
     client: &Client,
     group: &str,

@@ -1,4 +1,4 @@
-//! Having a consumer group go on elsewhere: what would change is worked out first, and nothing else is changed.
+//! Resets or copies the offsets of a consumer group in two steps: compute a plan, then apply it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,24 +14,24 @@ use crate::broker_groups::{BrokerGroup, broker_groups, without_master};
 use crate::error::RequestError;
 use crate::{Client, survey};
 
-/// Why a group cannot go on as it is wished.
+/// Error of an offset reset or copy.
 #[derive(Debug, thiserror::Error)]
 pub enum MoveError {
-    /// A server does not answer or refuses. Those asked before it have done it; asking again does no harm.
+    /// A server failed. Earlier servers have applied the change, and a retry is safe.
     #[error(transparent)]
     Admin(#[from] AdminError),
-    /// No broker with a master knows it.
+    /// No master knows the group.
     #[error("consumer group {0} does not exist")]
     NoGroup(String),
     /// No broker group has this name.
     #[error("there is no broker group {name}; there are: {known}")]
     NoBroker {
-        /// What was asked for.
+        /// The requested broker name.
         name: String,
-        /// What there is.
+        /// The existing broker names.
         known: String,
     },
-    /// Brokers have no offsets of it.
+    /// The group is in broadcasting mode, so brokers store no offsets for it.
     #[error(
         "the members of consumer group {0} consume by broadcasting: each keeps its offsets itself, and brokers have none"
     )]
@@ -56,66 +56,66 @@ pub enum MoveError {
     },
 }
 
-/// Where a group is to go on.
+/// The position to reset a group to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Goal {
     /// At the oldest message.
     Earliest,
-    /// Behind the newest message.
+    /// After the newest message.
     Latest,
-    /// At what was stored at this time or later; ms since 1970.
+    /// At the first message stored at or after this time (Unix ms).
     Time(i64),
     /// At this offset of each queue.
     Offset(i64),
 }
 
-/// What is wished for.
+/// Parameters of an offset reset.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wish {
     /// The group.
     pub group: String,
-    /// Where it is to go on.
+    /// The new position.
     pub goal: Goal,
-    /// Only in this topic; else in all that it reads, without its retry topic unless `retries` says so.
+    /// Limits the reset to this topic. By default it covers all topics that the group consumes.
     pub topic: Option<String>,
     /// Only on this broker group.
     pub broker_name: Option<String>,
     /// Only in this queue.
     pub queue_id: Option<i32>,
-    /// Whether messages count that the group has failed on.
+    /// Whether to include the retry topic when no topic is given.
     pub retries: bool,
 }
 
-/// A queue in which a group goes on elsewhere.
+/// An offset change in one queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Move {
-    /// Where it is now.
+    /// The current position.
     pub from: Position,
-    /// Where it goes on.
+    /// The new offset.
     pub to: i64,
 }
 
 impl Move {
-    /// Returns how many messages the group gets again,
+    /// Returns the number of messages that the group will consume again.
     pub fn again(&self) -> i64 {
         (self.from.next().min(self.from.max_offset) - self.to.max(self.from.min_offset)).max(0)
     }
 
-    /// and how many it never gets.
+    /// Returns the number of messages that the group will skip.
     pub fn skipped(&self) -> i64 {
         (self.to.min(self.from.max_offset) - self.from.next()).max(0)
     }
 }
 
-/// What would change.
+/// The changes that a reset or copy would make.
 #[derive(Clone, Debug, Default)]
 pub struct Plan {
-    /// By topic, broker group and queue.
+    /// Sorted by topic, broker group and queue.
     pub moves: Vec<Move>,
-    /// Broker groups without a master: there the group stays where it is.
+    /// Broker groups without a master, whose offsets stay unchanged.
     pub without_master: Vec<String>,
     brokers: Vec<BrokerGroup>,
-    /// Broker groups that lack the group that is to get offsets, and how it is to be there.
+    /// Broker groups that lack the destination group, with the settings to create it with.
     missing: BTreeMap<String, SubscriptionGroupConfig>,
 }
 
@@ -124,7 +124,7 @@ impl Plan {
         Plan { without_master: owned(without_master(&brokers)), brokers, ..Plan::default() }
     }
 
-    /// Returns the broker groups that can be changed now, all or the one of this name.
+    /// Returns the broker groups that have a master, optionally filtered by name.
     fn masters(&self, name: Option<&str>, doing: &str) -> Result<Vec<&BrokerGroup>, MoveError> {
         let names = |groups: &[&BrokerGroup]| {
             groups.iter().map(|broker| broker.name.as_str()).collect::<Vec<_>>().join(", ")
@@ -150,14 +150,14 @@ impl Plan {
         part
     }
 
-    /// Says whether a group is made for the offsets that it gets.
+    /// Returns whether applying the plan creates the destination group.
     pub fn makes_group(&self) -> bool {
         !self.missing.is_empty()
     }
 }
 
 impl Groups {
-    /// Works out what a wish would change. Nothing is changed.
+    /// Computes the changes of a reset without applying them.
     pub async fn plan_reset(&self, wish: &Wish) -> Result<Plan, MoveError> {
         let mut plan = Plan::new(broker_groups(&self.routes).await?);
         let doing = format!("look at consumer group {}", wish.group);
@@ -183,7 +183,8 @@ impl Groups {
         Ok(plan)
     }
 
-    /// Has a group go on where a plan says. What came meanwhile counts: the plan is brought up to date.
+    /// Applies a reset and updates the plan with the actual offsets, which may differ if messages arrived after
+    /// planning.
     pub async fn reset(&self, wish: &Wish, plan: &mut Plan) -> Result<(), AdminError> {
         let whole = match wish.goal {
             _ if wish.queue_id.is_some() => None,
@@ -220,7 +221,7 @@ impl Groups {
         Ok(())
     }
 
-    /// Works out what it would change if a group got the offsets of another one. Nothing is changed.
+    /// Computes the changes of copying one group's offsets to another, without applying them.
     pub async fn plan_copy(&self, from: &str, to: &str, topic: Option<&str>) -> Result<Plan, MoveError> {
         let mut plan = Plan::new(broker_groups(&self.routes).await?);
         let doing = format!("look at consumer groups {from} and {to}");
@@ -252,7 +253,7 @@ impl Groups {
         Ok(plan)
     }
 
-    /// Gives a group the offsets of another one, as planned. Where it does not exist, it is made like the other.
+    /// Copies offsets as planned. Creates a missing destination group with the settings of the source group.
     pub async fn copy(&self, from: &str, to: &str, plan: &Plan) -> Result<(), AdminError> {
         for broker in &plan.brokers {
             if let Some(settings) = plan.missing.get(&broker.name) {
@@ -287,7 +288,7 @@ fn check_offset(one: &Move) -> Result<(), MoveError> {
     })
 }
 
-/// Works out a wish at one broker; `None` when it does not know the group.
+/// Plans a reset on one broker. Returns `None` if the broker does not know the group.
 async fn planned_at(
     client: &Client,
     wish: &Wish,
@@ -324,10 +325,10 @@ async fn planned_at(
     Ok(Some(Ok(planned)))
 }
 
-/// What one broker has for another group.
+/// One broker's part of an offset copy.
 struct Copied {
     moves: Vec<Move>,
-    /// How the other group is to be where the broker does not know it.
+    /// Settings for the destination group, if the broker lacks it.
     missing: Option<SubscriptionGroupConfig>,
     is_broadcasting: bool,
 }

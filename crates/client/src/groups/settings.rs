@@ -21,7 +21,7 @@ impl Groups {
             let put = |client| async move {
                 let mut settings = requests::settings(&client, group).await?.unwrap_or_default();
                 settings.group_name = group.to_owned();
-                // In a request attributes are changes, and none is meant.
+                // Attributes in a request are changes, so an empty map keeps the existing ones.
                 settings.attributes.clear();
                 edit(&mut settings);
                 broker::create_group(&client, &settings).await.map(|()| settings)
@@ -42,7 +42,7 @@ impl Groups {
         Ok(())
     }
 
-    /// Refuses while a master is missing: the brokers would end up with different settings.
+    /// Returns all broker groups. Fails if one has no master, because the brokers would end up with different settings.
     async fn all_with_master(&self, doing: &str) -> Result<Vec<BrokerGroup>, AdminError> {
         let brokers = broker_groups(&self.routes).await?;
         let groups = without_master(&brokers).join(", ");

@@ -1,5 +1,5 @@
-//! Compares what is registered with what should exist. Name servers forget a broker that dies, so a cluster that has lost a
-//! whole group looks complete to them.
+//! Compares the registered brokers with the expected ones. Name servers unregister a dead broker, so a cluster that has
+//! lost a whole group looks complete to them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -21,20 +21,20 @@ use crate::{Connections, broker, namesrv};
 
 /// Short, because a firewall may keep clients away from the controllers.
 const CONTROLLERS_TIMEOUT: Duration = Duration::from_secs(1);
-/// The runtime fact in which a broker lists its controllers.
+/// The runtime statistic in which a broker lists its controllers.
 const CONTROLLERS: &str = "controllerAddr";
 
-/// What the operator or `gantry up` knows of a cluster.
+/// The expected state of a cluster, from the operator or `gantry up`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Expected {
     /// The broker groups that should be registered, each with its number of members.
     pub groups: BTreeMap<String, usize>,
-    /// What it has found wrong, in words.
+    /// Problems that the operator or `gantry up` has found.
     pub problems: Vec<String>,
 }
 
-/// Returns the verdict on a cluster: [`judge`], every name server, and a comparison with `expected` or, without that, with
-/// the controllers.
+/// Returns the health of a cluster. Runs [`evaluate`], checks every name server, and compares with `expected` or, without
+/// it, with the controllers' state.
 pub async fn assess(routes: &Routes, observed: Vec<Observed>, expected: Option<Expected>) -> Status {
     let of_controllers = async {
         let answers = observed.iter().filter_map(|broker| broker.answer.as_ref().ok());

@@ -1,6 +1,7 @@
 //! Asks every broker that the name servers know how it is.
 
 use std::error::Error;
+//! Collects the runtime state of all registered brokers.
 
 use protocol::bodies::cluster_info::ClusterInfo;
 use protocol::codes::ResponseCode;
@@ -12,10 +13,10 @@ use crate::broker;
 use crate::error::RequestError;
 use crate::routes::Routes;
 
-/// Asks all brokers at once, or those of one cluster; one that does not answer says why in its place.
+/// Queries all brokers concurrently, or those of one cluster. The entry of a broker that fails holds its error.
 ///
 /// # Errors
-/// No name server answers, or none knows the cluster.
+/// No name server responds, or the cluster is unknown.
 pub async fn observe(routes: &Routes, cluster: Option<&str>) -> Result<Vec<Observed>, AdminError> {
     let admin = Admin::new(routes.clone());
     let info = match cluster {
@@ -51,12 +52,12 @@ fn brokers(info: ClusterInfo) -> impl Iterator<Item = Observed> {
 
 async fn ask(routes: &Routes, address: &str) -> Result<Answer, RequestError> {
     let client = routes.connections().to(address).await?;
-    // Together, so that the ends of the log and the followers are of one moment.
+    // Query both concurrently, so that the log end and the slave offsets are from the same moment.
     let (facts, followers) = tokio::join!(broker::runtime_info(&client), broker::ha_status(&client));
     let facts = facts?;
     let replication = match followers {
         Ok(replication) => Some(replication),
-        // A broker before 5.0 knows no such request.
+        // Brokers before 5.0 do not support the request.
         Err(error) if error.refusal().is_some() => None,
         Err(error) => return Err(error),
     };
