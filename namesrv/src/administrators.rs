@@ -1,5 +1,5 @@
-//! The users who may administer a name server. It stores none: masters name them in every registration, and they go with
-//! the master's connection.
+//! The users who may administer a name server. The name server persists none: masters send them with every
+//! registration, and they are removed when the master's connection closes.
 
 use std::collections::BTreeMap;
 
@@ -7,12 +7,13 @@ use access::{Sealed, StoredUsers};
 use daemon::access::Access;
 use parking_lot::Mutex;
 
-/// What each master has said last, by the number of its connection.
+/// The latest user list from each master, by connection id.
 #[derive(Default)]
 pub struct Administrators(Mutex<BTreeMap<u64, StoredUsers>>);
 
 impl Administrators {
-    /// Replaces those of a connection. A list that the inner user has not sealed counts as none.
+    /// Replaces the users from one connection. A list that was not encrypted with the inner user's key is treated as
+    /// absent.
     pub fn set(&self, access: &Access, connection: u64, sealed: Option<&str>) {
         let keys = access.keys();
         let list = sealed.and_then(|text| StoredUsers::open(&Sealed(text.to_owned()), &keys));

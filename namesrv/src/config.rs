@@ -1,5 +1,4 @@
-//! The settings of a name server; their comments are the manual. Names are the reference implementation's where it
-//! has one.
+//! The settings of a name server as typed values. Defaults, ranges and descriptions are in [`settings::namesrv`].
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -99,10 +98,10 @@ pub struct Live {
 }
 
 impl Config {
-    /// Reads the settings; of several with one key the last counts.
+    /// Parses the settings. If a key is repeated, the last value wins.
     ///
     /// # Errors
-    /// Every setting that cannot be used, each with what would be allowed; the process should not start.
+    /// Lists every invalid setting with its allowed values. The process should not start.
     pub fn from_properties(pairs: &[(String, String)]) -> Result<Self, ConfigErrors> {
         let mut read = Reader::new(pairs);
         let hour_ms = 3_600_000;
@@ -156,7 +155,7 @@ impl Config {
         Ok(config)
     }
 
-    /// Returns every setting as [`Config::from_properties`] reads it, the live ones last.
+    /// Returns all settings in the format that [`Config::from_properties`] accepts, with the live ones last.
     #[must_use]
     pub fn to_properties(&self) -> Vec<(String, String)> {
         let format = LOG_FORMATS
@@ -194,8 +193,8 @@ impl Config {
         self.tls.to_properties().into_iter().chain(own).collect()
     }
 
-    /// Returns the bounds of the connections. A name server's requests are small and its connections idle, so the read
-    /// buffers are smaller than a broker's.
+    /// Returns the connection limits. A name server's requests are small and its connections are mostly idle, so its
+    /// read buffers are smaller than a broker's.
     #[must_use]
     pub fn limits(&self) -> Limits {
         let bytes = |amount: u64| usize::try_from(amount).unwrap_or(usize::MAX);
@@ -212,7 +211,7 @@ impl Config {
         }
     }
 
-    /// Says whether a setting may not be changed live.
+    /// Returns whether `configBlackList` forbids changing `key` at runtime.
     #[must_use]
     pub fn is_black_listed(&self, key: &str) -> bool {
         self.config_black_list.split(';').any(|listed| listed.trim() == key)
@@ -287,7 +286,7 @@ fn listener_ports(text: &str) -> Option<Vec<(String, u16)>> {
     let all = text.split(',').map(one).collect::<Option<Vec<_>>>()?;
     let names: BTreeSet<_> = all.iter().map(|(name, _)| name).collect();
     let ports: BTreeSet<_> = all.iter().map(|(_, port)| port).collect();
-    // The usual one is one of them.
+    // The internal listener also counts towards the limit.
     (all.len() < MAX_LISTENERS && names.len() == all.len() && ports.len() == all.len()).then_some(all)
 }
 

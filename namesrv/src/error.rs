@@ -1,5 +1,5 @@
-//! Why a request is refused, and the one table from there to the code and remark a client sees. Both equal the
-//! reference implementation's wherever it refuses too.
+//! Errors that are returned to clients, with their response codes and remarks. Both match Java RocketMQ's wherever it
+//! rejects the same request.
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::listeners::BadListeners;
@@ -8,77 +8,77 @@ use protocol::requests::{MissingField, ROUTES_COME_IN};
 use crate::kv_config::ChangeError;
 use crate::routes::RegisterRefusal;
 
-/// A refusal; its text is the remark.
+/// An error response. Its `Display` text is the remark.
 #[derive(Debug, thiserror::Error)]
 pub enum Refusal {
-    /// Nobody here answers this code.
+    /// The request code is not supported.
     #[error(" request type {} not supported", .0.0)]
     Unsupported(RequestCode),
-    /// A required field is not there.
+    /// A required field is missing.
     #[error(transparent)]
     Missing(#[from] MissingField),
-    /// The body cannot be read.
+    /// The body cannot be decoded.
     #[error("{0}")]
     BadBody(String),
-    /// The body is not what the sender had.
+    /// The body does not match its checksum.
     #[error("crc32 not match")]
     ChecksumMismatch,
-    /// The addresses at further listeners cannot be used.
+    /// The addresses for additional listeners are invalid.
     #[error("gantryListeners: {0}")]
     BadListeners(#[from] BadListeners),
-    /// The registration itself.
+    /// The route table rejected the registration.
     #[error(transparent)]
     Register(#[from] RegisterRefusal),
-    /// No broker that is there has the topic. Clients look for the first words and show the rest to people.
+    /// No registered broker has the topic. Clients match the first words of the remark and show the rest to users.
     #[error(
         "No topic route info in name server for the topic: {0}\nSee https://rocketmq.apache.org/docs/bestPractice/06FAQ \
          for further details."
     )]
     TopicUnknown(String),
-    /// No broker has the topic that has registered since the server started, and others may be about to.
+    /// No registered broker has the topic, but the server has just started and more brokers may be about to register.
     #[error(
         "No topic route info in name server for the topic: {0}\nIt has just started, and {ROUTES_COME_IN}: ask again."
     )]
     TopicNotKnownYet(String),
-    /// A request of brokers, from somebody who has not shown to be one.
+    /// A request that only brokers may send came from a peer that is not authenticated as a member.
     #[error("{}", daemon::tls::Reason::NotMember)]
     NotMember,
-    /// Access control forbids it.
+    /// Access control denied the request.
     #[error(transparent)]
     Gate(#[from] access::Refused),
-    /// Too early: brokers have not had time to register.
+    /// The server has just started, and brokers have not had time to register.
     #[error("name server not ready")]
     NotReady,
-    /// Switched off by a setting.
+    /// The request is disabled by a setting.
     #[error("disable")]
     Disabled,
-    /// A KV entry without a place.
+    /// A KV entry has no namespace or no key.
     #[error("namespace or key is null")]
     NoNamespaceOrKey,
     /// No such KV entry.
     #[error("No config item, Namespace: {namespace} Key: {key}")]
     NoConfigItem {
-        /// Asked for.
+        /// The requested namespace.
         namespace: String,
-        /// Asked for.
+        /// The requested key.
         key: String,
     },
     /// No such KV namespace.
     #[error("No config item, Namespace: {0}")]
     NoNamespace(String),
-    /// The KV change was not made.
+    /// The KV change failed.
     #[error(transparent)]
     KvChange(#[from] ChangeError),
-    /// A setting that may not be changed live.
+    /// The setting is in `configBlackList`.
     #[error("Can not update config in black list.")]
     BlackListed,
-    /// A setting that cannot be changed to this value; the text says why.
+    /// The setting cannot be changed to this value. The text gives the reason.
     #[error("{0}")]
     Setting(String),
 }
 
 impl Refusal {
-    /// Returns what the reference implementation says when an entry to be put (100) has no place.
+    /// Converts a missing namespace or key in a KV put (PUT_KV_CONFIG) to the error that Java RocketMQ returns.
     #[must_use]
     pub fn of_kv_put(refusal: Self) -> Self {
         match refusal {
@@ -87,7 +87,7 @@ impl Refusal {
         }
     }
 
-    /// Returns the code a client sees.
+    /// Returns the response code.
     #[must_use]
     pub fn code(&self) -> ResponseCode {
         match self {

@@ -1,5 +1,5 @@
-//! One function per request: typed request in, typed reply or refusal out. Decoding comes before, encoding after, both
-//! in the router.
+//! Request handlers: one function per request, from a typed request to a typed reply or an error. The router does the
+//! decoding and encoding.
 
 pub mod admin;
 pub mod broker_heartbeat;

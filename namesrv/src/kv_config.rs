@@ -1,5 +1,6 @@
-//! The name server's only durable state: text by namespace and key, one small JSON file. Changed by copy, edit,
-//! persist, swap; what readers see is always what the file holds. What name servers tell each other is `history.rs`.
+//! The KV configuration, the name server's only durable state: strings by namespace and key, in one small JSON file. A
+//! change copies the table, edits and persists the copy, and then swaps it in, so readers always see what is in the
+//! file. `history.rs` has the format that name servers exchange.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -16,55 +17,56 @@ mod history;
 
 pub use history::{History, MAX_DELETED};
 
-/// The namespace whose entries are `topic` -> `brokerName:queueNum;...`, handed to brokers and, on demand, to clients.
+/// The namespace with `topic` -> `brokerName:queueNum;...` entries. They are sent to brokers and, if enabled, to
+/// clients.
 pub const ORDER_TOPIC_CONFIG: &str = "ORDER_TOPIC_CONFIG";
 
-/// The largest file that is written. It is rewritten in full at every change, so it should stay small.
+/// Maximum size of the file. It is rewritten in full at every change, so it should stay small.
 pub const MAX_FILE: usize = 8 * 1024 * 1024;
 
-/// Why the file cannot be used; the process should not start, or it would overwrite what somebody put there.
+/// An error while loading the file. The process should not start, or it would overwrite the file's content.
 #[derive(Debug, thiserror::Error)]
 pub enum LoadError {
-    /// Unreadable.
+    /// The file cannot be read.
     #[error("read kvConfigPath {}: {source}", path.display())]
     Read {
         /// The file.
         path: PathBuf,
-        /// What the system says.
+        /// The OS error.
         source: io::Error,
     },
-    /// Not this file's format.
+    /// The file is not a valid KV configuration.
     #[error("read kvConfigPath {}: {source}; repair the file or move it away", path.display())]
     Format {
         /// The file.
         path: PathBuf,
-        /// What is wrong.
+        /// The parse error.
         source: JsonError,
     },
 }
 
-/// Why a change was not made.
+/// The reason why a change failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ChangeError {
-    /// All entries together would be too large.
+    /// The file would exceed its maximum size.
     #[error("kv config would take {0} bytes, allowed is {MAX_FILE}; delete entries that are not needed")]
     TooLarge(usize),
-    /// The disk refused.
+    /// Writing the file failed.
     #[error(transparent)]
     Replace(#[from] ReplaceError),
 }
 
-/// The table and its file.
+/// The KV table and the file that persists it.
 #[derive(Debug)]
 pub struct KvConfig {
     path: PathBuf,
     tables: RwLock<Arc<History>>,
-    /// Held from copy to swap, so that changes follow one another.
+    /// Held from the copy until the swap, to serialize changes.
     changing: Mutex<()>,
 }
 
 impl KvConfig {
-    /// Reads the table; a missing file is an empty one.
+    /// Loads the table. A missing file yields an empty table.
     ///
     /// # Errors
     /// [`LoadError`]; the process should not start.
@@ -85,40 +87,40 @@ impl KvConfig {
         self.tables.read().namespace(namespace)?.get(key).cloned()
     }
 
-    /// Returns all entries of a namespace, `None` if there never was one.
+    /// Returns all entries of a namespace, or `None` if the namespace never existed.
     #[must_use]
     pub fn namespace(&self, namespace: &str) -> Option<KvTable> {
         let table = self.tables.read().namespace(namespace)?.clone();
         Some(KvTable { table })
     }
 
-    /// Sets an entry. Durable on return. Blocks on the disk.
+    /// Sets an entry. Durable on return. Blocks on disk I/O.
     ///
     /// # Errors
-    /// [`ChangeError`]; the table is as before.
+    /// [`ChangeError`]. The table is unchanged.
     pub fn put(&self, namespace: &str, key: &str, value: &str) -> Result<(), ChangeError> {
         self.change(|tables| tables.set(namespace, key, Some(value), now_ms())).map(drop)
     }
 
-    /// Removes an entry, if it is there. Durable on return. Blocks on the disk.
+    /// Removes an entry if it exists. Durable on return. Blocks on disk I/O.
     ///
     /// # Errors
-    /// [`ChangeError`]; the table is as before.
+    /// [`ChangeError`]. The table is unchanged.
     pub fn delete(&self, namespace: &str, key: &str) -> Result<(), ChangeError> {
         self.change(|tables| tables.set(namespace, key, None, now_ms())).map(drop)
     }
 
-    /// Returns all there is, and what was deleted, for another name server.
+    /// Serializes all entries, including deletion markers, for another name server.
     #[must_use]
     pub fn whole(&self) -> Vec<u8> {
         self.tables.read().encode()
     }
 
-    /// Takes over what another name server heard later than this one; says whether there was anything. Durable on return.
-    /// Blocks on the disk.
+    /// Applies the entries of `other` that are newer than the local ones, and returns whether anything changed. Durable
+    /// on return. Blocks on disk I/O.
     ///
     /// # Errors
-    /// [`ChangeError`]; the table is as before.
+    /// [`ChangeError`]. The table is unchanged.
     pub fn merge(&self, other: &History) -> Result<bool, ChangeError> {
         self.change(|tables| tables.merge(other))
     }
@@ -167,7 +169,7 @@ mod tests {
         kv.put("other", "gone", "x").unwrap();
         kv.delete("other", "gone").unwrap();
 
-        // Java reads this part and passes over the other.
+        // Java reads this part and ignores the rest.
         let text = fs::read_to_string(&path).unwrap();
         let part = r#""configTable":{"ORDER_TOPIC_CONFIG":{"T1":"a:4;b:4"},"other":{"k":"é"}}}"#;
         assert!(text.ends_with(part), "{text}");

@@ -1,14 +1,14 @@
-//! The name server: which brokers live, which topics they hold, where clients find them. Several of them share nothing
-//! but the KV configuration; brokers register with every one.
+//! The name server: tracks which brokers are alive and which topics they host, and serves routes to clients. Name
+//! servers share nothing except the KV configuration; brokers register with each of them.
 //!
-//! - [`run`]: start to stop; [`config`]: the settings and their manual; [`metrics`]
-//! - [`router`]: the one match from request code to handler; [`refusal`]: the one table of codes and remarks
+//! - [`run`]: startup and shutdown; [`config`]: the settings and their documentation; [`metrics`]
+//! - [`router`]: dispatch by request code; [`error`]: response codes and remarks
 //! - [`handlers`]: one function per request
-//! - [`name_server`]: what handlers share; [`routes`]: the route table, pure; [`kv_config`]: the durable part
-//! - [`others`]: asking the other name servers for the KV configuration at the start
-//! - [`notify`]: telling brokers of a new lowest id; [`persist`]: replacing a file; [`warm_up`]: when it may be asked
+//! - [`name_server`]: shared state; [`routes`]: the route table (no I/O); [`kv_config`]: the persisted KV configuration
+//! - [`peers`]: fetches the KV configuration from the other name servers at startup
+//! - [`notify`]: notifies brokers of a new minimum broker id; [`persist`]: file replacement; [`warm_up`]: readiness
 //!
-//! Nothing here knows a stored message or asks a broker anything: what brokers say is all there is.
+//! The name server never handles messages and never queries a broker. It relies only on what brokers report.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 #![warn(missing_docs)]
 

@@ -1,4 +1,4 @@
-//! `gantry-namesrv run -c FILE`: reads settings and runs a name server until SIGTERM or SIGINT.
+//! Entry point of `gantry-namesrv run -c FILE`. Reads the settings and runs a name server until SIGTERM or SIGINT.
 
 use std::path::PathBuf;
 
@@ -32,7 +32,7 @@ fn main() -> anyhow::Result<()> {
     let arguments = Arguments::parse();
     let mut pairs = Vec::new();
     if let Some(file) = &arguments.config {
-        // Live changes go to the file they came from, unless it names another one.
+        // Live changes are written back to the configuration file, unless it sets another `configStorePath`.
         pairs.push(("configStorePath".to_owned(), file.display().to_string()));
     }
     pairs.extend(daemon::config::load(arguments.config.as_deref(), std::env::vars(), &arguments.sets)?);

@@ -1,13 +1,13 @@
-//! What a name server shows to Prometheus. All names begin with `gantry_namesrv_`.
+//! Prometheus metrics of a name server. All names start with `gantry_namesrv_`.
 //!
 //! | Name | Labels | Meaning |
 //! |---|---|---|
-//! | `requests_total` | request, result | answered requests by request and response code |
+//! | `requests_total` | request, result | completed requests by request and response code |
 //! | `request_bytes_total`, `response_bytes_total` | request | bytes of their bodies |
-//! | `request_duration_seconds` | request | from the complete frame to the answer |
-//! | `brokers`, `topics` | | in the route table now |
-//! | `listener_brokers` | listener | of them, those that named an address for a further listener |
-//! | `connections`, `buffered_bytes` | | open connections, bytes of incomplete large frames now |
+//! | `request_duration_seconds` | request | from the complete frame to the response |
+//! | `brokers`, `topics` | | currently in the route table |
+//! | `listener_brokers` | listener | brokers that registered an address for an additional listener |
+//! | `connections`, `buffered_bytes` | | open connections, bytes of incomplete large frames |
 //! | `connections_accepted_total`, `_refused_total`, `_malformed_total`, `_expelled_total` | | how connections began and ended |
 //! | `network_read_bytes_total`, `network_written_bytes_total` | | bytes of the remoting port |
 
@@ -21,7 +21,7 @@ use remoting::Stats;
 use crate::name_server::NameServer;
 use crate::router::ANSWERED;
 
-/// Adds all metrics of `server` and its connections. Returns the counters that the router feeds.
+/// Registers all metrics of `server` and its connections. Returns the request metrics, which the router updates.
 pub fn register(metrics: &Metrics, server: &Arc<NameServer>, stats: &Arc<Stats>) -> RequestMetrics {
     let named = ANSWERED.map(|code| (code.0, code.name()));
     let requests = RequestMetrics::new("gantry_namesrv", named, |code| ResponseCode(code).name());

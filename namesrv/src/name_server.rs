@@ -1,4 +1,4 @@
-//! What all handlers of one name server share: routes, KV configuration, settings and the connections of brokers.
+//! State shared by all handlers of a name server: routes, KV configuration, settings and broker connections.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -17,8 +17,8 @@ use crate::kv_config::KvConfig;
 use crate::routes::{ConnectionId, Departed, MinBrokerIdChange, Routes, Rules};
 use crate::warm_up::Seen;
 
-/// How many changes of a lowest broker id may wait to be sent. Members also ask for themselves, so one that is lost
-/// costs them a second, not the truth.
+/// Maximum number of queued notifications about a changed minimum broker id. Members also poll for it, so a dropped
+/// notification only delays them by a second.
 pub const MAX_WAITING_CHANGES: usize = 1024;
 
 /// The state of one name server.
@@ -27,21 +27,21 @@ pub struct NameServer {
     pub routes: RwLock<Routes>,
     /// The KV configuration.
     pub kv: KvConfig,
-    /// How its connections are encrypted.
+    /// The TLS policy of its connections.
     pub tls: Tls,
-    /// Who is let in.
+    /// Access control.
     pub access: Arc<Access>,
     pub(crate) administrators: Administrators,
     /// When the server started.
     pub started: Instant,
     settings: RwLock<Arc<Config>>,
-    /// Connections on which brokers registered, so that a silent broker's can be closed.
+    /// Connections on which brokers registered, so that an inactive broker's connection can be closed.
     connections: Mutex<HashMap<ConnectionId, Arc<Mailbox>>>,
     changes: mpsc::Sender<MinBrokerIdChange>,
 }
 
 impl NameServer {
-    /// Makes a server with an empty route table, and the receiving end of what it wants to tell brokers.
+    /// Creates a server with an empty route table. Also returns the receiver of its notifications for brokers.
     #[must_use]
     pub fn new(
         config: Config,
@@ -65,24 +65,24 @@ impl NameServer {
         (server, waiting)
     }
 
-    /// Returns the settings as they are now.
+    /// Returns the current settings.
     #[must_use]
     pub fn settings(&self) -> Arc<Config> {
         self.settings.read().clone()
     }
 
-    /// Puts new settings in force.
+    /// Replaces the current settings.
     pub fn set_settings(&self, config: Config) {
         *self.settings.write() = Arc::new(config);
     }
 
-    /// Returns the live settings as they are now.
+    /// Returns the current live settings.
     #[must_use]
     pub fn live(&self) -> Live {
         self.settings.read().live
     }
 
-    /// Returns the rules of the route table as they are now.
+    /// Returns the number of registered brokers and when the newest one registered.
     #[must_use]
     pub fn rules(&self) -> Rules {
         self.live().rules
@@ -102,13 +102,13 @@ impl NameServer {
 
     /// Closes the connection of a broker, if it is open.
     pub fn close(&self, connection: ConnectionId) {
-        // What it stands for goes when it has ended.
+        // Its brokers are unregistered by `on_connection_closed`.
         if let Some(mailbox) = self.connections.lock().get(&connection) {
             mailbox.close();
         }
     }
 
-    /// Hands a change to the task that tells the brokers.
+    /// Queues a change for the task that notifies the brokers.
     pub fn announce(&self, change: Option<MinBrokerIdChange>) {
         let Some(change) = change else { return };
         info!(
@@ -121,7 +121,7 @@ impl NameServer {
         }
     }
 
-    /// Takes out the brokers of a connection that is gone.
+    /// Unregisters the brokers of a closed connection.
     pub fn on_connection_closed(&self, connection: ConnectionId) {
         self.administrators.set(&self.access, connection.0, None);
         if self.connections.lock().remove(&connection).is_none() {
@@ -139,7 +139,7 @@ impl NameServer {
         }
     }
 
-    /// Takes out the brokers that have been silent for too long, and closes their connections.
+    /// Unregisters brokers whose heartbeat has timed out, and closes their connections.
     pub fn scan(&self, now: Instant) {
         let rules = self.rules();
         let departed = self.routes.write().expire(&rules, now);

@@ -1,5 +1,5 @@
-//! Telling the members of a broker group that its lowest id changed (905). One-way and best effort: members that miss
-//! it find out when they next ask for their group.
+//! Notifies the members of a broker group that its lowest broker id has changed (NOTIFY_MIN_BROKER_ID_CHANGE). One-way
+//! and best effort: members that miss it find out when they next query their group.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ use crate::routes::MinBrokerIdChange;
 /// How long connecting and writing to one member may take.
 const TIMEOUT: Duration = Duration::from_millis(300);
 
-/// Sends what is put into the channel until its other end is dropped. Safe to cancel.
+/// Sends the changes from the channel until its sender is dropped. Cancel safe.
 pub async fn run(mut changes: mpsc::Receiver<MinBrokerIdChange>, tls: Connector, signer: Signer) {
     while let Some(change) = changes.recv().await {
         let frame = encode(&change, &signer);
@@ -35,7 +35,7 @@ pub async fn run(mut changes: mpsc::Receiver<MinBrokerIdChange>, tls: Connector,
                 }
             });
         }
-        // The next change may concern the same group: members hear of them in order.
+        // The next change may be for the same group, and members must receive them in order.
         while sending.join_next().await.is_some() {}
     }
 }

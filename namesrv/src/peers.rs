@@ -1,5 +1,6 @@
-//! What a name server asks of the others when it starts: the KV configuration. A pod loses its own with its folder, and
-//! whoever was away has missed changes. It serves all the while, so that name servers that start together find each other.
+//! Fetches the KV configuration from the other name servers at startup. A pod loses its own copy with its directory,
+//! and a server that was down has missed changes. The server handles requests in the meantime, so name servers that
+//! start together can fetch from each other.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,12 +16,12 @@ use tracing::{info, warn};
 use crate::kv_config::{History, ORDER_TOPIC_CONFIG};
 use crate::name_server::NameServer;
 
-/// How long one of them may take to connect, and to answer.
+/// Timeout for connecting to a peer, and for its response.
 const TIMEOUT: Duration = Duration::from_secs(2);
-/// From one try to the next.
+/// Delay between attempts.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Asks each until it has answered, all together no longer than `kvConfigWaitMillis`. Safe to cancel.
+/// Queries each peer until it responds, for at most `kvConfigWaitMillis` in total. Cancel safe.
 pub async fn ask_for_kv_config(server: &Arc<NameServer>) {
     let settings = server.settings();
     let mut asking = JoinSet::new();
@@ -51,8 +52,8 @@ async fn ask_until_answered(addr: String, server: Arc<NameServer>) {
     }
 }
 
-/// Returns what a name server has; `None` when it does not answer yet. One that is not ours tells the order
-/// configurations only.
+/// Fetches a name server's KV configuration, or returns `None` if it does not respond yet. A Java name server returns
+/// only the order configurations.
 async fn ask(server: &NameServer, addr: &str) -> Option<History> {
     let options =
         ClientOptions { connect_timeout: TIMEOUT, tls: server.tls.connector(), ..ClientOptions::default() };
@@ -67,7 +68,7 @@ async fn ask(server: &NameServer, addr: &str) -> Option<History> {
         true => History::decode(&answer.body),
         false => KvTable::decode(&answer.body).map(|table| History::of(ORDER_TOPIC_CONFIG, table)),
     };
-    // Asking again would not make it readable.
+    // A retry would not make it readable.
     Some(read.unwrap_or_else(|error| {
         warn!(from = addr, "kv config of another name server is unreadable: {error}");
         History::default()

@@ -1,4 +1,4 @@
-//! Replacing a small file so that a crash leaves the old or the new one, never a mixture.
+//! Atomic replacement of a small file: a crash leaves the old or the new content, never a mixture.
 
 use std::fs;
 use std::io;
@@ -18,7 +18,7 @@ pub struct ReplaceError {
 /// Replaces `path` with `content`, and creates its directory if needed. Durable on return. Blocks.
 ///
 /// # Errors
-/// [`ReplaceError`]; the caller keeps what it had and refuses the change.
+/// [`ReplaceError`]. The caller should keep its old state and reject the change.
 pub fn replace(path: &Path, content: &[u8]) -> Result<(), ReplaceError> {
     path.parent()
         .map_or(Ok(()), fs::create_dir_all)
@@ -26,12 +26,12 @@ pub fn replace(path: &Path, content: &[u8]) -> Result<(), ReplaceError> {
         .map_err(|source| ReplaceError { path: path.to_owned(), source })
 }
 
-/// Runs disk work from a handler without holding up the other connections of this thread.
+/// Runs blocking disk I/O from a handler without stalling the other connections on this thread.
 pub fn blocking<T>(work: impl FnOnce() -> T) -> T {
     use tokio::runtime::{Handle, RuntimeFlavor};
     match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
         Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
-        // Tests on one thread, or no runtime at all: nobody else could run meanwhile.
+        // With a single-threaded test runtime or no runtime, there is no other thread to move work to.
         _ => work(),
     }
 }

@@ -1,5 +1,5 @@
-//! The front door: request code to handler, the one match; reply or refusal to answer. Bytes are decoded before a
-//! handler runs and encoded after.
+//! Dispatches requests to handlers by request code. Decodes each request before its handler runs, and encodes the reply
+//! or error afterwards.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -23,7 +23,7 @@ use crate::name_server::NameServer;
 use crate::refusal::Refusal;
 use crate::routes::{ConnectionId, UnitTopics};
 
-/// Every code that is answered with something else than REQUEST_CODE_NOT_SUPPORTED.
+/// All request codes that the name server supports.
 pub const ANSWERED: [RequestCode; 23] = [
     RequestCode::GET_ROUTEINFO_BY_TOPIC,
     RequestCode::REGISTER_BROKER,
@@ -50,7 +50,7 @@ pub const ANSWERED: [RequestCode; 23] = [
     RequestCode::GET_NAMESRV_CONFIG,
 ];
 
-/// Answers all requests that come by one listener of a name server.
+/// Handles all requests on one listener of a name server.
 pub struct Router {
     server: Arc<NameServer>,
     metrics: RequestMetrics,
@@ -181,7 +181,7 @@ impl Router {
 impl Handler for Router {
     fn handle(&self, peer: &Peer, request: &Request<'_>, reply: &mut Reply) {
         let begun = Instant::now();
-        // The clock of the runtime, so that tests can hold it.
+        // Uses the runtime's clock, so that tests can pause it.
         let now = tokio::time::Instant::now().into_std();
         match self.admit_and_answer(peer, request, now) {
             Ok(answer) => *reply = answer,

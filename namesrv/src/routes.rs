@@ -1,14 +1,14 @@
-//! The route table, pure: which brokers live, which topics they hold, where clients find them. Time is an argument;
-//! nothing here knows sockets, JSON or requests. Everything is soft: brokers fill an empty table within 30 seconds.
+//! The route table: which brokers are alive, which topics they host, and their addresses. Does no I/O, and time is
+//! passed in as an argument. All of it is soft state: brokers refill an empty table within 30 seconds.
 //!
-//! | File | Decides |
+//! | File | Purpose |
 //! |---|---|
-//! | `routes/register.rs` | what a broker's registration changes |
-//! | `routes/unregister.rs` | what goes when a broker leaves, falls silent or loses its connection |
-//! | `routes/lookup.rs` | the route of a topic, and who stands in for a missing master |
-//! | `routes/topics.rs` | topics by hand: registered, deleted, write-protected, listed |
-//! | `routes/zone.rs` | which part of a route a client in one zone sees |
-//! | `routes/listener.rs` | what a client that came by a further listener sees |
+//! | `routes/register.rs` | applies a broker's registration |
+//! | `routes/unregister.rs` | removes a broker that unregisters, times out or disconnects |
+//! | `routes/lookup.rs` | builds a topic's route, including the acting master |
+//! | `routes/topics.rs` | admin operations on topics: register, delete, write-protect, list |
+//! | `routes/zone.rs` | filters a route for a client's zone |
+//! | `routes/listener.rs` | translates addresses for an additional listener |
 
 mod listener;
 mod lookup;
@@ -34,47 +34,47 @@ pub use topics::UnitTopics;
 pub use unregister::Departed;
 pub use unregister::Left;
 
-/// How long a broker may be silent when its registration does not say.
+/// The heartbeat timeout of a broker whose registration does not specify one.
 pub const DEFAULT_HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The number of the connection on which a broker registered.
+/// The id of the connection on which a broker registered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConnectionId(pub u64);
 
-/// A broker process: an address is only unique within its cluster.
+/// Identifies a broker process. An address is unique only within its cluster.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct BrokerAddress {
-    /// Cluster.
+    /// The cluster name.
     pub cluster: String,
     /// `host:port` that clients use.
     pub addr: String,
 }
 
-/// The settings that change what the table does.
+/// The settings that affect the route table.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Rules {
     /// Present the lowest id of a group without a master as its master.
     pub support_acting_master: bool,
-    /// A registration is the whole truth: topics it does not name are taken from the broker.
+    /// Treat a registration as complete: remove the broker's topics that it does not list.
     pub delete_topic_with_broker_registration: bool,
-    /// Tell the members of a group when its lowest id changes.
+    /// Notify the members of a group when its lowest id changes.
     pub notify_min_broker_id_changed: bool,
 }
 
-/// The lowest id of a group changed and its members want to know (905).
+/// A notification that the lowest broker id of a group has changed (NOTIFY_MIN_BROKER_ID_CHANGE).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MinBrokerIdChange {
-    /// The group.
+    /// The name of the broker group.
     pub broker_name: String,
-    /// Its lowest id now.
+    /// The new lowest id.
     pub min_broker_id: i64,
     /// The address of that member.
     pub min_broker_addr: String,
     /// The address of the member that left, if one did.
     pub offline_broker_addr: Option<String>,
-    /// The HA address of the member that came, if one did.
+    /// The HA address of the member that joined, if one did.
     pub ha_broker_addr: Option<String>,
-    /// Whom to tell.
+    /// The addresses of the members to notify.
     pub notify: Vec<String>,
 }
 
@@ -83,7 +83,7 @@ pub struct MinBrokerIdChange {
 pub struct Routes {
     /// Topic -> broker name -> queues.
     topics: BTreeMap<String, BTreeMap<String, QueueData>>,
-    /// Broker name -> members. Never empty of members.
+    /// Broker name -> members. Every group has at least one member.
     brokers: BTreeMap<String, BrokerData>,
     /// Cluster -> broker names.
     clusters: BTreeMap<String, BTreeSet<String>>,
@@ -93,7 +93,7 @@ pub struct Routes {
     static_queues: BTreeMap<String, BTreeMap<String, TopicQueueMappingInfo>>,
 }
 
-/// What is remembered of a broker process besides its place in its group.
+/// The state of a registered broker process, apart from its group membership.
 #[derive(Debug)]
 struct LiveBroker {
     came: Instant,
@@ -101,10 +101,10 @@ struct LiveBroker {
     timeout: Duration,
     data_version: DataVersion,
     connection: ConnectionId,
-    /// The one before, if it registered anew on another.
+    /// The previous connection, if the broker registered again on a new one.
     superseded: Option<ConnectionId>,
     ha_addr: String,
-    /// Where clients that came by further listeners reach it.
+    /// Its addresses for clients of additional listeners.
     listeners: ListenerAddresses,
 }
 
@@ -115,7 +115,7 @@ impl Routes {
         ClusterInfo { broker_addr_table: self.brokers.clone(), cluster_addr_table: self.clusters.clone() }
     }
 
-    /// Returns the members of a group, none if it is unknown.
+    /// Returns the members of a group, or an empty group if it is unknown.
     #[must_use]
     pub fn member_group(&self, cluster: &str, broker_name: &str) -> BrokerMemberGroup {
         BrokerMemberGroup {
@@ -129,13 +129,13 @@ impl Routes {
         }
     }
 
-    /// Returns how many broker processes live.
+    /// Returns the number of registered broker processes.
     #[must_use]
     pub fn live_brokers(&self) -> usize {
         self.live.len()
     }
 
-    /// Returns when the last broker came, of those that live.
+    /// Returns when the newest of the registered brokers first registered.
     #[must_use]
     pub fn last_came(&self) -> Option<Instant> {
         self.live.values().map(|live| live.came).max()
@@ -149,14 +149,14 @@ impl Routes {
 }
 
 impl BrokerAddress {
-    /// Names the broker at `addr` in `cluster`.
+    /// Identifies the broker at `addr` in `cluster`.
     #[must_use]
     pub fn new(cluster: &str, addr: &str) -> Self {
         Self { cluster: cluster.to_owned(), addr: addr.to_owned() }
     }
 }
 
-/// Says whether nobody in the group is its master.
+/// Returns whether no member of the group has the master id.
 fn has_no_master(group: &BrokerData) -> bool {
     group.broker_addrs.keys().next().is_none_or(|min| *min > protocol::bodies::route::MASTER_ID)
 }

@@ -1,4 +1,4 @@
-//! One name server from its start to its stop. The caller brings sockets and the stop signal.
+//! Startup and shutdown of a name server. The caller provides the sockets and the shutdown signal.
 
 use std::io;
 use std::sync::Arc;
@@ -24,25 +24,25 @@ use crate::router::Router;
 use crate::warm_up::WarmUp;
 use crate::{metrics, notify, others, warm_up};
 
-/// How often a server that warms up looks whether brokers have come.
+/// How often to check for new brokers during warm-up.
 const WARM_UP_LOOK: Duration = Duration::from_millis(200);
 
-/// Why a name server could not start or go on.
+/// An error that prevents a name server from starting or continuing.
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
-    /// A port cannot be used.
+    /// A port cannot be bound.
     #[error(transparent)]
     Bind(#[from] BindError),
-    /// The files of access control cannot be used.
+    /// The access control files cannot be loaded.
     #[error("{0}")]
     Access(String),
-    /// The TLS settings cannot be used.
+    /// The TLS settings are invalid.
     #[error(transparent)]
     Tls(#[from] tls::StartError),
     /// The KV configuration cannot be read.
     #[error(transparent)]
     KvConfig(#[from] LoadError),
-    /// The HTTP port broke.
+    /// The HTTP server failed.
     #[error("serve the http port: {0}")]
     Http(io::Error),
 }
@@ -51,17 +51,17 @@ pub enum RunError {
 pub struct Listeners {
     /// For brokers and clients.
     pub remoting: TcpListener,
-    /// For clients that see brokers at the addresses of a further listener, by its name.
+    /// The additional listeners, by name. Their clients see the brokers' addresses for that listener.
     pub further: Vec<(String, TcpListener)>,
     /// For probes and metrics.
     pub http: Option<TcpListener>,
 }
 
 impl Listeners {
-    /// Binds what the settings name.
+    /// Binds the configured ports.
     ///
     /// # Errors
-    /// [`RunError::Bind`] with address and setting.
+    /// [`RunError::Bind`], which names the address and the setting.
     pub async fn bind(config: &Config) -> Result<Self, RunError> {
         let http = bind_optional(config.bind_address, config.health_port, "healthPort").await?;
         let remoting = bind(config.bind_address, config.listen_port, "listenPort").await?;
@@ -73,10 +73,10 @@ impl Listeners {
     }
 }
 
-/// Runs a name server until `shutdown`, then lets open requests finish.
+/// Runs a name server until `shutdown`, then lets pending requests finish.
 ///
 /// # Errors
-/// [`RunError`]; nothing runs any more.
+/// [`RunError`]. The server has stopped by then.
 pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Result<(), RunError> {
     for unknown in &config.unknown {
         warn!("{unknown}");
@@ -92,7 +92,7 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
     let (server, stats) = (Arc::new(server), Arc::<Stats>::default());
     let requests = metrics::register(&metrics, &server, &stats);
 
-    // Dropped, and with it aborted, when this function returns.
+    // The tasks are aborted when this function returns and drops the set.
     let mut tasks = JoinSet::new();
     tasks.spawn(scan(server.clone()));
     tasks.spawn(notify::run(changes, server.tls.connector(), server.access.signer()));
@@ -108,7 +108,7 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
         let acceptor = server.tls.acceptor(listener.clone().map_or(Port::Main, Port::Listener));
         let router = Router::new(server.clone(), requests.clone(), listener);
         let service = Arc::new(HandlerService(Arc::new(router)));
-        // The bounds hold for all ports together.
+        // The limits apply to all ports together.
         servers.spawn(remoting::serve_tls(
             socket,
             acceptor,
@@ -151,7 +151,7 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
     Ok(())
 }
 
-/// Waits for brokers, then says that the server is ready; it stays so until it stops.
+/// Waits for brokers to register, then marks the server as ready. It stays ready until shutdown.
 async fn warm_up(server: &NameServer, health: &Health) {
     loop {
         let now = tokio::time::Instant::now().into_std();
@@ -170,7 +170,7 @@ async fn warm_up(server: &NameServer, health: &Health) {
     }
 }
 
-/// Looks for silent brokers, first after one interval.
+/// Periodically removes brokers whose heartbeat has timed out. The first scan runs after one interval.
 async fn scan(server: Arc<NameServer>) {
     loop {
         tokio::time::sleep(server.live().scan_not_active_broker_interval).await;

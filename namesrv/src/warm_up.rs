@@ -1,37 +1,38 @@
-//! When a name server that has just started may be asked: not before brokers have had the time to register, for the
-//! answer "no such topic" of an empty table is worse than none. Clients are not led to a server that is not ready;
-//! brokers find it all the same, by a name that does not ask. What a probe is, is not known here.
+//! Decides when a name server that has just started is ready. It first gives brokers time to register, because a "no
+//! such topic" response from an empty table is worse than no response. Clients are not routed to a server that is not
+//! ready, but brokers reach it through a name that ignores readiness.
 
 use std::time::{Duration, Instant};
 
-/// Brokers look for a name server that they have not reached every second: when none has come for this long, all that
-/// can come have.
+/// Brokers retry an unreachable name server every second, so if no new broker has registered for this long, all
+/// reachable ones have.
 pub const SETTLED: Duration = Duration::from_secs(3);
 
-/// What is known of registrations.
+/// The state of broker registration during warm-up.
 #[derive(Debug, Clone, Copy)]
 pub struct Seen {
-    /// Brokers in the table.
+    /// The number of registered brokers.
     pub brokers: usize,
-    /// When the last of them came.
+    /// When the newest of them registered.
     pub last_came: Option<Instant>,
 }
 
-/// Whether the server may be asked.
+/// Whether the warm-up is over.
 #[derive(Debug, PartialEq, Eq)]
 pub enum WarmUp {
-    /// It may.
+    /// The server is ready.
     Over,
-    /// Look again after `wait`.
+    /// Check again after `wait`.
     Waiting {
-        /// How long nothing can change but by a registration.
+        /// The time until the decision changes, unless a broker registers first.
         wait: Duration,
-        /// Why, in words that `kubectl describe` shows.
+        /// The reason, as shown by `kubectl describe`.
         reason: String,
     },
 }
 
-/// Decides whether a server that has listened since `started` waits for brokers still; `longest` is `warmUpMillis`.
+/// Decides whether a server that started listening at `started` should keep waiting for brokers. `max_wait` is
+/// `warmUpMillis`.
 #[must_use]
 pub fn decide(started: Instant, longest: Duration, seen: &Seen, now: Instant) -> WarmUp {
     let left = longest.saturating_sub(now.saturating_duration_since(started));

@@ -1,4 +1,4 @@
-//! The small requests of operators and their tools, by noun.
+//! Handlers for requests from admin tools, grouped by resource.
 
 pub mod brokers;
 pub mod kv_config;

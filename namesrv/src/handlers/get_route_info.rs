@@ -1,4 +1,4 @@
-//! 105: where the queues of a topic are. The one request every client sends.
+//! Handler for route queries (GET_ROUTEINFO_BY_TOPIC), which every client sends to find a topic's queues.
 
 use std::time::{Duration, Instant};
 
@@ -15,14 +15,15 @@ use crate::routes::zone;
 /// Clients of V4_9_4 and later read strict JSON; older Java clients expect fastjson's.
 const STANDARD_JSON_SINCE: i32 = 401;
 
-/// Brokers try a name server that they have lost every half second: after this, all that live have registered.
+/// Brokers reconnect to a lost name server every half second, so all running brokers have registered this long after
+/// startup.
 const BROKERS_BACK: Duration = Duration::from_secs(1);
 
-/// Returns the route, at the addresses of the listener if it came by a further one, and how this client wants it
-/// written.
+/// Returns the route and the JSON dialect that the client expects. If the request came in on an additional listener,
+/// the route has that listener's addresses.
 ///
 /// # Errors
-/// [`Refusal::TopicUnknown`], [`Refusal::TopicNotKnownYet`], [`Refusal::NotReady`]
+/// [`ResponseError::TopicUnknown`], [`ResponseError::TopicNotKnownYet`], [`ResponseError::NotReady`]
 pub fn handle(
     server: &NameServer,
     listener: Option<&str>,

@@ -1,4 +1,5 @@
-//! 322: does this broker have to register in full? Also a sign of life.
+//! Handler for QUERY_DATA_VERSION, with which a broker checks whether it needs a full registration. Also counts as a
+//! heartbeat.
 
 use std::time::Instant;
 
@@ -8,7 +9,7 @@ use protocol::requests::{BrokerIdentity, QueryDataVersionReply};
 use crate::name_server::NameServer;
 use crate::routes::BrokerAddress;
 
-/// Compares the broker's data version with the registered one, and returns that too, if there is one.
+/// Compares the broker's data version with the registered one, and also returns the registered one, if any.
 pub fn handle(
     server: &NameServer,
     request: &BrokerIdentity<'_>,

@@ -1,4 +1,5 @@
-//! 103: a broker and its topics, every 30 seconds and after every change.
+//! Handler for broker registration (REGISTER_BROKER). A broker registers itself and its topics every 30 seconds and
+//! after every change.
 
 use std::time::{Duration, Instant};
 
@@ -16,14 +17,14 @@ use crate::name_server::NameServer;
 use crate::refusal::Refusal;
 use crate::routes::{BrokerAddress, ConnectionId, Registered, Registration};
 
-/// Senders before V3_0_11 send their topics only.
+/// Brokers older than V3_0_11 send only their topics.
 const FULL_BODY_SINCE: i32 = 37;
 
-/// Registers the broker; from now on the connection's end is the broker's end. Returns its master's addresses, if it
-/// is a slave, and all order configurations, if the settings say so.
+/// Registers the broker and ties it to this connection: it is unregistered when the connection closes. Returns the
+/// master's addresses if the broker is a slave, and all order configurations if the settings enable that.
 ///
 /// # Errors
-/// [`Refusal::ChecksumMismatch`], [`Refusal::BadBody`], [`Refusal::BadListeners`], [`Refusal::Register`]; nothing has
+/// [`ResponseError::ChecksumMismatch`], [`ResponseError::BadBody`], [`ResponseError::BadListeners`], [`ResponseError::Register`]. Nothing was
 /// changed.
 pub fn handle(
     server: &NameServer,
@@ -39,7 +40,7 @@ pub fn handle(
     let listeners = ListenerAddresses::parse(request.listeners.as_deref().unwrap_or_default())?;
     let body = decode_body(request, body, sender_version)?;
     let registration = Registration {
-        // That one is the address it registers with.
+        // The internal listener's address is the one that the broker registers with.
         listeners: listeners.without(INTERNAL),
         ..registration(peer, request, body)
     };

@@ -1,4 +1,4 @@
-//! 104: a broker says that it leaves.
+//! Handler for broker unregistration (UNREGISTER_BROKER).
 
 use protocol::requests::BrokerIdentity;
 use remoting::Peer;
@@ -7,8 +7,8 @@ use tracing::info;
 use crate::name_server::NameServer;
 use crate::routes::{BrokerAddress, ConnectionId, Left};
 
-/// Takes the broker out at once, unless another process has taken its place. One that is not there is no error: its
-/// connection may have closed before.
+/// Removes the broker immediately, unless another process has replaced it. An unknown broker is not an error, because
+/// its connection may have closed first.
 pub fn handle(server: &NameServer, peer: &Peer, request: &BrokerIdentity<'_>) {
     let BrokerIdentity { cluster_name, broker_name, broker_id, broker_addr } = request;
     let address = BrokerAddress::new(cluster_name, broker_addr);
@@ -18,7 +18,7 @@ pub fn handle(server: &NameServer, peer: &Peer, request: &BrokerIdentity<'_>) {
         Left::Gone { change, earlier } => {
             info!(%cluster_name, %broker_name, broker_id, %broker_addr, "broker unregistered: it asked to");
             server.announce(change);
-            // If that process lives, it registers again as soon as it misses its connection.
+            // If that process is still running, it registers again as soon as it notices the closed connection.
             earlier.into_iter().for_each(|earlier| server.close(earlier));
         }
         Left::Replaced => {

@@ -1,6 +1,7 @@
-//! The entries of the KV configuration and when each was changed or deleted, pure. Name servers hear of changes one by
-//! one, and one that was away hears nothing: of two histories the newest word about each entry counts, so that what was
-//! deleted stays deleted.
+//! The KV entries with the time of each one's last change or deletion. Does no I/O.
+//!
+//! Each name server receives changes separately and misses those made while it is down. When two histories are merged,
+//! the newest version of each entry wins, so a deleted entry stays deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,18 +9,19 @@ use protocol::bodies::kv_table::KvTable;
 use protocol::json::JsonBody;
 use serde::{Deserialize, Serialize};
 
-/// Deleted entries that are remembered; beyond that the oldest are forgotten.
+/// Maximum number of deletion markers. Beyond that, the oldest are dropped.
 pub const MAX_DELETED: usize = 10_000;
 
-/// Text or time by namespace and key.
+/// Values or timestamps, by namespace and key.
 type Table<T> = BTreeMap<String, BTreeMap<String, T>>;
 
-/// The file and what name servers tell each other: `{"changedAt":{namespace:{key:ms}},"configTable":{namespace:{key:value}}}`.
-/// Java's file has the second part only; entries without a time are older than all others.
+/// The format of the file and of the exchange between name servers:
+/// `{"changedAt":{namespace:{key:ms}},"configTable":{namespace:{key:value}}}`. Java's file has only the second part.
+/// Entries without a timestamp are older than all others.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct History {
-    /// When each entry was changed; one without a value was deleted then.
+    /// When each entry was last changed. A timestamp without a value marks a deletion.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     changed_at: Table<i64>,
     config_table: Table<String>,
@@ -28,7 +30,7 @@ pub struct History {
 impl JsonBody for History {}
 
 impl History {
-    /// Makes one of a namespace of which no times are known.
+    /// Creates a history from one namespace, without timestamps.
     pub fn of(namespace: &str, table: KvTable) -> History {
         History { config_table: [(namespace.to_owned(), table.table)].into(), ..History::default() }
     }
@@ -38,22 +40,22 @@ impl History {
         self.config_table.get(namespace)
     }
 
-    /// Sets an entry, or deletes it; `now_ms` counts from 1970.
+    /// Sets an entry, or deletes it if `value` is `None`. `now_ms` is Unix time.
     pub fn set(&mut self, namespace: &str, key: &str, value: Option<&str>, now_ms: i64) {
-        // Later than the last word, also when the clock went back.
+        // Always newer than the previous version, even if the clock went backwards.
         let at = self.word(namespace, key).map_or(now_ms, |(before, _)| now_ms.max(before + 1));
         self.put(namespace, key, at, value);
         self.forget_oldest();
     }
 
-    /// Takes over whatever `other` heard last.
+    /// Applies every entry that is newer in `other`.
     pub fn merge(&mut self, other: &History) {
         for namespace in other.config_table.keys() {
             self.config_table.entry(namespace.clone()).or_default();
         }
         for (namespace, key) in other.entries() {
             let theirs = other.word(namespace, key);
-            // Two words of one moment: all choose the same.
+            // Equal timestamps are ordered by value, so that all name servers pick the same version.
             if let Some((at, value)) = theirs.filter(|_| theirs > self.word(namespace, key)) {
                 self.put(namespace, key, at, value);
             }
@@ -70,12 +72,12 @@ impl History {
                 let table = self.config_table.entry(namespace.to_owned()).or_default();
                 table.insert(key.to_owned(), value.to_owned());
             }
-            // The namespace stays, empty: asked for as a whole it is found, as in the reference implementation.
+            // Keep the empty namespace: listing it succeeds, as in Java RocketMQ.
             None => _ = self.config_table.get_mut(namespace).and_then(|table| table.remove(key)),
         }
     }
 
-    /// Returns the last word about an entry: when, and its value unless it was deleted.
+    /// Returns the latest version of an entry: its timestamp, and its value unless it was deleted.
     fn word(&self, namespace: &str, key: &str) -> Option<(i64, Option<&str>)> {
         let at = self.changed_at.get(namespace).and_then(|table| table.get(key)).copied();
         let value = self.config_table.get(namespace).and_then(|table| table.get(key)).map(String::as_str);

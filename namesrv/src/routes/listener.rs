@@ -1,8 +1,8 @@
-//! What a client that came by a further listener sees: the same brokers, at that listener's addresses.
+//! The route table as seen from an additional listener: the same brokers, with that listener's addresses.
 //!
-//! A broker that named no address for the listener is left out, and with a group's last member its queues: an address
-//! that cannot be reached from there costs a client seconds at every try, one that is not there costs it nothing. What
-//! only brokers ask for, such as a master's address in the answer to a registration, stays as it is.
+//! A broker without an address for the listener is omitted, and so are a group's queues if no member remains. An
+//! unreachable address would cost a client seconds on every attempt, while a missing one costs nothing. Data that only
+//! brokers request, such as the master's address in a registration response, is not translated.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use protocol::bodies::topic_list::TopicList;
 use super::{BrokerAddress, Routes};
 
 impl Routes {
-    /// Returns a route as it looks from a listener, or `None` if none of its brokers is there.
+    /// Translates a route to a listener's addresses. Returns `None` if none of its brokers has one.
     #[must_use]
     pub fn route_at(&self, listener: &str, mut route: TopicRouteData) -> Option<TopicRouteData> {
         let before = route.broker_datas.len();
@@ -25,19 +25,19 @@ impl Routes {
         }
         let names: BTreeSet<_> = route.broker_datas.iter().map(|group| &group.broker_name).collect();
         route.queue_datas.retain(|queues| names.contains(&queues.broker_name));
-        // Filter servers have inside addresses only.
+        // Filter servers only have internal addresses.
         route.filter_server_table.clear();
         Some(route)
     }
 
-    /// Returns every broker that is at a listener, by name and by cluster.
+    /// Returns all brokers that have an address for the listener, by name and by cluster.
     #[must_use]
     pub fn cluster_info_at(&self, listener: &str) -> ClusterInfo {
         let groups = self.brokers.values().filter_map(|group| self.group_at(listener, group.clone()));
         let broker_addr_table: BTreeMap<_, _> =
             groups.map(|group| (group.broker_name.clone(), group)).collect();
         let mut cluster_addr_table = self.clusters.clone();
-        // A tool looks up each name it finds here.
+        // Tools look up every name in this table, so it must not list omitted groups.
         cluster_addr_table.retain(|_, names| {
             names.retain(|name| broker_addr_table.contains_key(name));
             !names.is_empty()
@@ -45,7 +45,7 @@ impl Routes {
         ClusterInfo { broker_addr_table, cluster_addr_table }
     }
 
-    /// Returns the members of a group that are at a listener.
+    /// Returns the members of a group that have an address for the listener.
     #[must_use]
     pub fn member_group_at(&self, listener: &str, cluster: &str, broker_name: &str) -> BrokerMemberGroup {
         let group = self.brokers.get(broker_name).and_then(|group| self.group_at(listener, group.clone()));
@@ -56,14 +56,14 @@ impl Routes {
         }
     }
 
-    /// Returns the topics every cluster has of itself, with the address of any broker that is at a listener.
+    /// Returns the system topics, with the listener address of an arbitrary broker.
     #[must_use]
     pub fn system_topics_at(&self, listener: &str) -> TopicList {
         let any = self.live.values().find_map(|live| live.listeners.get(listener));
         TopicList { broker_addr: any.map(str::to_owned), ..self.system_topics() }
     }
 
-    /// Returns how many brokers named an address for a listener.
+    /// Returns the number of brokers that registered an address for the listener.
     #[must_use]
     pub fn brokers_at(&self, listener: &str) -> usize {
         self.live.values().filter(|live| live.listeners.get(listener).is_some()).count()

@@ -1,4 +1,4 @@
-//! The route of a topic (105).
+//! Builds the route of a topic (GET_ROUTEINFO_BY_TOPIC).
 
 use std::collections::BTreeMap;
 
@@ -7,11 +7,12 @@ use protocol::bodies::topic_config::perm;
 
 use super::{BrokerAddress, Routes, Rules, has_no_master};
 
-/// Topics by which the members of a group watch each other: they must see who really is there.
+/// Prefix of the topics through which the members of a group watch each other. Their routes must show the real ids,
+/// without an acting master.
 const MEMBER_SYNC_PREFIX: &str = "rmq_sys_SYNC_BROKER_MEMBER_";
 
 impl Routes {
-    /// Returns where a topic's queues are, or `None` if no broker that is there now has it.
+    /// Returns the route of a topic, or `None` if no registered broker has it.
     #[must_use]
     pub fn route(&self, topic: &str, rules: &Rules) -> Option<TopicRouteData> {
         let queues = self.topics.get(topic)?;
@@ -45,8 +46,8 @@ impl Routes {
     }
 }
 
-/// Clients read from whatever has id 0. Where the master is gone, the lowest id gets it, as long as nobody can write:
-/// a topic that is still writeable would be written to a slave.
+/// Presents the lowest id as the master (id 0) if the group has none, because clients read from id 0. Applies only if
+/// the topic is read-only; otherwise clients would write to a slave.
 fn present_acting_master(group: &mut BrokerData, queues: &BTreeMap<String, QueueData>) {
     if !group.enable_acting_master || !has_no_master(group) {
         return;

@@ -1,4 +1,5 @@
-//! What a broker's registration changes (103), and the shorter signs of life (322, 904).
+//! Applies broker registrations (REGISTER_BROKER) and heartbeats (QUERY_DATA_VERSION, BROKER_HEARTBEAT) to the route
+//! table.
 
 use std::time::{Duration, Instant};
 
@@ -13,64 +14,64 @@ use super::{
     has_no_master,
 };
 
-/// A broker's word about itself.
+/// The content of a broker's registration.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Registration {
-    /// Where it is.
+    /// The broker's cluster and address.
     pub address: BrokerAddress,
-    /// Its group.
+    /// The name of its broker group.
     pub broker_name: String,
     /// Its id in the group; 0 is the master.
     pub broker_id: i64,
-    /// Where its slaves reach it.
+    /// The address that its slaves replicate from.
     pub ha_addr: String,
     /// Its zone, if it has one.
     pub zone_name: Option<String>,
-    /// How long its silence is tolerated; absent: [`DEFAULT_HEARTBEAT_TIMEOUT`].
+    /// Its heartbeat timeout. Defaults to [`DEFAULT_HEARTBEAT_TIMEOUT`].
     pub heartbeat_timeout: Option<Duration>,
-    /// Whether it may stand in for its master; absent in brokers older than that feature.
+    /// Whether it may be an acting master. `None` for brokers that predate the feature.
     pub enable_acting_master: Option<bool>,
-    /// The connection whose end is the broker's end.
+    /// The connection it registered on. The broker is unregistered when that closes.
     pub connection: ConnectionId,
     /// Its topics.
     pub topics: TopicConfigAndMappingSerializeWrapper,
     /// Present if these are only some of its topics.
     pub part: Option<Part>,
-    /// Its filter servers; absent: unchanged.
+    /// Its filter servers. `None` leaves them unchanged.
     pub filter_servers: Option<Vec<String>>,
-    /// Where clients that come by further listeners reach it.
+    /// Its addresses for clients of additional listeners.
     pub listeners: ListenerAddresses,
 }
 
-/// What became of a registration that was understood.
+/// The outcome of a valid registration.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Registered {
-    /// It counts.
+    /// The registration was applied.
     Accepted {
-        /// Whether the broker was not there before.
+        /// Whether the broker was not registered before.
         is_new: bool,
-        /// For a slave: its master, if that lives.
+        /// For a slave: its master, if that is registered.
         master: Option<MasterAddress>,
-        /// What the members of the group should hear.
+        /// The notification to send to the members of the group.
         change: Option<MinBrokerIdChange>,
     },
-    /// Its id belongs to a broker of a later epoch: nothing changed but that the sender is no longer known.
+    /// The id belongs to a broker with a later epoch. The sender was removed from the table, and nothing else changed.
     Superseded {
         /// The address that keeps the id.
         by: String,
     },
 }
 
-/// Where a slave finds its master.
+/// The addresses of a slave's master.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MasterAddress {
-    /// Where clients reach it.
+    /// The address for clients.
     pub addr: String,
-    /// Where slaves reach it.
+    /// The address for replication.
     pub ha_addr: String,
 }
 
-/// Why a registration was refused.
+/// The reason why a registration was rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum RegisterRefusal {
     /// A single topic was sent by a broker that has not registered in full yet.
@@ -79,13 +80,14 @@ pub enum RegisterRefusal {
 }
 
 impl Routes {
-    /// Puts a broker and its topics into the table.
+    /// Adds a broker and its topics to the table.
     ///
-    /// Only the master's topics count, and those of the lowest id of a group whose master is gone; the latter lose
-    /// their write bit when that member acts as master. An unchanged data version leaves known topics as they are.
+    /// Topics are taken only from the master, or from the member with the lowest id if the group has no master. In the
+    /// latter case they lose write permission if that member is an acting master. If the data version is unchanged,
+    /// known topics are not updated.
     ///
     /// # Errors
-    /// [`RegisterRefusal`]; nothing has changed.
+    /// [`RegisterError`]. Nothing was changed.
     pub fn register(
         &mut self,
         registration: Registration,
@@ -117,7 +119,7 @@ impl Routes {
         })
     }
 
-    /// Says whether a broker's data version differs from the one it registered with (322).
+    /// Returns whether `version` differs from the data version that the broker registered with (QUERY_DATA_VERSION).
     #[must_use]
     pub fn is_changed(&self, address: &BrokerAddress, version: &DataVersion) -> bool {
         self.data_version(address) != Some(version)
@@ -129,14 +131,14 @@ impl Routes {
         self.live.get(address).map(|live| &live.data_version)
     }
 
-    /// Notes a sign of life (322, 904); of an unknown broker it means nothing.
+    /// Records a heartbeat (QUERY_DATA_VERSION, BROKER_HEARTBEAT). Ignored for an unknown broker.
     pub fn touch(&mut self, address: &BrokerAddress, now: Instant) {
         if let Some(live) = self.live.get_mut(address) {
             live.last_seen = now;
         }
     }
 
-    /// The other address that has the id, if its broker lives in a later epoch.
+    /// Returns the address of another broker that holds the id with a later epoch, if any.
     fn later_holder(&self, holder: Option<&str>, registration: &Registration) -> Option<String> {
         let holder = holder.filter(|holder| *holder != registration.address.addr)?;
         let live = self.live.get(&BrokerAddress::new(&registration.address.cluster, holder))?;
@@ -152,8 +154,8 @@ impl Routes {
         }
     }
 
-    /// Puts the broker into its group and returns the lowest id before. An address has one id: a slave that became
-    /// master gives its old one up.
+    /// Adds the broker to its group and returns the previous lowest id. An address has only one id, so a slave that
+    /// became master loses its old one.
     fn join_group(&mut self, registration: &Registration) -> Option<i64> {
         let Registration { address, broker_name, broker_id, .. } = registration;
         let group = self.brokers.entry(broker_name.clone()).or_insert_with(|| BrokerData {
@@ -198,7 +200,7 @@ impl Routes {
         }
     }
 
-    /// Takes from a group the topics that its registration shows to be gone.
+    /// Removes the group's topics that its registration no longer lists or marks as deleted.
     fn remove_unlisted(&mut self, registration: &Registration) {
         let Registration { broker_name, topics, part, .. } = registration;
         let whole = Part { from: Some(String::new()), ..Part::default() };
@@ -264,7 +266,8 @@ fn queue_data(broker_name: &str, topic: &TopicConfig, write_protected: bool) -> 
     }
 }
 
-/// The members that were there before hear of the new lowest one; alone, it hears of itself.
+/// Builds the notification for a broker that joined with a new lowest id. It goes to the other members, or to the
+/// broker itself if it is alone.
 fn newcomer(group: &BrokerData, registration: &Registration) -> MinBrokerIdChange {
     let alone = group.broker_addrs.len() == 1;
     let told = group.broker_addrs.iter().filter(|(id, _)| alone || **id != registration.broker_id);

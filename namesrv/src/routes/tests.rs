@@ -18,7 +18,8 @@ const PLAIN: Rules = Rules {
 };
 const ACTING: Rules = Rules { support_acting_master: true, notify_min_broker_id_changed: true, ..PLAIN };
 
-/// `addr` in cluster C, registered as `id` of group `name` on a connection of its own, with topics T1 and T2.
+/// Returns a registration for `addr` in cluster C, as `id` of group `name`, on its own connection and with topics T1
+/// and T2.
 fn broker(name: &str, id: i64, addr: &str) -> Registration {
     Registration {
         address: BrokerAddress::new("C", addr),
@@ -199,7 +200,7 @@ fn an_id_belongs_to_the_later_epoch() {
     assert_eq!(addresses(&routes.route("T1", &PLAIN).unwrap()), [("a", 0, "new:1")]);
     assert_eq!(routes.live_brokers(), 1);
 
-    // Equal epochs: the last word counts, as after a restart at another address.
+    // With equal epochs the latest registration wins, as after a restart at another address.
     routes.register(in_epoch(5, "other:1"), &PLAIN, Instant::now()).unwrap();
     assert_eq!(addresses(&routes.route("T1", &PLAIN).unwrap()), [("a", 0, "other:1")]);
 }
@@ -324,7 +325,7 @@ fn without_its_master_the_lowest_id_acts_read_only_until_the_master_is_back() {
     assert_eq!(addresses(&route), [("a", 0, "a1:1"), ("a", 2, "a2:1")]);
     assert_eq!(addresses(&routes.route("T1", &PLAIN).unwrap()), [("a", 1, "a1:1"), ("a", 2, "a2:1")]);
 
-    // The stand-in registers on its own: its topics count, without the write bit.
+    // The acting master registers: its topics are applied, without write permission.
     let stand_in = Registration { topics: topics(9, &["T1", "T3"]), ..acting(broker("a", 1, "a1:1")) };
     routes.register(stand_in, &ACTING, Instant::now()).unwrap();
     assert_eq!([perm_of(&routes, "T1"), perm_of(&routes, "T3")], [4, 4]);

@@ -1,4 +1,5 @@
-//! Topics by hand: registered (217), deleted (216), write-protected (205, 327) and listed (206, 224, 304, 311-313).
+//! Admin operations on the route table's topics: register (217), delete (216), change write permission (205, 327) and
+//! list (206, 224, 304, 311-313).
 
 use std::collections::BTreeMap;
 
@@ -8,19 +9,19 @@ use protocol::bodies::topic_list::TopicList;
 
 use super::Routes;
 
-/// Which topics of unit-deployed systems are asked for.
+/// Selects which topics of a unitized deployment to list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum UnitTopics {
-    /// Topics of a unit (311).
+    /// Topics with the unit flag (GET_UNIT_TOPIC_LIST).
     Unit,
-    /// Topics with subscriptions of a unit (312).
+    /// Topics with the unit subscription flag (GET_HAS_UNIT_SUB_TOPIC_LIST).
     UnitSubscribed,
-    /// Topics with subscriptions of a unit that are none of a unit themselves (313).
+    /// Topics with the unit subscription flag but without the unit flag (GET_HAS_UNIT_SUB_UNUNIT_TOPIC_LIST).
     UnitSubscribedOnly,
 }
 
 impl Routes {
-    /// Puts queues of a topic into the table. Does nothing if any of them names an unknown broker.
+    /// Adds queues of a topic to the table. Does nothing if any of them names an unknown broker.
     pub fn register_topic(&mut self, topic: &str, queues: Vec<QueueData>) {
         if queues.is_empty() || queues.iter().any(|queue| !self.brokers.contains_key(&queue.broker_name)) {
             return;
@@ -29,7 +30,7 @@ impl Routes {
         by_broker.extend(queues.into_iter().map(|queue| (queue.broker_name.clone(), queue)));
     }
 
-    /// Takes a topic out of the table: everywhere, or in one cluster.
+    /// Removes a topic from the table, in all clusters or in one.
     pub fn delete_topic(&mut self, topic: &str, cluster: Option<&str>) {
         let Some(cluster) = cluster else {
             self.topics.remove(topic);
@@ -44,14 +45,14 @@ impl Routes {
         }
     }
 
-    /// Takes the write bit from all topics of a group. Returns how many topics it has.
+    /// Clears the write permission on all topics of a group. Returns the number of its topics.
     pub fn wipe_write_perm(&mut self, broker_name: &str) -> usize {
         self.change_perm(broker_name, |perm| perm & !perm::WRITE)
     }
 
-    /// Makes all topics of a group readable and writeable. Returns how many topics it has.
+    /// Makes all topics of a group readable and writable. Returns the number of its topics.
     pub fn add_write_perm(&mut self, broker_name: &str) -> usize {
-        // Not just the write bit: the reference implementation drops the inherit bit here, and tools show the result.
+        // Overwrites all bits: Java RocketMQ drops the inherit bit here, and tools show the result.
         self.change_perm(broker_name, |_| perm::READ | perm::WRITE)
     }
 
@@ -61,7 +62,7 @@ impl Routes {
         list(self.topics.keys())
     }
 
-    /// Returns every topic of a cluster, none if it is unknown.
+    /// Returns all topics of a cluster, or an empty list if it is unknown.
     #[must_use]
     pub fn topics_of_cluster(&self, cluster: &str) -> TopicList {
         let Some(names) = self.clusters.get(cluster) else { return TopicList::default() };
@@ -69,7 +70,7 @@ impl Routes {
         list(self.topics.iter().filter(|(_, queues)| here(queues)).map(|(topic, _)| topic))
     }
 
-    /// Returns the topics every cluster has of itself, named like clusters and brokers, and the address of any broker.
+    /// Returns the system topics, which are named after clusters and brokers, and the address of an arbitrary broker.
     #[must_use]
     pub fn system_topics(&self) -> TopicList {
         let names = self.clusters.keys().chain(self.clusters.values().flatten());
@@ -77,7 +78,7 @@ impl Routes {
         TopicList { broker_addr: any.cloned(), ..list(names) }
     }
 
-    /// Returns the topics of units.
+    /// Returns the topics whose unit flags match `which`.
     #[must_use]
     pub fn unit_topics(&self, which: UnitTopics) -> TopicList {
         let wanted = |flags: i32| {

@@ -1,4 +1,4 @@
-//! What goes when a broker leaves (104), falls silent or loses its connection.
+//! Removes a broker from the route table when it unregisters (UNREGISTER_BROKER), times out or loses its connection.
 
 use std::time::Instant;
 
@@ -6,34 +6,35 @@ use protocol::bodies::route::BrokerData;
 
 use super::{BrokerAddress, ConnectionId, MinBrokerIdChange, Routes, Rules};
 
-/// A broker that is gone without having said so.
+/// A broker that was removed without having unregistered.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Departed {
-    /// Where it was.
+    /// The broker's cluster and address.
     pub address: BrokerAddress,
-    /// Its connection, to be closed if it is still open.
+    /// Its connection, which should be closed if it is still open.
     pub connection: ConnectionId,
-    /// What the members of its groups should hear.
+    /// The notifications to send to the members of its groups.
     pub changes: Vec<MinBrokerIdChange>,
 }
 
-/// What became of a broker's leaving.
+/// The outcome of an unregister request.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Left {
-    /// It is out.
+    /// The broker was removed.
     Gone {
-        /// What the others should hear.
+        /// The notification to send to the remaining members.
         change: Option<MinBrokerIdChange>,
-        /// The connection on which the address had been registered before: if it is open still, that is another process.
+        /// The connection on which the address was previously registered. If it is still open, it belongs to another
+        /// process.
         earlier: Option<ConnectionId>,
     },
-    /// Another connection has registered the address since: whoever leaves was replaced, and nothing has changed.
+    /// Another connection has since registered the address, so the sender was replaced. Nothing was changed.
     Replaced,
 }
 
 impl Routes {
-    /// Takes a broker out that says on a connection that it leaves. An address outlives a process: where it is that of a
-    /// service, one that should be long gone, on a node that was lost say, must not take its successor along.
+    /// Handles an unregister request that arrived on `connection`. An address can outlive a process, for example if it
+    /// belongs to a Service. An old process, such as one on a lost node, must not unregister its successor.
     pub fn leave(
         &mut self,
         connection: ConnectionId,
@@ -48,8 +49,8 @@ impl Routes {
         Left::Gone { change: self.unregister(address, broker_name, rules), earlier }
     }
 
-    /// Takes a broker out of a group; with the last member go the group and its topics. Returns what the others
-    /// should hear.
+    /// Removes a broker from a group. Removing the last member also removes the group and its topics. Returns the
+    /// notification for the remaining members.
     pub fn unregister(
         &mut self,
         address: &BrokerAddress,
@@ -72,12 +73,12 @@ impl Routes {
         change
     }
 
-    /// Takes out every broker that registered on a connection which is now closed.
+    /// Removes every broker that registered on a connection that has closed.
     pub fn connection_closed(&mut self, connection: ConnectionId, rules: &Rules) -> Vec<Departed> {
         self.depart(rules, |live| live.connection == connection)
     }
 
-    /// Takes out every broker that has been silent for longer than its timeout.
+    /// Removes every broker whose heartbeat has timed out.
     pub fn expire(&mut self, rules: &Rules, now: Instant) -> Vec<Departed> {
         self.depart(rules, |live| now.saturating_duration_since(live.last_seen) > live.timeout)
     }
@@ -86,7 +87,7 @@ impl Routes {
         let gone = self.live.iter().filter(|(_, live)| goes(live));
         let gone: Vec<_> = gone.map(|(address, live)| (address.clone(), live.connection)).collect();
         let depart = |(address, connection): (BrokerAddress, ConnectionId)| {
-            // The address lost its life already if it went with one of its own groups' members; that is fine.
+            // The address may already have been removed along with another member of its group, which is harmless.
             let mut changes = Vec::new();
             self.live.remove(&address);
             for broker_name in self.groups_of(&address) {
@@ -97,7 +98,8 @@ impl Routes {
         gone.into_iter().map(depart).collect()
     }
 
-    /// Normally one group; more only when a broker was renamed without unregistering.
+    /// Returns the groups that contain `address`. Normally one; more only if a broker was renamed without
+    /// unregistering.
     fn groups_of(&self, address: &BrokerAddress) -> Vec<String> {
         let has_address = |group: &BrokerData| group.broker_addrs.values().any(|addr| *addr == address.addr);
         let groups =

@@ -1,10 +1,10 @@
-//! Which part of a route a client in one zone sees.
+//! Filters a route for a client in one zone.
 
 use std::collections::BTreeSet;
 
 use protocol::bodies::route::{BrokerData, MASTER_ID, TopicRouteData};
 
-/// Keeps the groups of `zone`, and those without a master: their slaves serve everybody until it is back.
+/// Retains the groups in `zone` and those without a master, whose slaves serve all zones until the master returns.
 pub fn keep_zone(route: &mut TopicRouteData, zone: &str) {
     let is_here = |group: &BrokerData| {
         let same_zone = group.zone_name.as_deref().is_some_and(|name| name.eq_ignore_ascii_case(zone));

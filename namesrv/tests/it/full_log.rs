@@ -1,4 +1,4 @@
-//! A log that cannot be written, because its disk is full, costs its lines and nothing else.
+//! Tests that a log on a full disk only loses lines and does not affect the server.
 
 use std::fs::OpenOptions;
 use std::net::TcpStream;

@@ -1,4 +1,4 @@
-//! A whole name server behind a real socket: what brokers, clients and tools send and what they get.
+//! Tests of a complete name server over real sockets, with requests from brokers, clients and tools.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -73,7 +73,7 @@ impl Server {
         Client::connect(&self.addr.to_string(), ClientOptions::default()).await.unwrap()
     }
 
-    /// A client that came by a further listener.
+    /// Connects a client to an additional listener.
     async fn client_at(&self, listener: &str) -> Client {
         Client::connect(&self.further[listener].to_string(), ClientOptions::default()).await.unwrap()
     }
@@ -141,7 +141,7 @@ async fn route(client: &Client, topic: &str) -> Option<TopicRouteData> {
     (response.code == ResponseCode::SUCCESS).then(|| TopicRouteData::decode(&response.body).unwrap())
 }
 
-/// One frame there and one back, of a client of any version.
+/// Sends one frame with the given header and returns the response's code and body.
 async fn exchange(
     stream: &mut TcpStream,
     head: &CommandHead<'_>,
@@ -238,7 +238,7 @@ async fn a_reconnected_broker_survives_the_end_of_its_old_connection() {
     register(&old, "b", 0, "b0:1").await;
     register(&new, "a", 0, "a0:1").await;
     drop(old);
-    // When b is gone, the end of the old connection has been handled.
+    // Once b is removed, the close of the old connection has been handled.
     until(async || route(&client, "T1").await.unwrap().queue_datas.len() == 1).await;
     assert_eq!(route(&client, "T1").await.unwrap().queue_datas[0].broker_name, "a");
     server.stop().await;
@@ -323,7 +323,7 @@ async fn every_form_of_the_register_body_is_understood_and_a_wrong_checksum_refu
     assert_eq!(refusal(&single), (1, "register broker failed"));
     assert_eq!(route(&client, "T1").await.unwrap().queue_datas.len(), 1);
 
-    // Brokers of the first days send their topics only.
+    // Very old brokers send only their topics.
     let wrapper = TopicConfigSerializeWrapper {
         data_version: version(1),
         topic_config_table: topics(&["T7", "T8"]).topic_config_serialize_wrapper.topic_config_table,
@@ -472,7 +472,7 @@ async fn a_name_server_that_lost_its_file_gets_the_kv_configuration_from_the_oth
             assert_eq!(ask(client, RequestCode::PUT_KV_CONFIG, &item(key)).await.code, ResponseCode::SUCCESS);
         }
     }
-    // Only one of them hears of these.
+    // Each of these changes reaches only one of the servers.
     ask(&to_first, RequestCode::DELETE_KV_CONFIG, &item("deleted")[..2]).await;
     ask(&to_second, RequestCode::PUT_KV_CONFIG, &[("namespace", "other"), ("key", "k"), ("value", "v")])
         .await;
@@ -619,7 +619,7 @@ async fn one_way_requests_are_carried_out_and_never_answered() {
     let unknown = CommandHead::request(Serialization::Json, 9999, 2).oneway();
     frame::encode(&mut bytes, &unknown, &NoFields, b"");
     stream.write_all(&bytes).await.unwrap();
-    // `exchange` insists that the first answer belongs to its own request.
+    // `exchange` asserts that the first response belongs to its own request.
     let head = CommandHead::request(Serialization::Json, RequestCode::GET_ROUTEINFO_BY_TOPIC.0, 3);
     assert_eq!(exchange(&mut stream, &head, &Fields(&[("topic", "T1")]), b"").await.0, 0);
     server.stop().await;
@@ -660,10 +660,10 @@ async fn several_name_servers_know_nothing_of_each_other() {
     two.stop().await;
 }
 
-/// Ports are bound by the test; these only name the listeners.
+/// Only the listener names matter: the test binds its own ports.
 const LISTENERS: &str = "listenerPorts=external=9877,other=9878\n";
 
-/// Registers `a` as a Gantry broker with addresses at further listeners does.
+/// Registers `a` like a Gantry broker that has addresses for additional listeners.
 async fn register_at(client: &Client, listeners: &'static str) -> Response {
     let registration =
         RegisterBroker { listeners: Some(listeners.into()), ..broker("a", 0, "10.0.0.1:10911") };
@@ -725,7 +725,7 @@ async fn clients_of_every_version_get_the_addresses_of_the_listener_they_came_by
 async fn a_changed_address_is_seen_at_once_and_brokers_without_one_are_seen_inside_only() {
     let server = Server::start(LISTENERS).await;
     let (inside, outside) = (server.client().await, server.client_at("external").await);
-    // As Java brokers and clusters with one listener register.
+    // Registers without listener addresses, like a Java broker or a cluster with one listener.
     register(&inside, "b", 0, "b0:1").await;
     assert_eq!(route(&inside, "T1").await.unwrap().queue_datas.len(), 1);
     let nowhere = ask(&outside, RequestCode::GET_ROUTEINFO_BY_TOPIC, &[("topic", "T1")]).await;

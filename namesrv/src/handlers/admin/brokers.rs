@@ -1,4 +1,4 @@
-//! Brokers and their groups: listed (106, 901) and write-protected (205, 327).
+//! Handlers that list brokers and broker groups (106, 901) and change their write permission (205, 327).
 
 use protocol::bodies::broker_member_group::BrokerMemberGroupAnswer;
 use protocol::bodies::cluster_info::ClusterInfo;
@@ -7,13 +7,13 @@ use tracing::info;
 
 use crate::name_server::NameServer;
 
-/// 106: every broker by name and by cluster.
+/// Handles GET_BROKER_CLUSTER_INFO: returns all brokers by name and by cluster.
 pub fn cluster_info(server: &NameServer, listener: Option<&str>) -> ClusterInfo {
     let routes = server.routes.read();
     listener.map_or_else(|| routes.cluster_info(), |listener| routes.cluster_info_at(listener))
 }
 
-/// 901: the members of a group.
+/// Handles GET_BROKER_MEMBER_GROUP: returns the members of a broker group.
 pub fn member_group(
     server: &NameServer,
     listener: Option<&str>,
@@ -28,14 +28,15 @@ pub fn member_group(
     BrokerMemberGroupAnswer { broker_member_group }
 }
 
-/// 205: takes the write bit from all topics of a group, until it registers a change.
+/// Handles WIPE_WRITE_PERM_OF_BROKER: clears the write permission on all topics of a broker group, until the group
+/// registers a change.
 pub fn wipe_write_perm(server: &NameServer, request: &BrokerName<'_>) -> WipeWritePermReply {
     let count = server.routes.write().wipe_write_perm(&request.broker_name);
     info!(broker_name = %request.broker_name, topics = count, "write permission wiped");
     WipeWritePermReply { wipe_topic_count: saturate(count) }
 }
 
-/// 327: gives the write bit back.
+/// Handles ADD_WRITE_PERM_OF_BROKER: restores the write permission on all topics of a broker group.
 pub fn add_write_perm(server: &NameServer, request: &BrokerName<'_>) -> AddWritePermReply {
     let count = server.routes.write().add_write_perm(&request.broker_name);
     info!(broker_name = %request.broker_name, topics = count, "write permission added");

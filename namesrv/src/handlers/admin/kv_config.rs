@@ -1,4 +1,4 @@
-//! The KV configuration: 100 put, 101 get, 102 delete, 219 list.
+//! Handlers for the KV configuration: put (100), get (101), delete (102) and list (219).
 
 use protocol::bodies::kv_table::KvTable;
 use protocol::requests::{KvConfigKey, KvConfigReply, KvNamespace, KvNamespaceReply, PutKvConfig};
@@ -7,10 +7,10 @@ use tracing::info;
 use crate::name_server::NameServer;
 use crate::refusal::Refusal;
 
-/// 100: durable when answered.
+/// Handles PUT_KV_CONFIG: sets a value. The change is durable before the response is sent.
 ///
 /// # Errors
-/// [`Refusal::KvChange`]; the old value stays.
+/// [`ResponseError::KvChange`]. The old value is unchanged.
 pub fn put(server: &NameServer, request: &PutKvConfig<'_>) -> Result<(), Refusal> {
     server.kv.put(&request.namespace, &request.key, &request.value)?;
     info!(namespace = %request.namespace, key = %request.key, "kv config put");
@@ -29,26 +29,27 @@ pub fn get(server: &NameServer, request: &KvConfigKey<'_>) -> Result<KvConfigRep
     Ok(KvConfigReply { value: Some(value.into()) })
 }
 
-/// 102: durable when answered; deleting what is not there succeeds.
+/// Handles DELETE_KV_CONFIG: deletes a value. The change is durable before the response is sent. Deleting a missing key
+/// succeeds.
 ///
 /// # Errors
-/// [`Refusal::KvChange`]; the value stays.
+/// [`ResponseError::KvChange`]. The value is unchanged.
 pub fn delete(server: &NameServer, request: &KvConfigKey<'_>) -> Result<(), Refusal> {
     server.kv.delete(&request.namespace, &request.key)?;
     info!(namespace = %request.namespace, key = %request.key, "kv config deleted");
     Ok(())
 }
 
-/// 219 of another name server of ours: all namespaces, and what was deleted.
+/// Handles GET_KVLIST_BY_NAMESPACE from another Gantry name server: returns all namespaces, including deletion markers.
 #[must_use]
 pub fn whole(server: &NameServer) -> (KvNamespaceReply, Vec<u8>) {
     (KvNamespaceReply { whole: Some(true) }, server.kv.whole())
 }
 
-/// 219.
+/// Handles GET_KVLIST_BY_NAMESPACE: returns all entries of a namespace.
 ///
 /// # Errors
-/// [`Refusal::NoNamespace`]
+/// [`ResponseError::NoNamespace`]
 pub fn list(server: &NameServer, request: &KvNamespace<'_>) -> Result<KvTable, Refusal> {
     let missing = || Refusal::NoNamespace(request.namespace.clone().into_owned());
     server.kv.namespace(&request.namespace).ok_or_else(missing)

@@ -1,4 +1,5 @@
-//! The server's own settings: 318 changes the live ones, 319 shows all.
+//! Handlers for the server's own settings: update the live ones (UPDATE_NAMESRV_CONFIG) and get all
+//! (GET_NAMESRV_CONFIG).
 
 use daemon::config;
 use tracing::info;
@@ -8,10 +9,10 @@ use crate::name_server::NameServer;
 use crate::persist;
 use crate::refusal::Refusal;
 
-/// 318: changes live settings, all of the text or none. Written to `configStorePath`, if there is one.
+/// Handles UPDATE_NAMESRV_CONFIG: changes live settings atomically, and writes them to `configStorePath` if it is set.
 ///
 /// # Errors
-/// [`Refusal::BlackListed`], [`Refusal::Setting`]; nothing has changed.
+/// [`ResponseError::BlackListed`], [`ResponseError::Setting`]. Nothing was changed.
 pub fn update(server: &NameServer, text: &[u8]) -> Result<(), Refusal> {
     let setting = |error: &dyn std::fmt::Display| Refusal::Setting(error.to_string());
     let wanted = config::parse(&String::from_utf8_lossy(text)).map_err(|error| setting(&error))?;
@@ -43,7 +44,7 @@ pub fn update(server: &NameServer, text: &[u8]) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// 319: every setting as text.
+/// Handles GET_NAMESRV_CONFIG: returns all settings as properties text.
 pub fn show(server: &NameServer) -> String {
     let mut pairs = server.settings().to_properties();
     server.access.show(&mut pairs);

@@ -1,4 +1,4 @@
-//! Topics: listed (206, 224, 304, 311-313), registered (217) and deleted (216) by hand.
+//! Handlers that list topics (206, 224, 304, 311-313) and manually register (217) or delete (216) them.
 
 use protocol::bodies::route::TopicRouteData;
 use protocol::bodies::topic_list::TopicList;
@@ -9,10 +9,10 @@ use crate::name_server::NameServer;
 use crate::refusal::Refusal;
 use crate::routes::UnitTopics;
 
-/// 206: every topic.
+/// Handles GET_ALL_TOPIC_LIST_FROM_NAMESERVER: returns all topics.
 ///
 /// # Errors
-/// [`Refusal::Disabled`] by `enableAllTopicList=false`
+/// [`ResponseError::Disabled`] if `enableAllTopicList=false`.
 pub fn all(server: &NameServer) -> Result<TopicList, Refusal> {
     if !server.live().enable_all_topic_list {
         return Err(Refusal::Disabled);
@@ -20,37 +20,39 @@ pub fn all(server: &NameServer) -> Result<TopicList, Refusal> {
     Ok(server.routes.read().all_topics())
 }
 
-/// 224: the topics of a cluster, none if it is unknown.
+/// Handles GET_TOPICS_BY_CLUSTER: returns the topics of a cluster, or an empty list if it is unknown.
 ///
 /// # Errors
-/// [`Refusal::Disabled`] by `enableTopicList=false`
+/// [`ResponseError::Disabled`] if `enableTopicList=false`.
 pub fn of_cluster(server: &NameServer, request: &ClusterName<'_>) -> Result<TopicList, Refusal> {
     listing_allowed(server)?;
     Ok(server.routes.read().topics_of_cluster(&request.cluster))
 }
 
-/// 304: the topics named like clusters and brokers.
+/// Handles GET_SYSTEM_TOPIC_LIST_FROM_NS: returns the system topics, which are named after clusters and brokers.
 pub fn system(server: &NameServer, listener: Option<&str>) -> TopicList {
     let routes = server.routes.read();
     listener.map_or_else(|| routes.system_topics(), |listener| routes.system_topics_at(listener))
 }
 
-/// 311, 312, 313: the topics of units.
+/// Handles GET_UNIT_TOPIC_LIST, GET_HAS_UNIT_SUB_TOPIC_LIST and GET_HAS_UNIT_SUB_UNUNIT_TOPIC_LIST: returns the unit
+/// topics.
 ///
 /// # Errors
-/// [`Refusal::Disabled`] by `enableTopicList=false`
+/// [`ResponseError::Disabled`] if `enableTopicList=false`.
 pub fn of_units(server: &NameServer, which: UnitTopics) -> Result<TopicList, Refusal> {
     listing_allowed(server)?;
     Ok(server.routes.read().unit_topics(which))
 }
 
-/// 217: puts a topic's queues into the table, if all its brokers are known.
+/// Handles REGISTER_TOPIC_IN_NAMESRV: adds a topic's queues to the route table, if all of its brokers are known.
 pub fn register(server: &NameServer, request: &TopicName<'_>, route: TopicRouteData) {
     server.routes.write().register_topic(&request.topic, route.queue_datas);
     info!(topic = %request.topic, "topic registered by hand");
 }
 
-/// 216: takes a topic out of the table, everywhere or in one cluster. Brokers that still have it bring it back.
+/// Handles DELETE_TOPIC_IN_NAMESRV: removes a topic from the route table, in all clusters or in one. Brokers that still
+/// have the topic register it again.
 pub fn delete(server: &NameServer, request: &DeleteTopicInNamesrv<'_>) {
     let cluster = request.cluster_name.as_deref().filter(|name| !name.is_empty());
     server.routes.write().delete_topic(&request.topic, cluster);
