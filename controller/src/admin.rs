@@ -1,4 +1,4 @@
-//! The controller behind its admin port; the routes are in `protocol::bodies::controller_status`.
+//! The controller's admin API. The routes are documented in `protocol::bodies::controller_status`.
 
 use std::sync::Arc;
 

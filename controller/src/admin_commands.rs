@@ -1,4 +1,5 @@
-//! What the operator or a person asks of controllers. Each order may be repeated, and is answered when it is done.
+//! Admin commands from the operator or an administrator. Each command is idempotent, and the response is sent when it
+//! has completed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,13 +14,13 @@ use crate::liveness::SWITCHOVER_MS;
 use crate::refusal::Refusal;
 use crate::state::Command;
 
-/// How long a new leader or a new master is waited for.
+/// How long to wait for a new leader or a new master to become ready.
 const READY_WITHIN: Duration = Duration::from_secs(3);
-/// A master that heard of a switchover at the last moment still gets the time for it.
+/// Includes a margin for a master that receives the switchover request just before it expires.
 const HAND_OVER_WITHIN: Duration = Duration::from_millis(SWITCHOVER_MS + 500);
 const MAX_IDENTITY: usize = 128;
 
-/// Carries out an order to its end, also when whoever gave it stops waiting.
+/// Executes a command to completion, even if the caller stops waiting.
 pub async fn carry_out(controller: Arc<Controller>, order: Order) -> Result<(), Refusal> {
     let work = tokio::spawn(async move {
         match order {

@@ -1,4 +1,4 @@
-//! The settings of a controller; their comments are the manual.
+//! The settings of a controller as typed values. Defaults, ranges and descriptions are in [`settings::controller`].
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
@@ -66,10 +66,10 @@ pub struct Live {
 }
 
 impl Config {
-    /// Reads settings; of several with one key the last wins.
+    /// Parses the settings. If a key is repeated, the last value wins.
     ///
     /// # Errors
-    /// Every setting that cannot be used; the process should not start.
+    /// Lists every invalid setting. The process should not start.
     pub fn from_properties(pairs: &[(String, String)]) -> Result<Config, ConfigErrors> {
         let mut read = Reader::new(pairs);
         let listen_port = read.number("listenPort", 9878, 1..=65535);
@@ -97,7 +97,7 @@ impl Config {
         })
     }
 
-    /// Returns the settings that need a restart, as they are read.
+    /// Returns the settings that require a restart, in the format that [`Config::from_properties`] accepts.
     pub fn static_properties(&self) -> Vec<(String, String)> {
         let own = owned([
             ("brokerClusterName", self.cluster.clone()),
@@ -155,7 +155,7 @@ impl Live {
         }
     }
 
-    /// Returns the settings as they are read.
+    /// Returns the live settings in the format that [`Config::from_properties`] accepts.
     pub fn to_properties(&self) -> Vec<(String, String)> {
         owned([
             ("controllerPeers", self.peers.join(";")),

@@ -1,4 +1,4 @@
-//! What handlers and the leader's loop share, and the one place that says whether this controller may decide.
+//! State shared by the request handlers and the leader loop, and the leadership check that guards every decision.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,31 +20,33 @@ use crate::refusal::Refusal;
 use crate::settings::Settings;
 use crate::state::{Command, Elect, Group};
 
-/// A leader that is to stop goes on until its groups have not changed for the first, and at most for the second.
+/// On shutdown, a leader keeps running until the broker groups have been unchanged for this long.
 const QUIET: Duration = Duration::from_millis(1500);
+/// Upper limit for how long a leader delays its shutdown.
 const LONGEST_RETIREMENT: Duration = Duration::from_secs(8);
 
 pub struct Controller {
     pub settings: Arc<Settings>,
     pub node: Node,
-    /// Wakes the leader's loop.
+    /// Wakes the leader loop.
     pub news: Notify,
-    /// The `revision` of the status.
+    /// The `revision` field of the status. Incremented when the leader loop sees a change.
     pub revision: watch::Sender<u64>,
-    /// Elections that this process has carried through, by cause.
+    /// Number of master elections that this process has committed, by cause.
     pub elections: Mutex<BTreeMap<String, u64>>,
-    /// The connections on which heartbeats have come.
+    /// Connections that have sent heartbeats, by connection id.
     pub brokers: Mutex<BTreeMap<u64, Arc<Mailbox>>>,
     tenure: Mutex<Option<Tenure>>,
     started: Instant,
 }
 
-/// One term as the leader.
+/// State that is valid for one Raft term as the leader.
 struct Tenure {
     term: u64,
-    /// Where the log ended when it began. Until that is applied the state may be behind what brokers were told.
+    /// The last log index when the term began. Until it is applied, the local state may be older than what brokers have
+    /// received.
     inherited_index: u64,
-    /// When it could first decide.
+    /// When this leader first became able to make decisions.
     since_ms: Option<u64>,
     groups: BTreeMap<String, Liveness>,
 }
@@ -55,7 +57,7 @@ impl Controller {
             settings,
             node,
             news: Notify::new(),
-            // From the clock, so that the revision of another process is not taken for this one's.
+            // Seeded from the clock, so that a revision of another process is not mistaken for one of this process.
             revision: watch::Sender::new(wall_ms()),
             elections: Mutex::default(),
             brokers: Mutex::default(),
@@ -68,12 +70,14 @@ impl Controller {
         Now { ms: self.started.elapsed().as_millis() as u64, wall_ms: wall_ms() }
     }
 
-    /// Succeeds while this controller leads, has applied all that was agreed before, and hears from a majority.
+    /// Succeeds if this controller is the leader, has applied all entries of earlier terms, and is in contact with a
+    /// majority.
     pub fn check_leads(&self) -> Result<(), Refusal> {
         self.as_leader(|_, _| ())
     }
 
-    /// Runs a decision about a group, if this controller leads. Decisions run one at a time, each on the latest state.
+    /// Runs `decide` on a broker group if this controller is the leader. Calls are serialized, and each sees the latest
+    /// state.
     pub fn with_group<T>(
         &self,
         name: &str,
@@ -97,6 +101,7 @@ impl Controller {
         let mut tenure = self.tenure.lock();
         let standing = self.node.standing();
         tenure.take_if(|tenure| !standing.is_leader || tenure.term != standing.term);
+        // Until the live settings arrive, decisions would be based on default timeouts and replica counts.
         if !standing.is_leader || self.settings.are_missing() {
             return Err(self.node.not_leader());
         }
@@ -112,7 +117,7 @@ impl Controller {
         Ok(work(&mut tenure.groups, *tenure.since_ms.get_or_insert(self.now().ms)))
     }
 
-    /// Has the result of an election agreed on.
+    /// Commits the result of a master election through Raft.
     pub async fn elect(&self, elect: Elect) -> Result<(), Refusal> {
         self.node.propose(Command::Elect(elect.clone())).await?;
         let Elect { group, epoch, master, set, failover, .. } = elect;
@@ -128,7 +133,8 @@ impl Controller {
         Ok(())
     }
 
-    /// Asks the connected members of a group for a heartbeat. If that is lost, the next regular one does as well.
+    /// Requests an immediate heartbeat from the connected members of a group. If the notification is lost, the next
+    /// regular heartbeat has the same effect.
     pub fn notify(&self, liveness: &Liveness, group: &Group) {
         let brokers = self.brokers.lock();
         let connections =
@@ -148,8 +154,8 @@ impl Controller {
         self.news.notify_one();
     }
 
-    /// Returns when this controller may stop. A drained node stops masters at the same moment; one that was elected and
-    /// not told so would leave its group without a master until the other controllers have a leader.
+    /// Waits until it is safe to stop this controller. A node drain stops masters at the same time. If a new master was
+    /// elected but not notified, its group would have no master until the other controllers elect a leader.
     pub async fn retire(&self) {
         let mut changes = self.revision.subscribe();
         let is_needed = || self.check_leads().is_ok() && !self.brokers.lock().is_empty();
@@ -157,7 +163,7 @@ impl Controller {
         let _ = timeout(LONGEST_RETIREMENT, settled).await;
     }
 
-    /// Waits until `look` finds something, looking whenever the revision changes.
+    /// Calls `check` after every change of the revision, until it returns `Some` or the time is up.
     pub async fn wait_for<T>(&self, within: Duration, mut look: impl FnMut() -> Option<T>) -> Option<T> {
         let (mut changes, deadline) = (self.revision.subscribe(), tokio::time::Instant::now() + within);
         loop {
@@ -171,7 +177,7 @@ impl Controller {
     }
 }
 
-/// Appends the frame that asks a broker for a heartbeat.
+/// Appends the frame that requests an immediate heartbeat from a broker.
 pub fn encode_notification(out: &mut Vec<u8>) {
     let head = CommandHead::request(Serialization::Binary, RequestCode::NOTIFY_BROKER_ROLE_CHANGED.0, 0);
     frame::encode(out, &head.oneway(), &NoFields, &[]);

@@ -1,5 +1,8 @@
-//! When a master is replaced, and by whom. Pure. Clocks decide when, never who may win: a needless election costs a
-//! pause, not a message. The one exception is the unclean election, which waits for the old master's lease to end.
+//! Master election: decides when to replace a master and picks the successor. Does no I/O.
+//!
+//! Clocks only affect when an election happens, never which members are eligible, so an unnecessary election causes a
+//! pause but loses no message. The one exception is the unclean election, which waits for the old master's lease to
+//! expire.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -10,29 +13,29 @@ use protocol::bodies::failover::{HandOver, Heartbeat, MemberId};
 use crate::liveness::{LEASE_QUORUM_MS, Liveness, View};
 use crate::state::Elect;
 
-/// For how many ms an election waits for the candidates' final log ends.
+/// How long an election waits for the candidates to report their final log ends.
 const LOG_ENDS_MS: u64 = 50;
-/// For how many ms an unfit master may try to hand over, which fails no send.
+/// How long an unfit master gets to hand over before it is replaced. A handover fails no sends.
 const HAND_OVER_MS: u64 = 1_000;
-/// For how many election timeouts a restarted member waits for a second one whose log it can be compared with.
+/// Number of election timeouts that a restarted member waits for a second member to compare logs with.
 const COMPARISON_TIMEOUTS: u64 = 10;
 
-/// What is to be done about a group.
+/// The action to take for a broker group.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Decision {
-    /// The master stays.
+    /// Keep the current master.
     Keep,
-    /// The master has just been missed: all members are to send a heartbeat now.
+    /// A master fault was just detected: request an immediate heartbeat from all members.
     Poll,
-    /// An election is near: decide again in a few ms.
+    /// An election is imminent: decide again in a few milliseconds.
     Soon,
-    /// Nobody can be elected, for this reason.
+    /// No member can be elected, for the given reason.
     Blocked(String),
-    /// This is to be proposed.
+    /// Propose this election.
     Elect(Elect),
 }
 
-/// Why a master is replaced; reported by these names.
+/// The reason for replacing a master. The variant names appear in the status, logs and metrics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Cause {
     MasterEnded,
@@ -44,13 +47,13 @@ enum Cause {
     Rebuilt,
 }
 
-/// Decides whether a group gets a new master, and notes since when the old one is missed.
+/// Decides whether a group needs a new master, and records when the master's fault was first detected.
 pub fn decide(liveness: &mut Liveness, view: View<'_>) -> Decision {
     let (epoch, now_ms) = (view.group.state.epoch, view.now.ms);
     if epoch == 0 {
         return first(liveness, view).map_or_else(Decision::Blocked, Decision::Elect);
     }
-    // Brokers get the time to find a new leader before their absence means anything.
+    // Give brokers time to find a new leader before treating their absence as a failure.
     if now_ms < liveness.listening_since_ms + view.policy.heartbeat_interval_ms {
         return Decision::Keep;
     }
@@ -88,7 +91,8 @@ pub fn decide(liveness: &mut Liveness, view: View<'_>) -> Decision {
         _ if able.iter().all(is_final) => since_ms,
         _ => since_ms + LOG_ENDS_MS,
     };
-    // Who has not answered the poll may have gone with the master, and wins only for want of another.
+    // A member that has not responded to the poll may have failed with the master, so it wins only if there is no other
+    // candidate.
     let proven = || able.iter().copied().filter(|member| is_proven(liveness, view, *member));
     let winner = best(liveness, view, proven().filter(is_final))
         .or_else(|| best(liveness, view, proven()))
@@ -96,7 +100,8 @@ pub fn decide(liveness: &mut Liveness, view: View<'_>) -> Decision {
     match winner {
         Err(why) => Decision::Blocked(why),
         Ok(_) if now_ms < due_ms => Decision::Soon,
-        // The members of the set lack what it has, so none of them may succeed it before it has caught up.
+        // The members of the sync state set lack some of the winner's messages, so none of them may succeed it before
+        // catching up.
         Ok(winner) if !view.group.state.set.contains(&winner) => {
             Decision::Elect(elect(liveness, view, winner, BTreeSet::from([winner]), cause))
         }
@@ -109,7 +114,7 @@ pub fn decide(liveness: &mut Liveness, view: View<'_>) -> Decision {
     }
 }
 
-/// Returns the members that the master could hand over to, the best first.
+/// Returns the members that the master could hand over to, best first.
 pub fn successors(liveness: &Liveness, view: View<'_>) -> Vec<MemberId> {
     let mut members = Vec::from_iter(able_successors(liveness, view, |beat| !beat.unfit));
     members.retain(|member| is_proven(liveness, view, *member));
@@ -148,29 +153,30 @@ fn compare_logs(liveness: &Liveness, view: View<'_>, able: &BTreeSet<MemberId>) 
     let winner = winner.ok_or_else(|| {
         format!("no member with all acknowledged messages can take over; waiting for {absent}")
     })?;
-    // A member outside the set does not fence the old master, so it may win only when that process has ended.
+    // A member outside the sync state set does not fence the old master, so it may win only after that process has
+    // exited.
     let is_outdone = group.master().is_none() && lacks_confirmed(liveness, view, winner);
     Ok(longest(liveness, view, everybody()).filter(|_| is_outdone).unwrap_or(winner))
 }
 
-/// Says whether another member has seen more confirmed than this one's log holds.
+/// Returns whether `member` has restarted and its log ends before a confirm offset that any live member has seen.
 fn lacks_confirmed(liveness: &Liveness, view: View<'_>, member: MemberId) -> bool {
     let beats = view.group.members.keys().filter_map(|other| liveness.alive(view, *other));
     let own = liveness.alive(view, member).filter(|beat| beat.restarted);
     own.is_some_and(|own| beats.map(|beat| beat.ever_confirmed).any(|confirmed| confirmed > own.log))
 }
 
-/// Returns when the last of the followers that miss the master has heard from it.
+/// Returns the latest time at which a slave that reports the master as lost was in contact with it.
 fn last_contact_ms(liveness: &Liveness, view: View<'_>) -> u64 {
     let heard = view.group.members.keys().filter_map(|member| liveness.heard(view.group, *member));
     let witnesses = heard.filter(|heard| heard.beat.master_lost == Some(view.group.state.epoch));
     witnesses.map(|heard| heard.at_ms.saturating_sub(heard.beat.master_silent_ms)).max().unwrap_or(u64::MAX)
 }
 
-/// Returns the member that a master is to hand over to: the one named, or the best candidate.
+/// Returns the member that the master should hand over to: `to` if given, otherwise the best candidate.
 ///
 /// # Errors
-/// Why there is none, in words.
+/// A message that explains why there is no suitable member.
 pub fn switchover_target(
     liveness: &Liveness,
     view: View<'_>,
@@ -194,10 +200,10 @@ pub fn switchover_target(
     Err(format!("member {to} of {} {why}; name another one, or none", group.name))
 }
 
-/// Decides on a master's request to hand over.
+/// Validates a master's handover request and returns the election to propose.
 ///
 /// # Errors
-/// Why it stays, in words.
+/// A message that explains why the master does not change.
 pub fn hand_over(liveness: &Liveness, view: View<'_>, request: &HandOver) -> Result<Elect, String> {
     let HandOver { from, epoch, to } = request;
     if !view.group.is_led_by(from) || *epoch != view.group.state.epoch {
@@ -209,11 +215,11 @@ pub fn hand_over(liveness: &Liveness, view: View<'_>, request: &HandOver) -> Res
     Ok(elect(liveness, view, to, fill_to_floor(view, set), Cause::Switchover))
 }
 
-/// Decides on a person's request to elect a member that may lack acknowledged messages. The result must be proposed: the
-/// old master gets no lease from now on.
+/// Validates an administrator's request to elect a member that may lack acknowledged messages. The caller must propose
+/// the result, because this call stops lease renewals for the old master.
 ///
 /// # Errors
-/// Why not, or not yet, in words.
+/// A message that explains why the election is not possible, or not yet.
 pub fn unclean(liveness: &mut Liveness, view: View<'_>, member: MemberId) -> Result<Elect, String> {
     let (group, name) = (view.group, &view.group.name);
     if electable(liveness, view, member).is_none() {
@@ -222,7 +228,8 @@ pub fn unclean(liveness: &mut Liveness, view: View<'_>, member: MemberId) -> Res
         ));
     }
     let timeout_ms = view.policy.election_timeout_ms;
-    // Without history any member that has not registered may be a master with a lease from the lost controllers.
+    // If the controllers lost their state, any unregistered member may be a master that still holds a lease from
+    // before.
     let may_have_lease = view.now.ms < liveness.listening_since_ms + timeout_ms
         || group.master().is_some_and(|master| {
             liveness.silence_ms(view, master) < timeout_ms
@@ -242,7 +249,8 @@ pub fn unclean(liveness: &mut Liveness, view: View<'_>, member: MemberId) -> Res
     Ok(elect(liveness, view, member, BTreeSet::from([member]), Cause::Unclean))
 }
 
-/// Without history nobody knows who was in sync, so all logs are compared.
+/// Elects the first master of a group. Without earlier state the sync state set is unknown, so the logs of all members
+/// are compared.
 fn first(liveness: &Liveness, view: View<'_>) -> Result<Elect, String> {
     let log = |member| electable(liveness, view, member).map(|beat| beat.log);
     let missing = || (0..view.policy.replicas as MemberId).filter(|member| log(*member).is_none());
@@ -271,11 +279,11 @@ fn fault_of_master(liveness: &Liveness, view: View<'_>) -> Option<Cause> {
     let Some(beat) = liveness.alive(view, master) else {
         return (witnesses > 0).then_some(Cause::MasterEnded);
     };
-    // Followers that need a damaged range never catch up.
+    // Slaves that need a damaged range can never catch up.
     if beat.unfit || (beat.damaged && beat.writable != Some(epoch)) {
         return Some(Cause::MasterUnfit);
     }
-    // A master that is still waiting for its first followers is left alone, or slow joins would never end.
+    // Do not replace a master that is still waiting for its first slaves, or a slow join would never finish.
     let has_served = liveness.confirmed.is_some_and(|(served, _)| served == epoch);
     (has_served && beat.writable != Some(epoch) && witnesses >= view.policy.floor)
         .then_some(Cause::MasterIsolated)
@@ -293,17 +301,19 @@ fn electable<'a>(liveness: &'a Liveness, view: View<'_>, member: MemberId) -> Op
     liveness.alive(view, member).filter(|beat| !beat.unfit || beat.full)
 }
 
-/// Says whether a member has every acknowledged message whatever its disk did before its process started.
+/// Returns whether a member is known to have every acknowledged message, even if its disk lost data before the process
+/// started.
 fn is_proven(liveness: &Liveness, view: View<'_>, member: MemberId) -> bool {
     let Some(own) = liveness.alive(view, member) else { return false };
-    // An older release does not say that it has restarted, so it must not overrule a longer log that does.
+    // An older release does not report restarts, so it must not win over a restarted member with a longer log.
     let others = view.group.state.set.iter().filter_map(|other| liveness.alive(view, *other));
     let is_outdone =
         own.begin.is_none() && others.filter(|beat| beat.restarted).any(|beat| beat.log > own.log);
     view.group.is_complete(member) && !own.restarted && !is_outdone
 }
 
-/// Returns the members of the set that are alive and able, doubtful or not, without the process that was elected.
+/// Returns the live members of the sync state set that pass `is_eligible`, including those with an unclean shutdown,
+/// but not the current master process.
 fn able_successors(
     liveness: &Liveness,
     view: View<'_>,
@@ -313,12 +323,13 @@ fn able_successors(
     others.filter(|member| liveness.alive(view, *member).is_some_and(&is_able)).collect()
 }
 
-/// The larger, the better a master: it can store, it has the oldest messages, and it can read them all.
+/// Ranks a candidate; higher is better. In order of priority: its disk is not full, it has the oldest messages, and it
+/// can read all of them.
 fn soundness(beat: &Heartbeat) -> impl Ord + use<> {
     (!beat.full, beat.begin.map(Reverse), !beat.damaged && !beat.has_gaps)
 }
 
-/// Chooses among members that all have every acknowledged message.
+/// Picks the best of several members that all have every acknowledged message.
 fn best(liveness: &Liveness, view: View<'_>, among: impl Iterator<Item = MemberId>) -> Option<MemberId> {
     among.max_by_key(|member| {
         (liveness.alive(view, *member).map(|beat| (soundness(beat), beat.log)), Reverse(*member))
@@ -332,7 +343,8 @@ fn longest(liveness: &Liveness, view: View<'_>, among: impl Iterator<Item = Memb
     ranked.max().map(|(_, _, Reverse(member))| member)
 }
 
-/// The absent leave the set only as far as the floor allows, so that the last ones with all messages stay electable.
+/// Pads `set` to `minInSyncReplicas` with absent members of the old set, so that the last members with all messages
+/// stay electable.
 fn fill_to_floor(view: View<'_>, mut set: BTreeSet<MemberId>) -> BTreeSet<MemberId> {
     let is_complete = |member: &MemberId| view.group.is_complete(*member);
     let (complete, doubtful): (Vec<_>, Vec<_>) =
@@ -356,7 +368,8 @@ fn elect(
         _ => missed_since(liveness, view).map_or(0, |since_ms| now.ms.saturating_sub(since_ms)),
     };
     let epoch = match (cause, group.state.epoch) {
-        // Nobody knows in which epochs the absent members have led. Only the clock is sure to be ahead of them all.
+        // The epochs in which absent members were master are unknown. Only the wall clock is certain to be higher than
+        // all of them.
         (Cause::Unclean, 0) => group.next_epoch().max(now.wall_ms),
         _ => group.next_epoch(),
     };

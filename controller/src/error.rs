@@ -1,4 +1,4 @@
-//! Why a request is not carried out: the one table of codes and remarks.
+//! Errors that are returned to clients, with their response codes and remarks.
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonError;

@@ -1,4 +1,4 @@
-//! One function per request, by who sends it.
+//! Request handlers, grouped by the kind of client.
 
 pub mod brokers;
 pub mod tools;

@@ -1,5 +1,5 @@
-//! The loop that looks at every group after every heartbeat, closed connection and agreed entry: it proposes elections and
-//! tells brokers and watchers of what has changed. On a controller that does not lead it only keeps readiness up to date.
+//! The leader loop. Checks every group after each heartbeat, closed connection and committed entry, proposes elections,
+//! and notifies brokers and watchers of changes. On a follower it only updates readiness.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,25 +17,25 @@ use crate::liveness::{Liveness, View};
 use crate::state::Command;
 use crate::status;
 
-/// How late silence is noticed at most.
+/// Upper limit for the delay in detecting a silent member.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 const LOOK_SOON: Duration = Duration::from_millis(10);
-/// After so long without a look, heartbeats may be waiting unread.
+/// If the loop has not run for this long, unread heartbeats may be queued.
 const STALL: Duration = Duration::from_secs(1);
 
 struct Leader {
     controller: Arc<Controller>,
-    /// Each ends with the name of its group.
+    /// Running proposals. Each task returns the name of its group.
     proposals: JoinSet<String>,
-    /// The groups with a proposal under way.
+    /// Groups with a proposal in flight.
     proposing: BTreeSet<String>,
-    /// The groups at the last look, without their log ends; none while another controller leads.
+    /// Status of each group at the last check, without log ends. `None` while this controller is not the leader.
     seen: Option<BTreeMap<String, GroupStatus>>,
     looked: Instant,
     pause: Duration,
 }
 
-/// Runs for as long as the controller does.
+/// Runs the leader loop until the controller stops.
 pub async fn run(controller: Arc<Controller>, health: Health) {
     let mut state = controller.node.state_changes();
     let mut leader = Leader {

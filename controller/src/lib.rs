@@ -1,19 +1,19 @@
-//! The controller: decides who is the master of each broker group, and who may become it. One, three or five of them
-//! agree by Raft.
+//! The controller: elects the master of each broker group and maintains its sync state set. One, three or five
+//! controllers replicate this state with Raft.
 //!
-//! Pure, and driven by the simulation in `tests/sim` too:
-//! - [`state`]: what is agreed on, and the commands that change it
-//! - [`liveness`]: what only the leader knows of a group: heartbeats, the lease, a requested switchover
-//! - [`election`]: when a master is replaced, and by whom
+//! Pure modules, which the simulation in `tests/sim` also drives:
+//! - [`state`]: the replicated state and the commands that change it
+//! - [`liveness`]: per-group state that only the leader has: heartbeats, the lease, a requested switchover
+//! - [`election`]: decides when to replace a master and picks the successor
 //!
-//! The edge:
-//! - [`run()`]: start to stop; [`config`]: the settings and their manual; `settings`: those that change while it runs
-//! - `router`: the one match from request code to handler; `handlers`; `refusal`: codes and remarks
-//! - `controller`: what handlers share; `leader`: the loop that elects and notifies; `orders`: what the operator asks for
-//! - `status`, `admin`, `metrics`: what it shows
-//! - `raft`: consensus, and the only place that knows openraft and redb
+//! Modules that do I/O:
+//! - [`run()`]: startup and shutdown; [`config`]: the settings and their documentation; `settings`: live settings
+//! - `router`: dispatch by request code; `handlers`: one function per request; `error`: response codes and remarks
+//! - `controller`: shared state; `leader`: the election loop; `admin_commands`: commands from the operator
+//! - `status`, `admin`, `metrics`: observability
+//! - `raft`: consensus; the only module that uses openraft and redb
 //!
-//! Nothing here knows a message or connects to a broker.
+//! The controller never handles messages and never opens a connection to a broker.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 #![warn(missing_docs)]
 

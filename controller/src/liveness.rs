@@ -1,5 +1,5 @@
-//! What the controllers' leader knows of a group beside the agreed state: who was heard when, the lease it gave, the
-//! switchover it was asked for. Pure. None of it is replicated: a new leader begins with nothing.
+//! Per-group state that only the Raft leader has: the last heartbeats, the lease it granted, and a requested
+//! switchover. Does no I/O. None of it is replicated, so a new leader starts empty.
 
 use std::collections::BTreeMap;
 
@@ -8,47 +8,47 @@ use protocol::bodies::failover::{Assignment, Heartbeat, MemberId, Policy, Regist
 use crate::election;
 use crate::state::{Command, Group};
 
-/// A leader gives leases only while a majority has answered what it sent within so many ms.
+/// A leader grants leases only if a majority has acknowledged a request that it sent within this time.
 pub const LEASE_QUORUM_MS: u64 = 500;
-/// For how many ms a master is asked to hand over.
+/// How long a switchover request stays active.
 pub const SWITCHOVER_MS: u64 = 4_000;
-/// Clocks that differ by at most so many ms agree.
+/// Clocks that differ by at most this much are considered to agree.
 const CLOCKS_AGREE_MS: u64 = 30_000;
 
-/// A moment.
+/// The current time on two clocks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Now {
-    /// On a clock that never jumps; all decisions go by it.
+    /// Monotonic time, used for all decisions.
     pub ms: u64,
-    /// Since 1970, for reports.
+    /// Unix time, used for reports.
     pub wall_ms: u64,
 }
 
-/// What a decision about a group is made from.
+/// The inputs of a decision about a group.
 #[derive(Debug, Clone, Copy)]
 pub struct View<'a> {
-    /// What is agreed.
+    /// The replicated state of the group.
     pub group: &'a Group,
     /// The live settings.
     pub policy: Policy,
-    /// When.
+    /// The time of the decision.
     pub now: Now,
 }
 
-/// The leader's knowledge of one group.
+/// The leader's unreplicated state for one group.
 #[derive(Debug, Clone, Default)]
 pub struct Liveness {
-    /// When this controller began to lead. Who was not heard is silent since then.
+    /// When this controller became the leader. A member without a heartbeat counts as silent since then.
     leading_since_ms: u64,
-    /// Since when it listens without a break.
+    /// Since when this controller has been receiving heartbeats without a stall or partition.
     pub(crate) listening_since_ms: u64,
     heard: BTreeMap<MemberId, Heard>,
-    /// The last epoch whose master could acknowledge, and how far it had.
+    /// The last epoch whose master could acknowledge writes, and its confirm offset.
     pub(crate) confirmed: Option<(u64, u64)>,
-    /// The epoch whose master is missed, and since when.
+    /// The epoch whose master appears faulty, and when that was first detected.
     pub(crate) missed: Option<(u64, u64)>,
     pub(crate) lease_until_ms: u64,
-    /// The version on which an unclean election was proposed. No lease may outlast that election.
+    /// The group version at which an unclean election was proposed. No lease may outlast that election.
     pub(crate) fenced: Option<u64>,
     switchover: Option<Switchover>,
 }
@@ -56,13 +56,13 @@ pub struct Liveness {
 /// A member's last heartbeat.
 #[derive(Debug, Clone)]
 pub struct Heard {
-    /// What it said.
+    /// The content of the heartbeat.
     pub beat: Heartbeat,
-    /// When.
+    /// When it arrived.
     pub at_ms: u64,
-    /// When the first heartbeat of this process came.
+    /// When the first heartbeat of this incarnation arrived.
     pub since_ms: u64,
-    /// The connection it came on, while that is open.
+    /// The connection it arrived on, or `None` once that is closed.
     pub connection: Option<u64>,
 }
 
@@ -74,7 +74,7 @@ struct Switchover {
 }
 
 impl Liveness {
-    /// Returns what a controller knows that began to lead at this time.
+    /// Returns the empty state of a controller that became the leader at `since_ms`.
     pub fn new(since_ms: u64) -> Liveness {
         Liveness { leading_since_ms: since_ms, listening_since_ms: since_ms, ..Liveness::default() }
     }
@@ -88,14 +88,14 @@ impl Liveness {
             .insert(beat.from.member, Heard { beat, at_ms: now.ms, since_ms, connection: Some(connection) });
     }
 
-    /// Notes that a connection has ended.
+    /// Records that a connection was closed.
     pub fn on_close(&mut self, connection: u64) {
         for heard in self.heard.values_mut() {
             heard.connection.take_if(|open| *open == connection);
         }
     }
 
-    /// Notes that the leader itself was stalled or cut off: what it has not heard may be its own fault.
+    /// Records that the leader itself was stalled or partitioned, so missing heartbeats may be its own fault.
     pub fn on_resume(&mut self, now: Now) {
         self.listening_since_ms = now.ms;
     }
@@ -105,7 +105,7 @@ impl Liveness {
         self.heard.get(&member).filter(|heard| group.has(member, heard.beat.from.life))
     }
 
-    /// Returns for how many ms a member has said nothing.
+    /// Returns the time since a member's last heartbeat.
     pub fn silence_ms(&self, view: View<'_>, member: MemberId) -> u64 {
         let last = self.heard(view.group, member).map_or(self.leading_since_ms, |heard| heard.at_ms);
         view.now.ms.saturating_sub(last)
@@ -117,38 +117,40 @@ impl Liveness {
         (self.silence_ms(view, member) < view.policy.election_timeout_ms).then_some(&heard.beat)
     }
 
-    /// Says whether a member is known to be away. One that a new leader has yet to hear from is not.
+    /// Returns whether a member is known to be down. A member that a new leader has not heard from yet does not count
+    /// as down.
     pub fn is_gone(&self, view: View<'_>, member: MemberId) -> bool {
         self.heard(view.group, member).is_some_and(|heard| heard.connection.is_none())
             || self.silence_ms(view, member) >= view.policy.election_timeout_ms
     }
 
-    /// Says whether the elected master lives and can acknowledge.
+    /// Returns whether the elected master is alive and can acknowledge writes.
     pub fn is_writable(&self, view: View<'_>) -> bool {
         let beat = view.group.master().and_then(|master| self.alive(view, master));
         beat.is_some_and(|beat| beat.writable == Some(view.group.state.epoch))
     }
 
-    /// Says whether a member of the set registers with less than was acknowledged, as after damage to a file. It is
-    /// doubtful then, whatever it says of itself.
+    /// Returns whether a member of the sync state set is registering with a log that ends before the confirm offset,
+    /// for example after file damage. This counts as an unclean shutdown, regardless of what the member reports.
     pub fn has_lost_messages(&self, group: &Group, request: &Register) -> bool {
         let lacks = |(epoch, confirmed)| epoch == group.state.epoch && request.log.physical < confirmed;
         group.state.set.contains(&request.member) && self.confirmed.is_some_and(lacks)
     }
 
-    /// Asks the master to hand over, in its answers of the next [`SWITCHOVER_MS`].
+    /// Requests a handover from the master. The request is included in its assignments for the next [`SWITCHOVER_MS`].
     pub fn request_switchover(&mut self, view: View<'_>, to: MemberId) {
         let until_ms = view.now.ms + SWITCHOVER_MS;
         self.switchover = Some(Switchover { epoch: view.group.state.epoch, to, until_ms });
     }
 
-    /// Returns to whom the master is being asked to hand over.
+    /// Returns the target of the active switchover request, if any.
     pub fn switchover(&self, view: View<'_>) -> Option<MemberId> {
         let asked = self.switchover?;
         (asked.epoch == view.group.state.epoch && view.now.ms < asked.until_ms).then_some(asked.to)
     }
 
-    /// Returns the answer to a broker. `quorum_age_ms` is the age of the last request that a majority has answered.
+    /// Builds the response to a broker, and grants a lease if it is the master. `quorum_age_ms` is the age of the last
+    /// request that a majority has acknowledged.
     pub fn assign(&mut self, view: View<'_>, to: &Sender, quorum_age_ms: u64) -> Assignment {
         let View { group, policy, now } = view;
         let leads = group.is_led_by(to);
@@ -179,7 +181,7 @@ impl Liveness {
         }
     }
 
-    /// Returns the time on which more than half of the clocks agree: this controller's and those of the living members.
+    /// Returns the time on which a majority of clocks agree, counting this controller and the live members.
     fn group_time_ms(&self, view: View<'_>) -> Option<u64> {
         let heard = self
             .heard
@@ -194,7 +196,7 @@ impl Liveness {
         (clocks.len() > 1 && agreeing > clocks.len() / 2).then_some(median)
     }
 
-    /// Returns the command that completes the report of the last failover, when that is due.
+    /// Returns the command that completes the last failover's report, once the new master is writable.
     pub fn decide_report(&self, view: View<'_>) -> Option<Command> {
         let open = view.group.last_failover.as_ref().filter(|failover| failover.writable_ms.is_none())?;
         let (group, at_ms) = (view.group.name.clone(), view.now.wall_ms);

@@ -1,5 +1,5 @@
-//! `gantry-controller run --config FILE --live FILE --store FOLDER`: reads settings and runs a controller until SIGTERM or
-//! SIGINT.
+//! Entry point of `gantry-controller run --config FILE --live FILE --store DIR`. Reads the settings and runs a
+//! controller until SIGTERM or SIGINT.
 
 use anyhow::Context;
 use clap::Parser;
@@ -14,7 +14,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 #[derive(Parser)]
 #[command(name = "gantry-controller", version = daemon::build::VERSION)]
 struct Arguments {
-    /// What to do; there is nothing else, so the word may be left out.
+    /// The action. `run` is the only one and may be omitted.
     #[arg(value_name = "run", value_parser = ["run"])]
     _action: Option<String>,
     #[command(flatten)]

@@ -1,15 +1,16 @@
-//! What a controller shows to Prometheus. All names begin with `gantry_controller_`; only the leader shows groups.
+//! Prometheus metrics of a controller. All names start with `gantry_controller_`. Only the leader exports group
+//! metrics.
 //!
 //! | Name | Labels | Meaning |
 //! |---|---|---|
-//! | `leader` | | 1 while it leads |
+//! | `leader` | | 1 while it is the leader |
 //! | `raft_term`, `raft_applied_index`, `raft_snapshot_index`, `raft_voters` | | its view of the Raft group |
-//! | `elections_total` | cause | masters that this process has had elected |
+//! | `elections_total` | cause | elections committed by this process |
 //! | `group_epoch`, `group_writable` | group | the epoch, and whether its master can acknowledge |
 //! | `group_in_sync_members`, `group_alive_members` | group | size of the sync state set; members that send heartbeats |
-//! | `group_last_failover_seconds` | group | from missing the old master until the new one could acknowledge |
-//! | `group_lossy_failover_timestamp_seconds` | group | when the last failover was, if it may have lost acknowledged messages |
-//! | `requests_total`, `request_duration_seconds`, `request_bytes_total`, `response_bytes_total` | request | as of brokers |
+//! | `group_last_failover_seconds` | group | from detecting the old master's fault until the new one could acknowledge |
+//! | `group_lossy_failover_timestamp_seconds` | group | time of the last failover, if it may have lost acknowledged messages |
+//! | `requests_total`, `request_duration_seconds`, `request_bytes_total`, `response_bytes_total` | request | same as on brokers |
 
 use std::sync::Arc;
 
@@ -20,7 +21,7 @@ use protocol::codes::{RequestCode, ResponseCode};
 use crate::controller::Controller;
 use crate::status;
 
-/// Adds all metrics. Returns the counters that the router feeds.
+/// Registers all metrics. Returns the request metrics, which the router updates.
 pub fn register(metrics: &Metrics, controller: &Arc<Controller>) -> RequestMetrics {
     let gauge = |name, help, read: fn(&Controller) -> u64| {
         let controller = controller.clone();

@@ -1,9 +1,10 @@
-//! Consensus among controllers, by openraft. The rest of the crate sees a [`Node`]: proposals in, the agreed state out.
+//! Raft consensus among controllers, built on openraft. The rest of the crate uses [`Node`] to propose commands and to
+//! read the replicated state.
 //!
-//! - `disk`: the one file, and `damage` to it; `log`, `machine`: openraft's two stores on it
-//! - `network`: requests between controllers; `peers`: the Raft group follows `controllerPeers`
+//! - `disk`: the database file; `damage`: recovery from its corruption; `log`, `machine`: openraft's two stores
+//! - `network`: requests between controllers; `peers`: reconciles the Raft membership with `controllerPeers`
 
-// The size of openraft's errors is not ours to choose.
+// openraft's error types are large, and we cannot change them.
 #![allow(clippy::result_large_err)]
 
 mod damage;
@@ -33,18 +34,20 @@ use crate::state::{Applied, Command, Rejected, State};
 
 openraft::declare_raft_types!(pub Types: D = Command, R = Result<Applied, Rejected>);
 
-/// Drawn when a disk is first used: a controller that lost its disk is another node, and cannot vote twice.
+/// Generated randomly when a database is created, so a controller that lost its disk is a new node and cannot vote
+/// twice.
 type NodeId = u64;
 type Metrics = RaftMetrics<NodeId, BasicNode>;
 
-/// How long a proposal is waited for.
+/// How long to wait for a proposal to commit.
 const COMMIT_WITHIN: Duration = Duration::from_secs(5);
-/// A peer that has answered nothing for so long is away; a leader whose majority is away sends brokers elsewhere.
+/// A peer that has not responded for this long is unavailable. A leader without an available majority rejects broker
+/// requests.
 pub const PEER_SILENCE: Duration = Duration::from_secs(1);
-/// Entries between two snapshots.
+/// Number of log entries between snapshots.
 const SNAPSHOT_EVERY: u64 = 64;
 
-/// This controller in its Raft group.
+/// This controller's Raft node.
 pub struct Node {
     raft: openraft::Raft<Types>,
     metrics: watch::Receiver<Metrics>,
@@ -52,11 +55,11 @@ pub struct Node {
     disk: Arc<Disk>,
     settings: Arc<Settings>,
     network: Network,
-    /// The leader has found that this node lacks entries that it had acknowledged.
+    /// Signalled when the leader finds that this node has lost entries that it had acknowledged.
     reverted: Notify,
 }
 
-/// Where a node stands.
+/// A node's current Raft role and log positions.
 #[derive(Debug, Clone, Copy)]
 pub struct Standing {
     pub term: u64,
@@ -65,14 +68,15 @@ pub struct Standing {
     pub last_index: u64,
     pub applied_index: u64,
     pub snapshot_index: u64,
-    /// Of a leader: how long ago it sent the last request that a majority has answered.
+    /// On a leader: the time since it sent the last request that a majority has acknowledged.
     pub quorum_age: Duration,
 }
 
 impl Node {
-    /// Starts from what the disk holds.
+    /// Starts the node from the state on disk.
     pub async fn start(disk: Arc<Disk>, settings: Arc<Settings>) -> io::Result<Node> {
-        // A follower stands for election after the maximum and a time in this range: 1.3 to 1.6 s, within a lease.
+        // A follower starts an election after the maximum plus a random time in this range: 1.3 to 1.6 s, less than a
+        // lease.
         let config = openraft::Config {
             cluster_name: settings.config.cluster.clone(),
             heartbeat_interval: 150,
@@ -104,7 +108,7 @@ impl Node {
         self.disk.lineage().map(|lineage| lineage.identity.clone())
     }
 
-    /// Returns the state as far as this node has applied it.
+    /// Returns the state that this node has applied so far.
     pub fn state(&self) -> Arc<State> {
         self.state.borrow().clone()
     }
@@ -116,7 +120,7 @@ impl Node {
     pub fn standing(&self) -> Standing {
         let metrics = self.metrics.borrow();
         let membership = metrics.membership_config.membership();
-        // openraft's own figure does not age while this process or its Raft task stands still.
+        // openraft's own metric does not advance while this process or its Raft task is stalled.
         let majority_age = |voters: &BTreeSet<NodeId>| {
             let mut ages: Vec<_> =
                 voters.iter().map(|id| self.network.answer_age(*id, metrics.current_term)).collect();
@@ -134,14 +138,14 @@ impl Node {
         }
     }
 
-    /// Returns the members of the Raft group, by address.
+    /// Returns the members of the Raft group, sorted by address.
     pub fn peers(&self) -> Vec<Peer> {
         let mut peers: Vec<_> = self.members().into_values().collect();
         peers.sort_by(|a, b| a.address.cmp(&b.address));
         peers
     }
 
-    /// Returns who leads, as far as this node knows.
+    /// Returns the leader, if this node knows one.
     pub fn leader(&self) -> Option<Peer> {
         let leader = self.metrics.borrow().current_leader?;
         self.members().remove(&leader)
@@ -161,9 +165,9 @@ impl Node {
         membership.nodes().map(peer).collect()
     }
 
-    /// Has a command agreed on and applied. After [`Refusal::NotLeader`], or when cancelled, it may still take effect.
+    /// Commits and applies a command. The command may still take effect after [`ResponseError::NotLeader`] or cancellation.
     pub async fn propose(&self, command: Command) -> Result<Applied, Refusal> {
-        // Whoever repeats a request that is rejected should not fill the log with it.
+        // Validate locally first, so that a client that repeats a rejected request does not fill the log.
         State::clone(&self.state()).apply(&command)?;
         match tokio::time::timeout(COMMIT_WITHIN, self.raft.client_write(command)).await {
             Ok(Ok(written)) => Ok(written.data?),
@@ -177,10 +181,11 @@ impl Node {
         )
     }
 
-    /// Begins a Raft group of this node alone, unless it is in one of this identity.
+    /// Bootstraps a single-node Raft group with the given identity. Does nothing if this node is already in a group
+    /// with that identity.
     pub async fn initialize(&self, identity: &str) -> Result<(), String> {
         if self.disk.lineage().is_none() {
-            // An order that is repeated after the first controller lost its disk must not begin a second group.
+            // A command that is repeated after the first controller lost its disk must not bootstrap a second group.
             for (address, answer) in self.network.introductions(&self.settings.live().peers).await {
                 if let Ok(Introduction { lineage: Some(theirs), leads, .. }) = answer
                     && theirs.founder != self.disk.node_id
@@ -217,7 +222,7 @@ impl Node {
         Ok(())
     }
 
-    /// Answers another controller.
+    /// Handles a request from another controller.
     pub async fn answer(&self, body: &[u8]) -> Result<Vec<u8>, String> {
         let Envelope { cluster, to, call } =
             serde_json::from_slice(body).map_err(|e| format!("read a controller's request: {e}"))?;
@@ -246,7 +251,8 @@ impl Node {
         }
     }
 
-    /// An empty controller joins the first group that calls it by its id.
+    /// Checks that a request is addressed to this node and its Raft group. An empty controller joins the first group
+    /// that addresses it by its id.
     async fn admit(&self, to: Option<(NodeId, Lineage)>) -> Result<(), String> {
         let Some((_, theirs)) = to.filter(|(id, _)| *id == self.disk.node_id) else {
             return Err(format!("the request is for another node than {}", self.id()));
@@ -258,7 +264,7 @@ impl Node {
         }
     }
 
-    /// Resolves with the reason when Raft cannot go on, as after a failed write.
+    /// Resolves with the reason when Raft stops with a fatal error, such as a failed write.
     pub async fn failed(&self) -> String {
         let mut metrics = self.metrics.clone();
         let fatal = async {
@@ -271,7 +277,8 @@ impl Node {
         }
     }
 
-    /// A node that has lost entries may have lost votes too, so it must not vote again under its id.
+    /// Stops Raft and moves the database aside. A node that has lost entries may also have lost votes, so it must not
+    /// vote again under the same id.
     async fn give_up_id(&self) -> String {
         self.stop().await;
         let what = "the database has reverted to an earlier state";
@@ -284,7 +291,7 @@ impl Node {
     }
 
     pub async fn stop(&self) {
-        // Fails only after a panic, which was reported.
+        // Fails only after a panic, which has already been reported.
         let _ = self.raft.shutdown().await;
     }
 }

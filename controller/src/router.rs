@@ -1,4 +1,4 @@
-//! The front door: one match from request code to handler, and the connection that waits for answers which need consensus.
+//! Dispatches requests to handlers by request code, and tracks each connection's responses that wait for consensus.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::controller::{Controller, encode_notification};
 use crate::handlers::{Handled, brokers, tools, with_body};
 use crate::refusal::Refusal;
 
-/// Requests of one connection that may wait for their answers.
+/// Maximum number of pending requests per connection.
 const MAX_WAITING: usize = 64;
 
 #[derive(Clone)]
@@ -46,13 +46,14 @@ pub struct Connection {
     router: Router,
     peer: Peer,
     visitor: Visitor,
-    /// It has shown the token. That lasts, because members learn of a new token at different times.
+    /// Whether the peer has presented a valid token. Stays set for the whole connection, because members pick up a new
+    /// token at different times.
     trusted: bool,
     waiting: JoinSet<(Asked, Handled)>,
     due: Option<(Asked, Handled)>,
 }
 
-/// What is kept of a request for its answer.
+/// The parts of a request that are needed to send and record its response.
 struct Asked {
     code: RequestCode,
     /// None for a one-way request.
@@ -124,7 +125,8 @@ impl Connection {
         })
     }
 
-    /// Java's brokers send the same codes, and name their group in the header.
+    /// Decodes a request from a Gantry broker and checks its token. Java brokers use the same request codes; they are
+    /// recognized by `brokerName` in the header.
     fn of_broker<T: JsonBody>(&mut self, frame: &FrameView<'_>) -> Result<T, Refusal> {
         if frame.header.ext.get("brokerName").is_some() {
             return Err(Refusal::JavaBroker);
@@ -152,7 +154,7 @@ impl Connection {
             let head = CommandHead { code: reply.code.0, remark: reply.remark.as_deref(), ..head };
             frame::encode(out, &head, &reply, &reply.body);
         }
-        // A life counts as alive from its first heartbeat on.
+        // A new incarnation only counts as alive after its first heartbeat, so request one immediately.
         if (asked.code, reply.code) == (RequestCode::CONTROLLER_REGISTER_BROKER, ResponseCode::SUCCESS) {
             encode_notification(out);
         }
@@ -197,7 +199,7 @@ impl Session for Connection {
     async fn progress(&mut self) {
         match self.waiting.join_next().await {
             Some(Ok(due)) => self.due = Some(due),
-            // A handler has panicked, and its caller should not wait for the answer.
+            // A handler panicked. Close the connection so that the client does not wait for a response.
             Some(Err(_)) => self.peer.mailbox.close(),
             None => std::future::pending().await,
         }

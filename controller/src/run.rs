@@ -1,4 +1,4 @@
-//! One controller from its start to its stop. The caller brings sockets and the stop signal.
+//! Startup and shutdown of a controller. The caller provides the sockets and the shutdown signal.
 
 use std::future::pending;
 use std::io;
@@ -22,33 +22,33 @@ use crate::router::Router;
 use crate::settings::Settings;
 use crate::{leader, metrics};
 
-/// Why a controller could not start or go on.
+/// An error that prevents a controller from starting or continuing.
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
-    /// A port cannot be used.
+    /// A port cannot be bound.
     #[error(transparent)]
     Bind(#[from] BindError),
-    /// The files of access control cannot be used.
+    /// The access control files cannot be loaded.
     #[error("{0}")]
     Access(String),
-    /// The TLS settings cannot be used.
+    /// The TLS settings are invalid.
     #[error(transparent)]
     Tls(#[from] tls::StartError),
-    /// The store cannot be used.
+    /// The store cannot be opened.
     #[error(
         "open controllerStorePath={}: {source}; if it is damaged and a majority of the controllers runs, empty the folder",
         path.display()
     )]
     Store {
-        /// The folder.
+        /// The store directory.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: io::Error,
     },
-    /// Raft has stopped, as it does when the disk fails.
+    /// Raft has stopped, for example after a disk failure.
     #[error("consensus cannot go on: {0}")]
     Raft(String),
-    /// An HTTP port broke.
+    /// An HTTP server failed.
     #[error("serve an http port: {0}")]
     Http(io::Error),
 }
@@ -59,15 +59,15 @@ pub struct Listeners {
     pub remoting: TcpListener,
     /// For probes and metrics.
     pub health: Option<TcpListener>,
-    /// For status, live settings and orders.
+    /// For status, live settings and admin commands.
     pub admin: Option<TcpListener>,
 }
 
 impl Listeners {
-    /// Binds what the settings name.
+    /// Binds the configured ports.
     ///
     /// # Errors
-    /// [`RunError::Bind`] with address and setting.
+    /// [`RunError::Bind`], which names the address and the setting.
     pub async fn bind(config: &Config) -> Result<Listeners, RunError> {
         Ok(Listeners {
             remoting: bind(config.bind_address, config.listen_port, "listenPort").await?,
@@ -77,11 +77,11 @@ impl Listeners {
     }
 }
 
-/// Runs a controller until `shutdown`. With a `live_file` it decides nothing until it has live settings: from there, from
-/// its admin port or from its store.
+/// Runs a controller until `shutdown`. If `live_file` is given, the controller makes no decisions until it has received
+/// live settings from that file, its admin port or its store.
 ///
 /// # Errors
-/// [`RunError`]; nothing runs any more.
+/// [`RunError`]. The controller has stopped by then.
 pub async fn run(
     config: Config,
     live_file: Option<PathBuf>,
@@ -123,7 +123,7 @@ pub async fn run(
         controller.retire().await;
     };
     let duties = async {
-        // They end first: the connections that a stop closes are no sign of dead masters.
+        // Stop these tasks first, so that connections closed by the shutdown are not mistaken for failed masters.
         tokio::select! {
             biased;
             () = retired => health.set_not_ready("stopping"),
@@ -164,7 +164,7 @@ async fn open(
     Ok(Arc::new(Controller::new(settings, node)))
 }
 
-/// Few peers with small requests.
+/// Returns connection limits sized for few peers with small requests.
 fn limits() -> Limits {
     Limits {
         max_connections: 8_192,

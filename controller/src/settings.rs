@@ -1,7 +1,7 @@
-//! What changes while a controller runs: live settings, from their file or a request, and the token.
+//! State that can change at runtime: the live settings, from a file or a request, and the admin token.
 //!
-//! A text has all live settings: what it does not name is as at the start. A controller never goes back to a lower
-//! `configRevision`, also not after a restart, because the last text is kept in its store.
+//! Each update replaces all live settings: keys that it omits revert to their startup values. A controller never
+//! returns to a lower `configRevision`, even after a restart, because the last update is persisted in its store.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -22,21 +22,21 @@ use crate::raft::Disk;
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 pub struct Settings {
-    /// As at the start.
+    /// The settings at startup.
     pub config: Config,
     pub file: Option<PathBuf>,
     pub tls: Tls,
     pub access: Arc<Access>,
     disk: Arc<Disk>,
-    /// The revision, once a text was taken over, and what holds.
+    /// The revision (`None` until an update has been applied) and the live settings in effect.
     current: RwLock<(Option<u64>, Arc<Live>)>,
-    /// The last text; held while the next is stored.
+    /// The text of the last update. The lock is held while the next one is stored.
     text: Mutex<Option<String>>,
     token: RwLock<Option<String>>,
 }
 
 impl Settings {
-    /// Takes over what was kept, then what the files have.
+    /// Applies the persisted live settings, then loads the live file and the token file.
     pub async fn load(
         config: Config,
         file: Option<PathBuf>,
@@ -44,7 +44,7 @@ impl Settings {
         access: Arc<Access>,
         disk: Arc<Disk>,
     ) -> io::Result<Arc<Settings>> {
-        // Without a live file the settings of the start are the owner's latest word.
+        // Without a live file, the startup settings take precedence over persisted ones.
         let kept = disk.live_text().await?.filter(|_| file.is_some());
         set_log_level(&config.live.log_level);
         let current = RwLock::new((None, Arc::new(config.live.clone())));
@@ -64,7 +64,7 @@ impl Settings {
         {
             warn!("the live settings in the store are not used: {why}");
         }
-        // What is wrong is logged by the watch, which looks again at once.
+        // Errors are logged by `watch`, which polls again immediately.
         let _ = (settings.look_at_token().await, settings.look_at_file().await);
         Ok(settings)
     }
@@ -77,23 +77,25 @@ impl Settings {
         self.current.read().0.unwrap_or(0)
     }
 
-    /// Says whether live settings are expected and have not come. Nothing may be decided by the defaults then.
+    /// Returns whether live settings are expected but have not been received. The controller must not make decisions
+    /// based on the defaults.
     pub fn are_missing(&self) -> bool {
         self.file.is_some() && self.current.read().0.is_none()
     }
 
-    /// Returns the token to show to other controllers.
+    /// Returns the token to present to other controllers.
     pub fn token(&self) -> String {
         self.token.read().clone().unwrap_or_default()
     }
 
-    /// Says whether a token is the right one, or none is asked for.
+    /// Returns whether `given` is the admin token, or no token is required.
     pub fn admits(&self, given: &str) -> bool {
         let is_it = |known: &String| are_equal(known.as_bytes(), given.trim().as_bytes());
         self.config.token_file.is_none() || self.token.read().as_ref().is_some_and(is_it)
     }
 
-    /// Takes over a text unless it is older, and returns the revision that holds. Blocks.
+    /// Applies the live settings in `text` unless their revision is older, and returns the revision in effect. Blocks
+    /// on disk I/O.
     pub fn offer(&self, text: &str) -> Result<u64, String> {
         let mut last = self.text.lock();
         if last.as_deref() == Some(text) {
@@ -127,7 +129,8 @@ impl Settings {
         Ok(revision)
     }
 
-    /// Looks at all files for ever. By their content: in a mounted ConfigMap neither times nor inodes tell anything.
+    /// Polls all files until cancelled. Compares their content, because timestamps and inodes are unreliable in a
+    /// mounted ConfigMap.
     pub async fn watch(self: Arc<Self>) {
         tokio::join!(self.access.clone().watch(), self.watch_own_files());
     }
@@ -178,7 +181,8 @@ fn in_words(problem: &Problem) -> String {
     )
 }
 
-/// openraft logs an error for every request to a peer that is away; what a person needs to know, we say once.
+/// Sets the log level. openraft is silenced unless `level` names it, because it logs an error for every request to an
+/// unavailable peer; the controller logs that once itself.
 fn set_log_level(level: &str) {
     let quiet = if level.contains("openraft") { "" } else { ",openraft=off" };
     if let Err(e) = daemon::logs::set_level(&format!("{level}{quiet}")) {

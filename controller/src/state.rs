@@ -1,7 +1,8 @@
-//! What controllers agree on, and the commands that change it. No clock and no randomness: every controller comes to the
-//! same state. A command names the version it was decided on, so one that was decided on an old view changes nothing.
+//! The replicated state of the controllers and the commands that change it. Uses no clock and no randomness, so every
+//! controller reaches the same state. A command carries the version that it was decided on, and a stale command changes
+//! nothing.
 //!
-//! State and commands are stored as JSON: a new field needs a default.
+//! State and commands are stored as JSON, so a new field needs a default.
 
 mod alter_set;
 mod elect;
@@ -21,7 +22,7 @@ pub const MAX_MEMBERS: usize = 64;
 /// The replicated state.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct State {
-    /// By name.
+    /// The broker groups, by name.
     pub groups: BTreeMap<String, Group>,
     last_life: u64,
 }
@@ -29,65 +30,65 @@ pub struct State {
 /// One broker group.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Group {
-    /// Its `brokerName`.
+    /// The group's `brokerName`.
     pub name: String,
-    /// What its brokers are told. The version also grows when `members` changes.
+    /// The state that is sent to the group's brokers. Its version also increases when `members` changes.
     pub state: GroupState,
-    /// The version it began with.
+    /// The version at which the group was created.
     pub first_version: u64,
-    /// Who has registered.
+    /// The registered members.
     pub members: BTreeMap<MemberId, Member>,
     /// The last change of master.
     pub last_failover: Option<Failover>,
 }
 
-/// A member, as it last registered.
+/// A member, as of its last registration.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Member {
     /// Its latest process.
     pub life: u64,
-    /// The store it is bound to.
+    /// The id of the store that the member is bound to.
     pub store_id: String,
-    /// Where other members reach it.
+    /// The address at which other members reach it.
     pub address: String,
-    /// The latest epoch it had led or followed in.
+    /// The latest epoch in which it was a master or a slave.
     pub promised: u64,
 }
 
-/// An entry of the Raft log. Times are ms since 1970, on the proposer's clock.
+/// An entry of the Raft log. Times are Unix milliseconds on the proposer's clock.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum Command {
-    /// Gives a broker a new life.
+    /// Registers a broker and assigns it a new incarnation.
     Register { request: Register, at_ms: u64 },
-    /// Begins an epoch.
+    /// Elects a master, which starts a new epoch.
     Elect(Elect),
     /// Changes the sync state set at its master's request.
     AlterSet { request: AlterSet, floor: usize },
-    /// Notes when the master of an epoch could first acknowledge.
+    /// Records when the master of an epoch could first acknowledge writes.
     Writable { group: String, epoch: u64, at_ms: u64 },
-    /// Forgets a member, if it has this store.
+    /// Removes a member if it has this store id.
     Forget { group: String, member: MemberId, store_id: String },
-    /// Forgets a group.
+    /// Removes a group.
     ForgetGroup { group: String, version: u64 },
 }
 
-/// What came of a command.
+/// The result of a successful command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Applied {
-    /// It is done, or was before.
+    /// The command was applied, or had been applied earlier.
     Done,
-    /// The broker has this life.
+    /// The broker was assigned this incarnation.
     Registered(u64),
 }
 
-/// Why a command changed nothing.
+/// The reason why a command changed nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Rejected {
-    /// It was decided on an old view.
+    /// The command was decided on an outdated version of the group.
     #[error("the group has changed in the meantime; ask again")]
     Stale,
-    /// It would break a rule.
+    /// The command would violate an invariant.
     #[error("{0}")]
     Invalid(String),
 }
@@ -96,7 +97,7 @@ impl State {
     /// Applies a command.
     ///
     /// # Errors
-    /// [`Rejected`]; the state is as it was.
+    /// [`Rejected`]. The state is unchanged.
     pub fn apply(&mut self, command: &Command) -> Result<Applied, Rejected> {
         match command {
             Command::Register { request, at_ms } => {
@@ -115,7 +116,7 @@ impl State {
         Ok(Applied::Done)
     }
 
-    /// Returns the group of a sender, unless the sender has to register.
+    /// Returns the sender's group, or `None` if the sender must register first.
     pub fn group_of(&self, sender: &Sender) -> Option<&Group> {
         self.groups.get(&sender.group).filter(|group| group.has(sender.member, sender.life))
     }
@@ -126,28 +127,28 @@ impl State {
 }
 
 impl Group {
-    /// Says whether this is a member's latest life.
+    /// Returns whether `incarnation` is the member's latest one.
     pub fn has(&self, member: MemberId, life: u64) -> bool {
         self.members.get(&member).is_some_and(|known| known.life == life)
     }
 
-    /// Returns the member that was elected, unless it has registered again since.
+    /// Returns the elected master, unless it has registered again since the election.
     pub fn master(&self) -> Option<MemberId> {
         let master = self.state.master.as_ref()?;
         self.has(master.member, master.life).then_some(master.member)
     }
 
-    /// Says whether a sender is the very process that was elected.
+    /// Returns whether `sender` is the same process that was elected master.
     pub fn is_led_by(&self, sender: &Sender) -> bool {
         self.master() == Some(sender.member) && self.has(sender.member, sender.life)
     }
 
-    /// Says whether a member is known to have every acknowledged message.
+    /// Returns whether a member is known to have every acknowledged message.
     pub fn is_complete(&self, member: MemberId) -> bool {
         self.state.set.contains(&member) && !self.state.doubtful.contains(&member)
     }
 
-    /// Returns the first epoch that neither the controllers nor a member has seen.
+    /// Returns the first epoch that neither the controllers nor any member has seen.
     pub fn next_epoch(&self) -> u64 {
         self.members.values().map(|member| member.promised).fold(self.state.epoch, u64::max).saturating_add(1)
     }

@@ -1,4 +1,4 @@
-//! What a controller says of itself and of the groups.
+//! Builds the status of a controller and its broker groups, and decides readiness.
 
 use protocol::bodies::controller_status::{ControllerStatus, GroupStatus, MemberStatus};
 
@@ -8,7 +8,7 @@ use crate::liveness::{Liveness, View};
 use crate::state::Group;
 
 pub fn of(controller: &Controller) -> ControllerStatus {
-    // First, so that whoever waits for the next revision misses nothing.
+    // Read first, so that a client that waits for the next revision misses no change.
     let revision = *controller.revision.borrow();
     let mut leads = controller.check_leads().is_ok();
     let describe = |(name, group): (&String, &Group)| {
@@ -29,7 +29,7 @@ pub fn of(controller: &Controller) -> ControllerStatus {
     }
 }
 
-/// Returns a group as the leader sees it.
+/// Returns a group's status, including the liveness data that only the leader has.
 pub fn of_group(liveness: &Liveness, view: View<'_>) -> GroupStatus {
     let mut status = as_agreed(view.group);
     status.writable = liveness.is_writable(view);
@@ -60,7 +60,7 @@ fn as_agreed(group: &Group) -> GroupStatus {
     }
 }
 
-/// A controller is ready as a voter of a Raft group that has a leader.
+/// Succeeds if the controller is a voter in a Raft group that has a leader.
 pub fn readiness(controller: &Controller) -> Result<(), &'static str> {
     let standing = controller.node.standing();
     let has_leader = match standing.is_leader {

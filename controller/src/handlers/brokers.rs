@@ -1,5 +1,5 @@
-//! The requests of Gantry's brokers. Each is answered with the group's latest state, from which the broker sees what came
-//! of it.
+//! Handlers for requests from Gantry brokers. Every response carries the group's latest state, from which the broker
+//! learns the outcome.
 
 use std::sync::Arc;
 
@@ -20,6 +20,7 @@ pub async fn register(controller: Arc<Controller>, mut request: Register) -> Han
     controller.check_leads()?;
     let lost = controller
         .with_group(&request.group, |liveness, view| liveness.has_lost_messages(view.group, &request));
+    // A log that ends before the confirm offset counts as an unclean shutdown, whatever the broker reports.
     request.doubtful |= lost.unwrap_or(false);
     let Register { group, member, doubtful, .. } = request.clone();
     let command = Command::Register { request, at_ms: controller.now().wall_ms };
@@ -30,7 +31,8 @@ pub async fn register(controller: Arc<Controller>, mut request: Register) -> Han
     assign(&controller, &Sender { group, member, life })
 }
 
-/// Runs on the connection's own task, so that its end is never noted before one of its heartbeats.
+/// Handles a heartbeat. Runs on the connection's own task, so that the close of a connection is never recorded before
+/// one of its heartbeats.
 pub fn heartbeat(controller: &Controller, peer: &Peer, beat: Heartbeat) -> Handled {
     let from = beat.from.clone();
     controller.brokers.lock().insert(peer.id, peer.mailbox.clone());
@@ -39,6 +41,7 @@ pub fn heartbeat(controller: &Controller, peer: &Peer, beat: Heartbeat) -> Handl
     assign(controller, &from)
 }
 
+/// Handles a master's request to change the sync state set.
 pub async fn alter_set(controller: Arc<Controller>, request: AlterSet) -> Handled {
     let (from, set) = (request.from.clone(), request.set.clone());
     let floor = with_sender(&controller, &from, |_, view| view.policy.floor)?;
@@ -50,6 +53,7 @@ pub async fn alter_set(controller: Arc<Controller>, request: AlterSet) -> Handle
     assign(&controller, &from)
 }
 
+/// Handles a master's request to transfer its role to a slave.
 pub async fn hand_over(controller: Arc<Controller>, request: HandOver) -> Handled {
     let from = &request.from;
     let elected =
@@ -60,13 +64,14 @@ pub async fn hand_over(controller: Arc<Controller>, request: HandOver) -> Handle
         };
     match elected {
         Ok(()) => {}
-        // The outcome is open, and an assignment would say that the master stays.
+        // The outcome is unknown, and an assignment would imply that the master is unchanged.
         Err(refusal @ Refusal::NotLeader(_)) => return Err(refusal),
         Err(why) => info!(group = from.group, "the master cannot hand over: {why}"),
     }
     assign(&controller, from)
 }
 
+/// Builds the response that gives a broker its group's master and sync state set, and renews a master's lease.
 fn assign(controller: &Controller, to: &Sender) -> Handled {
     let assignment = with_sender(controller, to, |liveness, view| {
         let quorum_age_ms = controller.node.standing().quorum_age.as_millis().try_into().unwrap_or(u64::MAX);

@@ -1,5 +1,7 @@
-//! The requests of `mqadmin` (P§2.7). It knows a member by the id it has in routes as a slave: its number plus one. It has
-//! no token, so nothing here that works without one can lose a message.
+//! Handlers for requests from `mqadmin`; see "To controllers" in docs/protocol.md.
+//!
+//! `mqadmin` identifies a member by its slave broker id in routes, which is the member number plus one. It has no admin
+//! token, so no request that works without one may be able to lose a message.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,7 +22,7 @@ use crate::orders;
 use crate::refusal::Refusal;
 use crate::state::Group;
 
-/// `getControllerMetaData`, and how every other command finds the leader.
+/// Handles `getControllerMetaData`. The other `mqadmin` commands also use it to find the leader.
 pub fn metadata(controller: &Controller) -> Reply {
     let (leader_id, leader_address) =
         controller.node.leader().map(|leader| (leader.node_id.into(), leader.address.into())).unzip();
@@ -56,12 +58,12 @@ pub fn sync_state_data(controller: &Controller, body: &[u8]) -> Handled {
     Ok(with_body(BrokerReplicasInfo { replicas_info_table }.encode()))
 }
 
-/// `electMaster`, as a switchover.
+/// Handles `electMaster` by performing a switchover.
 pub fn elect_master(
     controller: Arc<Controller>,
     asked: &ElectMaster<'_>,
 ) -> Result<impl Future<Output = Handled> + use<>, Refusal> {
-    // A Java broker asks for its own election this way.
+    // This is how a Java broker requests its own election.
     if !asked.designate_elect {
         return Err(Refusal::JavaBroker);
     }
@@ -86,7 +88,7 @@ pub fn elect_master(
     })
 }
 
-/// `cleanBrokerMetadata`. Living members are never forgotten: they would register again at once.
+/// Handles `cleanBrokerMetadata`. Live members are never removed, because they would immediately register again.
 pub fn clean(
     controller: Arc<Controller>,
     asked: &CleanBrokerData<'_>,
@@ -119,7 +121,7 @@ pub fn clean(
     })
 }
 
-/// `getControllerConfig`.
+/// Handles `getControllerConfig`.
 pub fn get_config(controller: &Controller) -> Reply {
     let all = [controller.settings.config.static_properties(), controller.settings.live().to_properties()];
     let mut all = all.concat();
@@ -127,7 +129,7 @@ pub fn get_config(controller: &Controller) -> Reply {
     with_body(config::write(&all).into_bytes())
 }
 
-/// `updateControllerConfig`: changes live settings of this controller until it stops.
+/// Handles `updateControllerConfig`. Changes the live settings of this controller only, until it stops.
 pub async fn update_config(controller: Arc<Controller>, body: Vec<u8>) -> Handled {
     let settings = controller.settings.clone();
     let changes =
@@ -144,7 +146,7 @@ pub async fn update_config(controller: Arc<Controller>, body: Vec<u8>) -> Handle
     Ok(Reply::default())
 }
 
-/// A change by a tool would be undone by the live file within a second.
+/// Fails if the live settings come from a file, which would overwrite a tool's change within a second.
 pub fn check_unmanaged(controller: &Controller) -> Result<(), Refusal> {
     let Some(file) = &controller.settings.file else { return Ok(()) };
     let file = file.display();
@@ -189,7 +191,8 @@ fn master_info(group: &Group) -> MasterInfo<'static> {
     }
 }
 
-/// Versions count from the clock, and Java reads 32 bits.
+/// Returns the version relative to the group's first one, because versions are seeded from the clock and Java reads
+/// only 32 bits.
 fn set_epoch(group: &Group) -> i32 {
     (group.state.version - group.first_version).try_into().unwrap_or(i32::MAX)
 }

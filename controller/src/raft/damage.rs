@@ -1,5 +1,5 @@
-//! Tells a damaged `controller.redb` from one that only cannot be opened now, and sets it aside. The controller then starts
-//! empty under a new node id, and the leader adds it as a learner.
+//! Detects a corrupt `controller.redb`, as opposed to one that temporarily cannot be opened, and moves it aside. The
+//! controller then starts empty with a new node id, and the leader adds it as a learner.
 
 use std::error::Error;
 use std::fs::{self, File};
@@ -8,14 +8,16 @@ use std::path::{Path, PathBuf};
 
 use redb::{DatabaseError, StorageError};
 
-/// Damaged files that are kept, as `controller.redb.damaged-1` (the newest) and so on.
+/// Number of damaged files to retain, named `controller.redb.damaged-1` (the newest) and so on.
 const MAX_SET_ASIDE: u32 = 3;
-/// The version of redb's file format that this release writes, and where the two commit slots of the header have it.
+/// The version of redb's file format that this release writes.
 const REDB_VERSION: u8 = 3;
+/// Offsets of the version byte in the two commit slots of redb's header.
 const REDB_VERSION_AT: [usize; 2] = [64, 192];
 
-/// Says whether an error from opening the file means that its content is damaged. A lock conflict, missing permissions, a
-/// failing device and a later format do not: they could hit all controllers at once, and the content is still good.
+/// Returns whether an error from opening the file means that its content is damaged. Lock conflicts, missing
+/// permissions, I/O failures and newer formats do not count: they can affect all controllers at once, and the content
+/// is still intact.
 pub(super) fn is_damage(error: &(dyn Error + 'static), file: &Path) -> bool {
     match error.downcast_ref() {
         Some(DatabaseError::Storage(StorageError::Corrupted(_))) => !has_later_redb_format(file),
@@ -28,7 +30,8 @@ pub(super) fn is_damage(error: &(dyn Error + 'static), file: &Path) -> bool {
     }
 }
 
-/// redb reports a later version as corruption. The next versions differ from this one in more than one bit.
+/// Returns whether the file was written by a newer redb, which redb itself reports as corruption. The next version
+/// numbers differ from the current one in more than one bit, so a single flipped bit is not mistaken for them.
 fn has_later_redb_format(file: &Path) -> bool {
     let mut header = [0; 256];
     let is_later = |version: u8| version > REDB_VERSION && (version ^ REDB_VERSION).count_ones() > 1;
@@ -73,12 +76,12 @@ mod tests {
         let truncated = [0, 5, 300, 4096, good.len() / 2].map(|len| good[..len].to_vec());
         for (case, bytes) in header.chain(truncated).enumerate() {
             fs::write(&file, bytes).unwrap();
-            // Damage that redb can repair leaves the id.
+            // Damage that redb can repair preserves the node id.
             Disk::open(dir.path()).await.unwrap_or_else(|e| panic!("case {case}: {e}"));
         }
         assert_eq!(files(dir.path()), 1 + MAX_SET_ASIDE as usize);
 
-        // redb checks no page while it runs, so a later commit can give damaged bytes a valid checksum.
+        // redb does not verify pages at runtime, so a later commit can give damaged bytes a valid checksum.
         fs::write(&file, &good).unwrap();
         let disk = Disk::open(dir.path()).await.unwrap();
         disk.write(|write| Ok(write.open_table(META)?.insert("vote", &b"z"[..]).map(drop)?)).await.unwrap();
@@ -100,7 +103,7 @@ mod tests {
         REDB_VERSION_AT.iter().for_each(|at| assert_eq!(std::mem::replace(&mut bytes[*at], 4), REDB_VERSION));
         fs::write(&file, bytes).unwrap();
         assert!(is_refused().await, "a later format of redb");
-        // Not through the file's mode, which does not stop root.
+        // Constructs the error directly, because file permissions do not stop root.
         assert!(!is_damage(&DatabaseError::from(io::Error::from(ErrorKind::PermissionDenied)), &file));
     }
 }

@@ -1,12 +1,13 @@
-//! `controller.redb`, the one file of a controller. All values are JSON; every write is one transaction, durable on return.
+//! `controller.redb`, the only file of a controller. All values are JSON. Every write is one transaction and is durable
+//! when it returns.
 //!
 //! | Table | Key | Value |
 //! |---|---|---|
 //! | `log` | index | an entry |
 //! | `meta` | `format` | 1 |
-//! | | `node` | the id of this disk |
-//! | | `lineage` | the Raft group it belongs to |
-//! | | `vote`, `purged`, `snapshot` | Raft's own |
+//! | | `node` | the node id |
+//! | | `lineage` | the Raft group that the node belongs to |
+//! | | `vote`, `purged`, `snapshot` | Raft state |
 //! | | `live` | the last live settings |
 
 use std::fs::{self, File};
@@ -31,7 +32,8 @@ const CACHE_BYTES: usize = 2 << 20;
 
 pub(super) type Fallible<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
-/// Which Raft group a controller is in. Two groups that were given one identity still differ by their founders.
+/// Identifies the Raft group that a controller belongs to. Two groups with the same identity still differ in their
+/// founding node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Lineage {
     pub identity: String,
@@ -43,12 +45,12 @@ pub struct Disk {
     file: PathBuf,
     pub(super) node_id: NodeId,
     lineage: OnceLock<Lineage>,
-    /// A snapshot is on its way from the leader and not stored yet.
+    /// True while a snapshot is being received from the leader and is not stored yet.
     pub(super) awaits_snapshot: watch::Sender<bool>,
 }
 
 impl Disk {
-    /// Opens the file or creates it, and locks it against other processes. A damaged one is set aside.
+    /// Opens or creates the file and locks it against other processes. A damaged file is moved aside.
     pub async fn open(folder: &Path) -> io::Result<Arc<Disk>> {
         let folder = folder.to_owned();
         blocking(move || {
@@ -88,7 +90,8 @@ impl Disk {
         Ok(Arc::new(Disk { database, file, node_id, lineage, awaits_snapshot: watch::Sender::new(false) }))
     }
 
-    /// Moves the file away, so that the next start is that of a new node; returns where to. Raft must have stopped.
+    /// Moves the file aside, so that the controller starts as a new node next time, and returns the new path. Raft must
+    /// be stopped first.
     pub(super) async fn set_aside(&self) -> io::Result<PathBuf> {
         let file = self.file.clone();
         blocking(move || Ok(damage::set_aside(&file)?)).await
@@ -98,7 +101,7 @@ impl Disk {
         self.lineage.get()
     }
 
-    /// Joins a Raft group unless it is in one, and returns the one it is in. Safe to cancel.
+    /// Joins the given Raft group unless the node is already in one, and returns the group that it is in. Cancel safe.
     pub(super) async fn join(self: &Arc<Self>, lineage: Lineage) -> io::Result<Lineage> {
         if let Some(own) = self.lineage() {
             return Ok(own.clone());
@@ -107,12 +110,12 @@ impl Disk {
         Ok(self.lineage.get_or_init(|| own).clone())
     }
 
-    /// Returns the live settings that were kept.
+    /// Returns the persisted live settings.
     pub async fn live_text(self: &Arc<Self>) -> io::Result<Option<String>> {
         self.meta("live").await
     }
 
-    /// Keeps live settings. Blocks.
+    /// Persists the live settings. Blocks on disk I/O.
     pub fn keep_live_text(&self, text: &str) -> io::Result<()> {
         self.commit(|write| put(write, "live", &text)).map_err(io::Error::other)
     }
@@ -160,7 +163,7 @@ pub(super) fn put(write: &WriteTransaction, key: &str, value: &impl Serialize) -
     Ok(())
 }
 
-/// Fails on a value that is no JSON, before Raft meets it at every start.
+/// Fails if any value is not valid JSON. Otherwise Raft would fail on it at every start.
 fn check_values<K: redb::Key + 'static>(table: &impl ReadableTable<K, &'static [u8]>) -> Fallible<()> {
     for row in table.iter()? {
         serde_json::from_slice::<serde_json::Value>(row?.1.value())?;

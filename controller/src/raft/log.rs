@@ -1,4 +1,4 @@
-//! Raft's log and vote on the disk.
+//! Persistent storage for the Raft log and vote.
 
 use std::fmt::Debug;
 use std::ops::RangeBounds;
@@ -64,8 +64,8 @@ impl RaftLogStorage<Types> for Log {
     async fn read_vote(&mut self) -> Stored<Option<Vote<NodeId>>> {
         let mut vote: Option<Vote<NodeId>> =
             self.0.meta("vote").await.map_err(|e| StorageIOError::read_vote(&e))?;
-        // With a committed vote for itself openraft resumes as the leader. From a file that was restored to an earlier state
-        // it would then write different entries under ids that its followers have already.
+        // With a committed vote for itself, openraft resumes as the leader. If the file was restored to an earlier
+        // state, it would then write different entries under ids that its followers already have.
         if let Some(own) = vote.as_mut().filter(|vote| vote.leader_id.node_id == self.0.node_id) {
             own.committed = false;
         }
@@ -96,7 +96,8 @@ impl RaftLogStorage<Types> for Log {
     }
 
     async fn purge(&mut self, up_to: LogId<NodeId>) -> Stored<()> {
-        // openraft purges while another task installs the leader's snapshot. A crash in between would leave neither.
+        // openraft purges the log while another task installs the leader's snapshot. Wait for that, or a crash in
+        // between would lose both.
         let mut awaited = self.0.awaits_snapshot.subscribe();
         let stored = async { drop(awaited.wait_for(|awaited| !awaited).await) };
         tokio::time::timeout(SNAPSHOT_STORED_WITHIN, stored)

@@ -1,5 +1,5 @@
-//! The state machine as Raft sees it. It lives in memory: a start reads the last snapshot, and Raft applies the log behind
-//! it again.
+//! The Raft state machine. It is held in memory: at startup the last snapshot is loaded, and Raft reapplies the log
+//! entries after it.
 
 use std::io::{self, Cursor};
 use std::sync::Arc;
@@ -24,7 +24,7 @@ pub(super) struct Machine {
     published: watch::Sender<Arc<State>>,
 }
 
-/// The state at a place in the log.
+/// The state as of one log position.
 #[derive(Clone, Default, Serialize, Deserialize)]
 struct Image {
     meta: SnapshotMeta<NodeId, BasicNode>,
@@ -51,7 +51,7 @@ impl Machine {
     async fn store(&self) -> Stored<()> {
         let image = self.image.clone();
         let written = self.disk.write(move |write| {
-            // A snapshot that is being built may be overtaken by one from the leader.
+            // A newer snapshot from the leader may have been stored while this one was being built.
             let stored: Option<Image> = get(&write.open_table(META)?, "snapshot")?;
             match stored.is_some_and(|stored| stored.meta.last_log_id > image.meta.last_log_id) {
                 true => Ok(()),

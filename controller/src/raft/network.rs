@@ -1,5 +1,5 @@
-//! Requests to other controllers: JSON in remoting frames, one connection to each. Also remembers who has answered when,
-//! which is what leases rest on.
+//! Raft RPCs to other controllers: JSON in remoting frames, over one connection per peer. Also tracks when each peer
+//! last responded, which is the basis for leases.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -26,14 +26,15 @@ use super::disk::{Disk, Lineage};
 use super::{NodeId, Types};
 use crate::settings::Settings;
 
-/// A connection that leaves a request unanswered for so long is given up: the name may have another address by now.
+/// A connection is dropped if a request gets no response for this long, because the host name may resolve to a new
+/// address.
 const CALL_WITHIN: Duration = Duration::from_secs(2);
 const RETRY_AFTER: Duration = Duration::from_millis(150);
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Envelope {
     pub cluster: String,
-    /// Who is meant; only an introduction is asked of whoever is there.
+    /// The intended recipient. `None` only for `Call::Introduce`, which any node at the address may handle.
     pub to: Option<(NodeId, Lineage)>,
     pub call: Call,
 }
@@ -48,7 +49,7 @@ pub(super) enum Call {
     Reverted,
 }
 
-/// Who is at an address.
+/// The response to `Call::Introduce`: identifies the node at an address.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Introduction {
     pub id: NodeId,
@@ -63,11 +64,11 @@ pub(super) struct Network {
     disk: Arc<Disk>,
     settings: Arc<Settings>,
     connections: Arc<Mutex<BTreeMap<String, Connection>>>,
-    /// Term and sending time of the last request in which each node accepted this one as its leader.
+    /// For each node, the term and send time of the last request in which it accepted this node as the leader.
     answered: Arc<Mutex<BTreeMap<NodeId, (u64, Instant)>>>,
     /// The term in which each node last acknowledged entries, and the highest index that it acknowledged then.
     acknowledged: Arc<Mutex<BTreeMap<NodeId, (u64, u64)>>>,
-    /// Where each node last introduced itself; stronger than its address in the membership.
+    /// The address at which each node last introduced itself. Overrides its address in the Raft membership.
     located: Arc<Mutex<BTreeMap<NodeId, String>>>,
 }
 
@@ -83,7 +84,7 @@ impl Network {
         }
     }
 
-    /// Returns how long ago a node is known to have followed this one in a term.
+    /// Returns the time since `node` last accepted this node as the leader in `term`, or `Duration::MAX` if it has not.
     pub fn answer_age(&self, node: NodeId, term: u64) -> Duration {
         match self.answered.lock().get(&node) {
             _ if node == self.disk.node_id => Duration::ZERO,
@@ -92,7 +93,7 @@ impl Network {
         }
     }
 
-    /// Asks all addresses at once who is there.
+    /// Queries all addresses concurrently for the node that runs there.
     pub async fn introductions(&self, addresses: &[String]) -> Vec<(String, io::Result<Introduction>)> {
         let ask = |address: &String| {
             let (network, address) = (self.clone(), address.clone());
@@ -116,8 +117,8 @@ impl Network {
         let (cluster, to) = (self.settings.config.cluster.clone(), to.zip(self.disk.lineage().cloned()));
         let body = serde_json::to_vec(&Envelope { cluster, to, call })?;
         let connection = self.connections.lock().entry(address.to_owned()).or_default().clone();
-        // In a task of its own: openraft gives up after one heartbeat interval, in which a slow name lookup would never
-        // end and a dead connection would never be noticed.
+        // Runs in its own task because openraft cancels the call after one heartbeat interval. That is too short to
+        // finish a slow DNS lookup or to detect a dead connection.
         let answer =
             tokio::spawn(exchange(connection, address.to_owned(), self.settings.clone(), body)).await??;
         match answer.code {
@@ -164,7 +165,7 @@ impl RaftNetworkFactory<Types> for Network {
     }
 }
 
-/// The way to one node.
+/// The RPC client for one node.
 pub(super) struct Link {
     network: Network,
     target: NodeId,
@@ -207,7 +208,8 @@ impl RaftNetwork<Types> for Link {
         let answer: Answer<_> = self.call(Call::Append(request)).await;
         match answer {
             Ok(AppendEntriesResponse::Success) => self.on_acknowledged(term, last),
-            // openraft must not see this: it assumes that no log reverts, and would panic or never replicate to the node again.
+            // Hide this from openraft: it assumes that a log never reverts, and would panic or stop replicating to the
+            // node.
             Ok(AppendEntriesResponse::Conflict) if self.has_acknowledged(term, previous) => {
                 let _: Answer<()> = self.call(Call::Reverted).await;
                 return Err(Unreachable::new(&io::Error::other("its log has reverted")).into());

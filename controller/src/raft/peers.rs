@@ -1,4 +1,5 @@
-//! The leader makes the Raft group follow `controllerPeers`, one member at a time and never at the cost of its majority.
+//! Reconciles the Raft membership with `controllerPeers`. The leader changes one member at a time and never risks its
+//! majority.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
@@ -15,7 +16,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(200);
 
 type Change = ChangeMembers<NodeId, BasicNode>;
 
-/// Runs for as long as the node does.
+/// Reconciles the membership until the node stops.
 pub async fn follow_settings(node: &Node) {
     let mut complaints = BTreeSet::new();
     loop {
@@ -35,7 +36,8 @@ pub async fn follow_settings(node: &Node) {
     }
 }
 
-/// Only a leader can record new addresses, and when most have changed at once there is none until the nodes find each other.
+/// Discovers the current addresses of peers. Only a leader can commit new addresses, and if most addresses changed at
+/// once, there is no leader until the nodes find each other.
 async fn locate_moved(node: &Node) {
     let live = node.settings.live();
     if node.peers().iter().any(|peer| !live.peers.contains(&peer.address))
@@ -50,7 +52,7 @@ async fn next_change(node: &Node, complaints: &mut BTreeSet<String>) -> Option<C
     if !standing.is_leader || !standing.is_voter || standing.quorum_age >= PEER_SILENCE {
         return None;
     }
-    // A change of voters takes two entries, and the leader that began it may have gone after the first.
+    // A change of voters takes two log entries, and the leader that started it may have failed after the first.
     if let [_, goal] = node.metrics.borrow().membership_config.membership().get_joint_config().as_slice() {
         return Some(Change::ReplaceAllVoters(goal.clone()));
     }
@@ -58,7 +60,8 @@ async fn next_change(node: &Node, complaints: &mut BTreeSet<String>) -> Option<C
     decide(node.disk.node_id, &node.settings.live().peers, &node.members(), &found)
 }
 
-/// Returns who is at the listed addresses, unless a member answers from each. Complains once of those that cannot join.
+/// Returns the node id at each listed address, or nothing if every address already has a caught-up member. Warns once
+/// about each controller that cannot join.
 async fn find(node: &Node, complaints: &mut BTreeSet<String>) -> BTreeMap<String, NodeId> {
     let (peers, live) = (node.peers(), node.settings.live());
     let all_answer = live.peers.iter().all(|address| {
@@ -110,7 +113,7 @@ fn decide(
         }
     }
     let voters = || members.iter().filter(|(_, peer)| peer.voter);
-    // Nobody leaves for a list with a typing error in it.
+    // Remove unlisted voters only when every listed address has a voter, so that a typo in the list removes no node.
     let all_vote = listed.iter().all(|address| voters().any(|(_, peer)| peer.address == *address));
     let can_spare = |id: NodeId| {
         2 * voters().filter(|(other, peer)| **other != id && peer.caught_up).count() >= voters().count()
@@ -133,7 +136,8 @@ fn decide(
 mod tests {
     use super::*;
 
-    /// Members are numbered from 1, which leads: an address, with `?` for a learner and `!` for one that is not caught up.
+    /// Returns the next change. Members are numbered from 1, and member 1 is the leader. Each is written as an address,
+    /// followed by `?` for a learner and `!` if it is not caught up.
     fn next(listed: &str, members: &str, found: &[(&str, NodeId)]) -> Option<Change> {
         let peer = |word: &str| Peer {
             address: word[..1].to_owned(),

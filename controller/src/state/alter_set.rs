@@ -1,4 +1,5 @@
-//! A master changes its sync state set, and ends the doubt about members that are level.
+//! Applies a master's change of its sync state set, and clears the unclean shutdown flag of members that have caught
+//! up.
 
 use protocol::bodies::failover::AlterSet;
 
@@ -20,11 +21,12 @@ pub(super) fn apply(group: &mut Group, request: &AlterSet, floor: usize) -> Resu
     if let Some(added) = set.difference(&group.state.set).find(|added| !is_level(**added)) {
         return invalid(format!("member {added} is not level"));
     }
-    // A set below the floor may grow towards it.
+    // A set that is smaller than `minInSyncReplicas` may still grow.
     if set.len() < floor && !set.is_superset(&group.state.set) {
         return invalid(format!("it is smaller than minInSyncReplicas={floor}"));
     }
-    // A new version is announced at once, and the master would ask the same again without a pause.
+    // Reject a no-op: a new version is announced immediately, and the master would repeat the same request in a busy
+    // loop.
     if *set == group.state.set && level.is_empty() && !request.level.is_empty() {
         return Err(Rejected::Stale);
     }

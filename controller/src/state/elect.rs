@@ -1,4 +1,5 @@
-//! An epoch begins. Who wins is decided in [`crate::election`], and holds only for the version it was decided on.
+//! Applies an election, which starts a new epoch. The winner is chosen in [`crate::election`], and the result is valid
+//! only for the group version that it was decided on.
 
 use std::collections::BTreeSet;
 
@@ -11,9 +12,10 @@ use super::{Group, Rejected};
 /// The result of an election.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Elect {
-    /// Where.
+    /// The name of the broker group.
     pub group: String,
-    /// The version it was decided on, which stands for epoch, set, doubts and the lives of all members.
+    /// The group version that the election was decided on. It covers the epoch, the sync state set, the unclean
+    /// shutdown flags and the incarnations of all members.
     pub version: u64,
     /// The new epoch.
     pub epoch: u64,
@@ -21,7 +23,7 @@ pub struct Elect {
     pub master: MemberId,
     /// The sync state set of the new epoch.
     pub set: BTreeSet<MemberId>,
-    /// What is reported of it; nothing for the first master of a new group.
+    /// The failover report; `None` for the first master of a new group.
     pub failover: Option<Failover>,
 }
 
@@ -44,7 +46,7 @@ pub(super) fn apply(group: &mut Group, elect: &Elect) -> Result<(), Rejected> {
 
 pub(super) fn note_writable(group: &mut Group, epoch: u64, at_ms: u64) {
     if let Some(failover) = group.last_failover.as_mut().filter(|failover| failover.epoch == epoch) {
-        // The election may have been timed by another controller's clock.
+        // The election may have been timestamped by another controller's clock.
         failover.writable_ms.get_or_insert(at_ms.max(failover.elected_ms));
     }
 }

@@ -1,4 +1,4 @@
-//! A member or a group is gone for good. Forgetting what is not known succeeds, so that orders can be repeated.
+//! Removes a member or a group permanently. Removing an unknown one succeeds, so the commands are idempotent.
 
 use protocol::bodies::failover::MemberId;
 

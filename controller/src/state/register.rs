@@ -1,16 +1,18 @@
-//! A broker gets a life. Its earlier one, master or not, counts for nothing from then on.
+//! Registers a broker and assigns it a new incarnation. This invalidates its previous incarnation, even if that was the
+//! master.
 
 use protocol::bodies::failover::{GroupState, Register};
 
 use super::{Group, MAX_MEMBERS, Member, Rejected, State};
 
 const MAX_GROUPS: usize = 1024;
-/// Bytes of a name, an address or a store id at most.
+/// Maximum length in bytes of a group name, an address or a store id.
 const MAX_TEXT: usize = 300;
 
 pub(super) fn apply(state: &mut State, request: &Register, at_ms: u64) -> Result<u64, Rejected> {
     check(state, request).map_err(Rejected::Invalid)?;
-    // Counting from the clock keeps rebuilt controllers from giving out lives and versions that brokers still hold.
+    // Seeded from the clock, so that rebuilt controllers do not reuse incarnations and versions that brokers still
+    // hold.
     let life = at_ms.max(state.last_life + 1);
     state.last_life = life;
     let group = state.groups.entry(request.group.clone()).or_insert_with(|| Group {
@@ -21,7 +23,7 @@ pub(super) fn apply(state: &mut State, request: &Register, at_ms: u64) -> Result
     });
     let Register { store_id, address, promised, .. } = request.clone();
     group.members.insert(request.member, Member { life, store_id, address, promised });
-    // Only a master or an election ends a doubt, never the member itself.
+    // Only a master or an election clears the unclean shutdown flag, never the member itself.
     if request.doubtful {
         group.state.doubtful.insert(request.member);
     }
@@ -54,6 +56,7 @@ fn check(state: &State, request: &Register) -> Result<(), String> {
         ));
     }
     if group.state.epoch > 0 && *promised > group.state.epoch {
+        // Other code matches the words "their state is outdated" in this message; do not change them.
         return Err(format!(
             "member {member} of {name} has seen epoch {promised}, the controllers only {}: their state is outdated; \
              rebuild them",

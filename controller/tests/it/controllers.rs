@@ -1,4 +1,4 @@
-//! The controller from outside: its pure rules, then whole controllers on loopback with scripted brokers.
+//! Integration tests of the controller: its pure rules, and complete controllers on loopback with scripted brokers.
 
 mod consensus;
 mod requests;

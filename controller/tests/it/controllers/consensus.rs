@@ -1,4 +1,4 @@
-//! Three controllers. On a busy machine their leader may change at any moment, so it is looked for anew each time.
+//! Tests with three controllers. On a busy machine the leader can change at any time, so each step looks it up again.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -95,7 +95,7 @@ async fn a_lost_disk_is_filled_from_a_snapshot_and_can_carry_on_alone() {
     seats[2].start();
     assert_eq!(master.beat(&seats).await.group, before);
 
-    // Those that were removed come back with the disks they had.
+    // The removed controllers rejoin with their old disks.
     list(&seats, &[0, 1, 2]);
     seats[..2].iter_mut().for_each(Seat::start);
     until_voters_are(&seats, &[0, 1, 2]).await;
@@ -142,7 +142,7 @@ async fn a_controller_with_a_damaged_or_missing_database_comes_back_as_a_voter()
     let [mut master, _slave] = Broker::pair(&seats).await;
     let before = master.beat(&seats).await.group;
     let flip_bits = |mut bytes: Vec<u8>| {
-        // In every copy of the page, since only one of them is in use.
+        // Corrupt every copy of the page, since only one of them is in use.
         let places: Vec<_> = (0..bytes.len()).filter(|at| bytes[*at..].starts_with(b"founder")).collect();
         places.into_iter().for_each(|at| bytes[at] ^= 1);
         Some(bytes)

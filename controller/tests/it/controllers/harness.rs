@@ -1,4 +1,4 @@
-//! Controllers in this process, each on a runtime of its own, and brokers that say what a test tells them to.
+//! Test harness: in-process controllers, each on its own runtime, and scripted brokers.
 
 use std::fs;
 use std::net::TcpListener;
@@ -21,7 +21,7 @@ use tokio::sync::Notify;
 
 pub const TOKEN: &str = "sesame";
 
-/// The place of one controller. Its ports stay bound while it is down, so to others it is silent then.
+/// A controller that can be started and killed. Its ports stay bound while it is down, so peers see it as unresponsive.
 pub struct Seat {
     pub folder: TempDir,
     /// Remoting, health, admin.
@@ -41,7 +41,8 @@ impl Seat {
         self.ports[0].local_addr().unwrap().to_string()
     }
 
-    /// Starts it, with a live file if there is one. No broker is ever silent for long enough to be missed.
+    /// Starts the controller, with a live file if one exists. The election timeout is so long that no broker ever times
+    /// out.
     pub fn start(&mut self) {
         let (folder, address) = (self.folder.path().display(), self.address());
         let text = format!(
@@ -65,7 +66,7 @@ impl Seat {
                 }
             })
         };
-        // One that has set its database aside ends, and is restarted once, as by a supervisor.
+        // A controller that moved its database aside exits. Restart it once, as a supervisor would.
         let thread = std::thread::spawn(move || {
             if let Some(ended) = run() {
                 assert!(ended.contains("joins as a new node"), "{ended}");
@@ -75,7 +76,7 @@ impl Seat {
         self.running = Some((kill, thread));
     }
 
-    /// Drops all its tasks where they stand.
+    /// Aborts all of the controller's tasks without a clean shutdown.
     pub fn kill(&mut self) {
         if let Some((kill, thread)) = self.running.take() {
             kill.trigger();
@@ -172,7 +173,7 @@ pub fn registration(member: u32) -> Register {
     }
 }
 
-/// A member of group `a`.
+/// A scripted member of group `a`.
 #[derive(Default)]
 pub struct Broker {
     pub says: Heartbeat,
@@ -189,7 +190,7 @@ impl Broker {
         broker
     }
 
-    /// Returns members 0 and 1 when 0 leads.
+    /// Registers members 0 and 1, and returns them once member 0 is the master.
     pub async fn pair(seats: &[Seat]) -> [Broker; 2] {
         let mut pair = [Broker::register(seats, 0).await, Broker::register(seats, 1).await];
         until("member 0 has a lease", async || {

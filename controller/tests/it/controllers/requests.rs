@@ -1,4 +1,4 @@
-//! One controller, as brokers, the operator and `mqadmin` use it.
+//! Tests of a single controller with requests from brokers, the operator and `mqadmin`.
 
 use std::process::Command;
 

@@ -1,4 +1,4 @@
-//! State, liveness and elections of one group, with the time passed in.
+//! Tests of the state, liveness and election rules for one group, with a simulated clock.
 
 use controller::election::{self, Decision};
 use controller::liveness::{Liveness, Now, View};
@@ -20,7 +20,8 @@ impl Story {
         Story { state: State::default(), liveness: Liveness::new(0), policy, ms: 10_000 }
     }
 
-    /// Member 0 leads epoch 1 and has acknowledged 100 bytes; all three are in the set.
+    /// Returns a group in which member 0 is the master of epoch 1 and has acknowledged 100 bytes. All three members are
+    /// in the sync state set.
     fn led(floor: usize) -> Story {
         let mut story = Story::empty(floor);
         (0..3).for_each(|member| story.start(member, false, 0));
@@ -286,7 +287,7 @@ fn a_member_that_has_seen_a_later_epoch_shows_that_the_controllers_are_outdated(
 }
 
 impl Story {
-    /// Everything has restarted, the controllers too; these members are back with logs of these lengths.
+    /// Restarts the given members, each with a log of the given length.
     fn restart(&mut self, logs: &[(u32, u64)]) {
         for (member, end) in logs {
             self.start(*member, false, *end);
@@ -305,7 +306,7 @@ fn a_restarted_member_is_not_elected_before_its_log_is_compared_with_a_second_on
     let mut story = Story::after_a_crash(2);
     story.restart(&[(2, 40)]);
     assert_eq!(story.outcome(), "waiting for members 0, 1 to compare logs");
-    // Alone it could not acknowledge, however long it waits.
+    // It could not acknowledge writes alone, however long it waits.
     story.ms += 60_000;
     story.beat(2, 40, |beat| beat.restarted = true);
     assert_eq!(story.outcome(), "waiting for members 0, 1 to compare logs");
