@@ -1,4 +1,8 @@
-//! What all connections of a broker share.
+//! State shared by all connections of a broker, and the operations that change its tables and live settings.
+//!
+//! The state has three layers, and each dereferences to the one below it: [`Broker`], [`Catalog`], [`Replica`]. Request
+//! handlers get the broker. A subsystem takes the lowest layer that it needs, so it cannot reach other subsystems and
+//! its tests need no broker.
 
 use std::io;
 use std::net::SocketAddr;
@@ -63,15 +67,15 @@ use crate::writes::sendable::Sendable;
 /// Topics or groups of one request that share a write to the disk. Other changes wait for no more than that.
 const MAX_BATCH: usize = 256;
 
-/// A broker.
+/// State shared by all connections and background tasks of a broker.
 pub struct Broker {
     /// Its settings.
     pub config: Config,
     /// Those of them that change while it runs, as they are now.
     pub live: Live,
-    /// How its connections are encrypted; not at all, unless it is given that of its process.
+    /// TLS configuration. Plaintext by default; replaced with that of the process at startup.
     pub tls: Tls,
-    /// Whose messages its folder holds: its own.
+    /// Identifies the owner of the store directory.
     pub identity: Identity,
     /// Its messages.
     pub store: Arc<Store>,
@@ -79,13 +83,13 @@ pub struct Broker {
     pub terms: Terms,
     /// How it stands in its group, where masters are elected.
     pub failover: Option<Arc<Failover>>,
-    /// Which slaves a master has refused.
+    /// Slaves that this broker, as the master, has rejected.
     pub joins: Joins,
-    /// Who is let in,
+    /// Authentication and authorization.
     pub access: Arc<Access>,
-    /// who has been,
+    /// Identities established by earlier signed requests.
     pub callers: Callers,
-    /// and the users that requests have made.
+    /// Users created through admin requests.
     pub users: Users,
     /// Its topics.
     pub topics: Topics,
@@ -95,35 +99,35 @@ pub struct Broker {
     pub offsets: Offsets,
     /// Tells slaves of changes of these tables, in the log.
     pub metadata: MetadataLog,
-    /// Messages that wait for a delay level,
+    /// Messages scheduled with a delay level.
     pub delays: Delays,
-    /// for a time of their own,
+    /// Messages scheduled for a specific time.
     pub timers: Timers,
-    /// and for a verdict.
+    /// Half messages that await commit or rollback.
     pub transactions: Transactions,
     /// Held by whoever writes the first progress record of one of them.
     pub(crate) first_progress: Mutex<()>,
-    /// Messages that consumers have popped,
+    /// POP state of all queues, including in-flight messages.
     pub pop: Pop,
-    /// and which groups are told to pop.
+    /// Request mode (pull or POP) assigned to each consumer group.
     pub request_modes: RequestModes,
     /// Filter expressions that consumers use.
     pub expressions: Expressions,
     /// Lite topics and their consumers.
     pub lite: Lite,
-    /// Who is connected.
+    /// Connected producers and consumers.
     pub clients: Clients,
-    /// Its connections, on all ports for clients.
+    /// Connection statistics across all client ports.
     pub connections: Arc<remoting::Stats>,
-    /// Queues held for ordered consumption.
+    /// Queue locks for ordered consumption.
     pub locks: QueueLocks,
     /// Queues that sends have been admitted to.
     pub sendable: Sendable,
     /// Pulls that wait for messages.
     pub waiting: Waiting,
-    /// Clients that were asked something on behalf of others.
+    /// Requests relayed to clients that await a response.
     pub relay: Arc<Relay>,
-    /// Where replies go.
+    /// Connections that receive the replies of request-reply messaging.
     pub requesters: Requesters,
     /// The address it began with; see [`Broker::address`].
     own_address: SocketAddr,
@@ -131,37 +135,37 @@ pub struct Broker {
     pub known: Known,
     /// Entries added to the properties of every message that is sent alone,
     pub more_properties: String,
-    /// and of every one that comes in a batch; as in Java.
+    /// Properties added to every message of a batch, as in Java.
     pub batch_properties: String,
-    /// Fields that every answer to a send has.
+    /// Pre-encoded header fields common to all send responses.
     pub send_reply: Prepared,
-    /// Counters of requests.
+    /// Request metrics.
     pub requests: RequestMetrics,
     /// Notified when the name servers must hear of a change.
     pub changed: Notify,
-    /// Sends stored and not acknowledged yet, because slaves must have them.
+    /// Number of stored sends whose response awaits replication.
     pub waiting_for_slaves: AtomicUsize,
     /// How many messages come and go,
     pub rates: Rates,
-    /// and in which topics and groups.
+    /// Traffic statistics per topic and consumer group.
     pub stats: Stats,
     /// What needs a person.
     pub attention: Attention,
-    /// What is damaged on its disk, or was lately.
+    /// Current and recently repaired damage in the store.
     pub repairs: Repairs,
-    /// When it started, ms since 1970.
+    /// Start time, in ms since the Unix epoch.
     pub boot_ms: i64,
     stopping: AtomicBool,
 }
 
 impl Broker {
-    /// Returns how it calls other members.
+    /// Returns the TLS and signing options for requests to other members.
     pub fn client_options(&self) -> ClientOptions {
         ClientOptions { tls: self.tls.connector(), signer: self.access.signer(), ..ClientOptions::default() }
     }
 
-    /// Makes a broker of an open store and the tables in its folder. `address` is where clients reach it unless
-    /// `brokerIP1` says otherwise.
+    /// Creates a broker from an open store and loads the tables from its directory. `address` is advertised to clients
+    /// unless `brokerIP1` overrides it.
     pub fn new(
         config: Config,
         store: Arc<Store>,
@@ -549,14 +553,14 @@ impl Broker {
         Ok(changes)
     }
 
-    /// Takes over live settings as a whole, and returns what is different now.
+    /// Replaces all live settings and returns the changes.
     pub fn take_settings(&self, settings: LiveSettings) -> Result<Vec<Change>, ChangeError> {
         let changes = self.live.replace(settings, now_ms(), |settings| self.apply(settings))?;
         self.on_changes(&changes);
         Ok(changes)
     }
 
-    /// Tells those who keep a copy of their own.
+    /// Pushes live settings to the components that keep their own copy.
     fn apply(&self, settings: &LiveSettings) {
         let leader = self.terms.leader();
         leader.set_required_acks(settings.required_acks());

@@ -1,7 +1,8 @@
-//! The two edges that everybody may touch: time, and waiting for the disk.
+//! The broker's clock, and a helper for blocking disk I/O.
 //!
-//! The broker's time is the wall clock, except that a jump of more than a minute is followed only when it has lasted,
-//! and that the group overrules a wrong clock. So a short jump stores no wrong time, delivers nothing early and deletes nothing.
+//! Broker time is the wall clock, with two exceptions: a jump of more than a minute is followed only after it has
+//! lasted 30 s, and the time that the broker group agrees on overrides a wrong clock. So a brief jump causes no wrong
+//! store timestamps, early deliveries or deletions.
 
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 use std::time::Instant;
@@ -12,27 +13,27 @@ pub use store::time::wall_ms;
 use store::time::{MAX_SKEW_MS, is_future};
 use tracing::{info, warn};
 
-/// How long a jump must last to be followed, and how long the group's time outlives its last report, ms.
+/// Time in ms that a jump must last to be followed. Also how long the group's time is used after its last report.
 const SETTLE_MS: i64 = 30_000;
-/// How often the wall clock is compared with the monotonic one while they agree, ms.
+/// Interval in ms at which the wall clock is compared with the monotonic clock while they agree.
 const RECHECK_MS: u64 = 1_000;
-/// No reading of the wall clock is near this.
+/// Sentinel that is far from any wall clock reading, so it forces the slow path.
 const DISTRUSTED: i64 = i64::MIN;
 
 /// The last reading of the wall clock that the guard accepted, or [`DISTRUSTED`]. Written under the lock of [`GUARD`].
 static ACCEPTED_MS: AtomicI64 = AtomicI64::new(DISTRUSTED);
-/// With the origin of its monotonic time.
+/// The jump detector and the origin of its monotonic time.
 static GUARD: Mutex<Option<(Instant, Guard)>> = Mutex::new(None);
 
-/// Returns the broker's time, ms since 1970.
+/// Returns the broker's time, in ms since the Unix epoch.
 #[inline]
 pub fn now_ms() -> i64 {
     let wall = wall_ms();
     if (wall.wrapping_sub(ACCEPTED_MS.load(Relaxed)) as u64) < RECHECK_MS { wall } else { check(None).0 }
 }
 
-/// Takes the time that a majority of the group's members and controllers agree on. If it differs from the wall clock by more
-/// than a minute, the broker uses it until 30 s after the last call.
+/// Records the time that a majority of the group's members and controllers agree on. If it differs from the wall clock
+/// by more than a minute, the broker uses it until 30 s after the last call.
 pub fn on_group_time(group_ms: i64) {
     check(Some(group_ms));
 }
@@ -42,12 +43,13 @@ pub fn skew_ms() -> Option<i64> {
     Some(check(None).1).filter(|skew_ms| *skew_ms != 0)
 }
 
-/// Says whether the clock has gone back, or ahead by more than a minute, between two readings that are seconds apart.
+/// Returns whether the clock went backwards, or forward by more than a minute, between two readings taken seconds
+/// apart.
 pub fn has_jumped(before_ms: i64, now_ms: i64) -> bool {
     now_ms < before_ms || is_future(now_ms, before_ms)
 }
 
-/// Returns the reason `ClockSkew` if the wall clock is not followed or the log ends in the future. May wait for the device.
+/// Returns the `ClockSkew` warning if the wall clock is ignored or the log ends in the future. May block on disk I/O.
 pub fn attention(store: &Store) -> Option<String> {
     let now_ms = store.now_ms();
     // After a restart the store may only know the latest time of its last segment.
@@ -64,7 +66,7 @@ pub fn attention(store: &Store) -> Option<String> {
     Some(format!("ClockSkew: {what}, check the time synchronization of the group's machines"))
 }
 
-/// Resolves at a time; never without one.
+/// Sleeps until `at`, or forever if it is `None`.
 pub async fn sleep_until(at: Option<Instant>) {
     match at {
         Some(at) => tokio::time::sleep_until(at.into()).await,
@@ -72,7 +74,7 @@ pub async fn sleep_until(at: Option<Instant>) {
     }
 }
 
-/// Runs something that may wait for the disk, without holding up the other connections of this thread.
+/// Runs blocking disk I/O without stalling the other connections on this runtime thread.
 pub fn blocking<T>(f: impl FnOnce() -> T) -> T {
     tokio::task::block_in_place(f)
 }
@@ -100,12 +102,13 @@ fn check(group_ms: Option<i64>) -> (i64, i64) {
     (now, wall - now)
 }
 
-/// Decides which time to use. Pure; all times are ms, and monotonic time starts at 0.
+/// Chooses between wall clock, monotonic clock and group time. Does no I/O. All times are in ms; monotonic time starts
+/// at 0.
 #[derive(Debug)]
 struct Guard {
     /// The time in use minus monotonic time.
     offset: i64,
-    /// While the wall clock is not followed: its own offset, and the monotonic time since which it has had it.
+    /// Set while the wall clock is ignored: its offset, and the monotonic time at which it jumped there.
     jump: Option<(i64, i64)>,
     /// Until this monotonic time the group contradicts the wall clock.
     contradicted_until: i64,
@@ -135,7 +138,7 @@ impl Guard {
         if agree(group, monotonic + self.offset) {
             self.agreed_at = Some(monotonic);
         } else if self.agreed_at.is_some_and(|at| monotonic < at + SETTLE_MS) {
-            // The group's time has jumped. A member and a controller on one machine can be its majority.
+            // The group's time itself jumped: a member and a controller on the same machine can form a majority.
             return;
         }
         if agree(wall, group) {

@@ -1,4 +1,4 @@
-//! Whether the broker's disk makes progress. Nothing here takes a lock of the store, so it answers while the disk hangs.
+//! Detects a stalled or failing disk. Takes no store lock, so it keeps working while the disk hangs.
 
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
@@ -16,18 +16,18 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// After a stall of this length the liveness probe fails, so that the process is restarted.
 const LONGEST_STALL: Duration = Duration::from_secs(60);
 
-/// What is wrong with the disk.
+/// A disk fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
     /// An operation has lasted longer than the election timeout.
     #[error("a read, write or sync has not returned for more than {0:?}; check the volume and its node")]
     Stalled(Duration),
-    /// A write has failed lately.
+    /// A write failed recently.
     #[error("writes fail with an I/O error; check the volume and its node")]
     Failing,
 }
 
-/// Returns what is wrong with the disk now.
+/// Returns the current disk fault, if any.
 pub fn fault(broker: &Broker) -> Option<Fault> {
     let policy = broker.failover.as_ref().map_or_else(Policy::default, |failover| failover.policy());
     let limit = Duration::from_millis(policy.election_timeout_ms);
@@ -37,7 +37,7 @@ pub fn fault(broker: &Broker) -> Option<Fault> {
     }
 }
 
-/// Tells the controllers and the liveness probe of a fault, until it is dropped.
+/// Reports disk faults to the controllers and the liveness probe. Runs until dropped.
 pub async fn watch(broker: Arc<Broker>, health: Health) {
     let mut last = None;
     loop {

@@ -1,5 +1,6 @@
-//! SQL92 filters (P§8.5), pure: [`parse`] reads an expression, [`compile`] checks it, [`evaluate`] asks it about
-//! messages; `numbers` are read out of text as Java reads them. `judged.tsv` keeps Java's verdicts.
+//! SQL92 message filters, without I/O. [`parse`] parses an expression, [`compile`] validates it and [`evaluate`]
+//! matches it against messages. `numbers` parses numbers as Java does. `judged.tsv` holds Java's results for the test
+//! cases.
 
 pub mod compile;
 pub mod evaluate;

@@ -1,4 +1,4 @@
-//! A file per data request, a file per noun for the small administrative ones.
+//! Request handlers: one file per data request, and administrative requests in `admin`.
 
 pub mod admin;
 pub mod clients;

@@ -1,25 +1,23 @@
-//! The broker: accepts, stores, delivers.
+//! The broker: accepts messages from producers, stores and replicates them, and delivers them to consumers.
 //!
-//! - [`run`]: start to stop; [`broker`]: what all connections share; [`metrics`]; [`rates`]: messages per second,
-//!   [`stats`]: by topic and group; [`attention`]: what needs a person
-//! - [`settings`]: what it is told; [`member`]: how whoever looks after it sees it, also before there is a broker
-//! - [`session`]: one connection: every frame comes in there, and sends are gathered into batches
-//! - [`admission`]: what access control must know of the log
-//! - [`router`]: the one match from request code to handler; [`owed`]: what a handler may say, now or later;
-//!   [`refusal`]: what it says instead; [`owing`]: how answers wait; [`caller`]: who asked
-//! - [`handlers`]: a file per data request; `handlers/admin`: a file per noun
-//! - [`relay`]: what a client is asked on behalf of somebody else; `forward`: what an elected master is asked on behalf of a client
-//! - [`tables`]: topics, groups, offsets, users, clients, locks
-//! - [`writes`]: what an answer waits for; [`reads`]: how messages are found
-//! - [`metadata`]: changes of topics, groups and offsets as records of the log, for slaves
-//! - [`later`]: messages that wait for their time, retries and dead letters
-//! - [`transactions`]: half messages and their verdicts
-//! - [`pop`]: consumers that share queues and acknowledge each message
-//! - [`lite`]: lite topics and their consumers
-//! - [`repair`]: what is damaged on its disk is fetched from other replicas; [`disk_health`]: I/O that hangs or fails
-//! - [`role`]: master and slave; [`name_servers`]: keeps them informed
+//! | Module | Purpose |
+//! |---|---|
+//! | [`run`], [`lifecycle`], [`settings`] | startup and shutdown, status on the admin port, configuration |
+//! | [`broker`], [`tables::catalog`], [`replica`] | the three layers of shared state |
+//! | [`connection`] | client connections: authorization, routing, forwarding and pending responses |
+//! | [`handlers`] | one file per data request, and one per resource for admin requests |
+//! | [`writes`], [`reads`], [`filter`] | appends and acknowledgements, message lookup, SQL92 filters |
+//! | [`tables`], [`metadata`] | topics, groups, offsets, users, clients and locks, and their replication |
+//! | [`schedule`], [`timer`] | delay levels, retries, dead letters and timer messages |
+//! | [`transactions`] | half messages, their commit or rollback, and transaction checks |
+//! | [`pop`], [`lite`] | POP consumption and lite topics |
+//! | [`role`], [`name_servers`] | the master and slave roles, registration with name servers |
+//! | `takeover` | import of a Java master's state |
+//! | [`repair`], [`disk_health`], [`clock`] | handling of damaged data, failing disks and wrong clocks |
+//! | [`metrics`] | Prometheus metrics, traffic statistics and warnings for administrators |
 //!
-//! Handlers speak the wire's words, tables ours, the store bytes.
+//! A *member* is one broker of a broker group. A *role generation* is the period between two role changes of a broker.
+//! Handlers use wire types, tables use domain types, and the store uses bytes.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 #![warn(missing_docs)]
 

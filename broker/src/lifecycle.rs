@@ -1,6 +1,5 @@
-//! A broker as whoever looks after it sees it, from the first moment of its process to the last: what state it is in,
-//! and which live settings it has. It takes those from a file or the admin port before there is a broker too: they say
-//! which role it has, and which store.
+//! Lifecycle of a broker process as the operator sees it: its phase and its live settings. Live settings are accepted
+//! from a file or the admin port even before the broker starts, because they determine its role and its expected store.
 
 pub mod identity;
 pub mod status;
@@ -21,29 +20,29 @@ use crate::member::identity::{Identity, IdentityError};
 use crate::settings::config::Config;
 use crate::settings::live_file::{self, Basis, Decision, LiveFile, decide};
 
-/// The state of a member.
+/// Lifecycle phase of a broker process.
 #[derive(Clone)]
 pub enum Phase {
-    /// There is no broker: it has no live settings yet, or has been stopped.
+    /// No broker is running: there are no live settings yet, or it has stopped.
     Waiting,
-    /// It has a store that is not the one it must have, and serves nothing.
+    /// The store is not the expected one, so nothing is served.
     Held {
-        /// What is wrong with it.
+        /// Kind of store problem.
         state: StoreState,
-        /// Whose it is, where it has an id.
+        /// Id of the store that was found, if any.
         store_id: Option<String>,
     },
-    /// It opens its store.
+    /// The store is being opened and recovered.
     Recovering {
-        /// Its id.
+        /// Id of that store.
         store_id: String,
     },
-    /// It serves.
+    /// The broker is running.
     Serving(Arc<Broker>),
 }
 
 impl Phase {
-    /// The id of the store that is, or is being, opened.
+    /// Returns the id of the store that is open or being opened.
     fn own_store(&self) -> Option<&str> {
         match self {
             Phase::Waiting | Phase::Held { .. } => None,
@@ -53,21 +52,21 @@ impl Phase {
     }
 }
 
-/// Where live settings last.
+/// Selects whether live settings survive a restart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Lasting {
-    /// In the store too: a restart with an older file does not go back.
+    /// Saved in the store, so that a restart with an older file does not revert them.
     Kept,
-    /// Until the process ends.
+    /// Lost when the process ends.
     ForNow,
 }
 
-/// See the module.
+/// Phase and live settings of a broker process, shared with the admin port.
 pub struct Member {
     basis: Basis,
     lasting: Lasting,
     health: Health,
-    /// Held while a text is decided on and taken over, which may wait for the disk: one after the other.
+    /// Serializes settings updates, which may block on disk I/O.
     offering: Mutex<()>,
     state: Mutex<State>,
     news: Notify,
@@ -76,14 +75,14 @@ pub struct Member {
 struct State {
     phase: Phase,
     live: Option<Arc<LiveFile>>,
-    /// Why the last text that was offered does not hold.
+    /// Reason why the last submitted settings were rejected.
     refused: Option<String>,
-    /// The live settings that hold could not be kept yet.
+    /// The current live settings are not yet saved in the store.
     unkept: bool,
 }
 
 impl Member {
-    /// Makes one that waits.
+    /// Creates a member in the waiting phase.
     pub fn new(basis: Basis, lasting: Lasting, health: Health) -> Arc<Member> {
         let state = State { phase: Phase::Waiting, live: None, refused: None, unkept: false };
         Arc::new(Member {
@@ -96,15 +95,15 @@ impl Member {
         })
     }
 
-    /// Takes over the live settings that were kept in the store, if it is this member's. May wait for the disk.
+    /// Loads the live settings saved in the store, if the store belongs to this member. May block on disk I/O.
     ///
     /// # Errors
-    /// The disk failed.
+    /// Disk I/O failed.
     pub fn take_kept(&self) -> Result<(), IdentityError> {
         let config = &self.basis.config;
         let is_own = match Identity::find(config) {
             Ok(found) => found.is_some_and(|identity| identity.is_of(config)),
-            // Told of later, when it is decided whether the store will do.
+            // Reported later, when the store's identity is checked.
             Err(IdentityError::Damaged { .. }) => false,
             Err(e) => return Err(e),
         };
@@ -113,7 +112,7 @@ impl Member {
         }
         match live_file::find(&config.store_dir) {
             Ok(Some(text)) => {
-                // One that cannot be used any more was told of.
+                // A rejection is already logged.
                 let _ = self.offer(&text, &config.store_dir.display().to_string());
             }
             Ok(None) => {}
@@ -162,7 +161,7 @@ impl Member {
         for unknown in live_file::unknown(&self.basis, &file) {
             warn!(from, "{unknown}; it is left out");
         }
-        // Before anything of it holds: what was taken over is not forgotten.
+        // Save before applying, so that a crash cannot revert settings that were in effect.
         let unkept = phase.own_store().is_some() && !self.keep(&file.text);
         if let Phase::Serving(broker) = phase {
             broker.take_settings(file.config.live.clone()).map_err(|e| e.to_string())?;
@@ -176,8 +175,8 @@ impl Member {
         Ok(revision)
     }
 
-    /// Says whether a text is kept now, as far as it has to be. A full disk must not keep a broker from being told what
-    /// to do about it.
+    /// Saves the settings if they must be durable, and returns whether that succeeded. Failure is not an error: a full
+    /// disk must not block the settings that would fix it.
     fn keep(&self, text: &str) -> bool {
         if self.lasting == Lasting::ForNow {
             return true;
@@ -260,13 +259,13 @@ impl Member {
         self.health.set_not_ready(why);
     }
 
-    /// The store is this member's; it is opened now.
+    /// Enters the recovering phase once the store is known to be this member's.
     pub fn begin(&self, identity: Identity) {
         self.state.lock().phase = Phase::Recovering { store_id: identity.store_id };
         self.health.set_not_ready("recovering the store");
     }
 
-    /// The broker is there. It gets what was taken over since its settings were read.
+    /// Enters the serving phase and applies any settings that arrived during recovery.
     pub fn serve(&self, broker: &Arc<Broker>) {
         let _one = self.offering.lock();
         let live = self.state.lock().live.clone();
@@ -278,17 +277,17 @@ impl Member {
         self.state.lock().phase = Phase::Serving(broker.clone());
     }
 
-    /// The broker is no more.
+    /// Returns to the waiting phase after the broker has stopped.
     pub fn stop(&self) {
         self.state.lock().phase = Phase::Waiting;
     }
 
-    /// Resolves when live settings came, or were refused, since the last time.
+    /// Resolves when live settings were submitted since the last call, whether applied or rejected.
     pub async fn news(&self) {
         self.news.notified().await;
     }
 
-    /// Returns how the member is.
+    /// Returns the status for the admin port.
     pub fn status(&self) -> AdminStatus {
         let (phase, live, refused) = {
             let state = self.state.lock();
@@ -318,7 +317,7 @@ fn name_of(state: StoreState) -> &'static str {
 
 impl Administered for Member {
     fn status(&self) -> String {
-        // Numbers, text and lists of them: nothing of it can fail.
+        // Serializing numbers, strings and lists cannot fail.
         serde_json::to_string(&Member::status(self)).unwrap_or_default()
     }
 

@@ -1,12 +1,13 @@
 //! Lite topics: many short-lived, ordered queues under one parent topic. See `docs/decisions/0024-lite-topics.md`.
 //!
-//! - `pointer`: the records that make up a lite topic; `directory`: which lite topics exist
-//! - `subscriptions`: who in a group consumes which, pure; `group`: those, with what is in flight and who waits
-//! - `delivery`: what a pop gets; `offsets`: how far a group has acknowledged; `lag`: how much is left
-//! - handlers: [`send`], [`subscribe`], [`pop`], [`ack`], [`admin`]; `checks`: what they refuse
-//! - [`expiry`]: ends silent lite topics and subscriptions; [`metrics`]
+//! - `pointer`: the records that make up a lite topic; `directory`: the existing lite topics
+//! - `subscriptions`: subscriptions of a group's clients; `group`: a group's clients, in-flight messages and suspended
+//!   pops
+//! - `delivery`: message selection for a pop; `offsets`: consumer offsets; `lag`: consumer lag
+//! - request handlers: [`send`], [`subscribe`], [`pop`], [`ack`], [`admin`]; `checks`: their validation
+//! - [`expiry`]: removal of idle lite topics and subscriptions; [`metrics`]
 //!
-//! Only a master has any of this in memory, for one term. Slaves just copy the log and the consumer offsets.
+//! Only a master holds this state, for one role generation. Slaves only replicate the log and the consumer offsets.
 
 pub mod ack;
 pub mod admin;
@@ -40,17 +41,17 @@ use group::Groups;
 /// The name of a lite topic, or the id of a client.
 type Name = Arc<str>;
 
-/// How long a connection waits for the lock before it frees its thread for others.
+/// How long a connection waits for the lock before it hands its worker thread over to other tasks.
 const SHORT_WAIT: Duration = Duration::from_millis(1);
 
 /// All lite topics of a broker and their consumers.
 #[derive(Default)]
 pub struct Lite {
-    /// Loaded at its first use in a term. Held while messages are appended, never while they are read.
+    /// Loaded on first use in a role generation. Held while messages are appended, never while they are read.
     state: Mutex<Option<State>>,
     parked: AtomicUsize,
     ended: AtomicU64,
-    /// By group, as of the last sweep.
+    /// Consumer lag by group, as of the last sweep.
     lags: Mutex<BTreeMap<String, u64>>,
 }
 
@@ -60,13 +61,14 @@ struct State {
 }
 
 impl Lite {
-    /// This broker leads no more: its log may be cut before it does again. Parked pops are refused.
+    /// Drops all state when the broker stops being the master, because its log may be truncated afterwards. Suspended
+    /// pops get an error response.
     pub fn end_term(&self) {
         *self.lock() = None;
         self.lags.lock().clear();
     }
 
-    /// Forgets the subscriptions of a deleted group, and what it had in flight.
+    /// Removes the subscriptions and in-flight messages of a deleted group.
     pub fn forget_group(&self, group: &str) {
         if let Some(state) = &mut *self.lock() {
             state.groups.by_name.remove(group);
@@ -105,7 +107,7 @@ fn load(broker: &Broker) -> Result<State, Refusal> {
     Ok(State { directory: Directory::load(broker)?, groups: Groups::default() })
 }
 
-/// Returns what RocketMQ calls the queue of a lite topic.
+/// Returns RocketMQ's name for the queue (LMQ) of a lite topic.
 fn queue_name(parent: &str, name: &str) -> String {
     format!("%LMQ%${parent}${name}")
 }

@@ -1,5 +1,5 @@
-//! `gantry-broker -c FILE`, or `gantry-broker run --config FILE --live FILE --store FOLDER` as in pods: reads settings and
-//! runs a broker until SIGTERM or SIGINT.
+//! The broker binary: reads settings and runs until SIGTERM or SIGINT. Started as `gantry-broker -c FILE`, or in pods
+//! as `gantry-broker run --config FILE --live FILE --store DIR`.
 
 use anyhow::Context;
 use broker::settings::live_file::Basis;
@@ -55,7 +55,7 @@ fn main() -> anyhow::Result<()> {
     })
 }
 
-/// Everything that was given, the strongest last.
+/// Returns all configured properties, in ascending order of precedence.
 fn given(run: &ServerArguments) -> anyhow::Result<Vec<(String, String)>> {
     let mut given = run.load("storePathRootDir")?;
     if let Ok(ip) = std::env::var("POD_IP") {

@@ -1,26 +1,26 @@
-//! Changes of topics, groups, offsets and users as records of the log, so that slaves get them in order with the messages: a
-//! slave that has a message knows everything that was acknowledged before it. Here: what a record says, pure.
+//! Format of the commit log records that replicate changes of topics, groups, offsets and users. Slaves receive them in
+//! order with the messages, so a slave that has a message also has every change acknowledged before it.
 //!
-//! - [`log`]: a master writes them; [`apply`]: a slave takes them over
+//! - [`log`]: the master writes the records; [`apply`]: a slave applies them
 //!
-//! The records are those of queue 0 of [`protocol::names::METADATA_TOPIC`]. Body, JSON: `{"v":1,"changes":[...]}`, each
-//! change an object whose only key is its kind:
+//! The records are in queue 0 of [`protocol::names::METADATA_TOPIC`]. The body is JSON, `{"v":1,"changes":[...]}`, and
+//! each change is an object whose only key is its kind:
 //!
 //! | Kind | Value |
 //! |---|---|
 //! | `putTopic` | `TopicConfig` |
-//! | `deleteTopic` | `{"topic", "end"}`: its messages before the physical offset `end` belong to nobody |
+//! | `deleteTopic` | `{"topic", "end"}`: its messages before the physical offset `end` are discarded |
 //! | `putGroup` | `SubscriptionGroupConfig` |
 //! | `deleteGroup` | `{"group", "cleanOffset"}` |
-//! | `offsets` | `{"key": "topic@group", "queues": {"0": 8}}`: these queues; null: none of the key's queues has one |
-//! | `resetOffsets` | `{"key": "topic@group", "queues": {"0": 8}}`: consumers that run have to go on from there, too |
+//! | `offsets` | `{"key": "topic@group", "queues": {"0": 8}}`: sets these queues; null removes all offsets of the key |
+//! | `resetOffsets` | `{"key": "topic@group", "queues": {"0": 8}}`: also applies to running consumers |
 //! | `putRequestMode` | `SetMessageRequestMode` |
-//! | `putUser` | `StoredUser`: a user with all rights, passwords sealed |
+//! | `putUser` | `StoredUser`: a user with its ACLs and sealed passwords |
 //! | `deleteUser` | `{"name"}` |
-//! | `lock`, `unlock` | `LockBatch`: an orderly consumer holds these queues, or no more; only where masters are elected |
+//! | `lock`, `unlock` | `LockBatch`: an orderly consumer locked or unlocked these queues; controller mode only |
 //!
-//! A kind or version that is not known is passed over by who reads it: it comes from a newer master, and what it says
-//! comes again with the tables, once a minute.
+//! Readers skip unknown kinds and versions. These come from a newer master, and the table sync once a minute makes up
+//! for them.
 
 use std::collections::BTreeMap;
 
@@ -35,65 +35,66 @@ use serde_json::value::RawValue;
 pub mod apply;
 pub mod log;
 
-/// The version of the form above.
+/// Version of the record format.
 const VERSION: u32 = 1;
-/// Bytes of a record's body at most, one change apart; with its head it fits the smallest segment.
+/// Maximum body size in bytes, unless a single change is larger. With its header, a record fits in the smallest
+/// segment.
 const MAX_BODY: usize = 32 << 10;
-/// Queues of one `offsets` change at most: their text stays below [`MAX_BODY`].
+/// Maximum queues per `offsets` change, which keeps it below [`MAX_BODY`].
 const MAX_QUEUES: usize = 1000;
 
-/// Bytes that the text of a topic or group may have at most to fit a record.
+/// Maximum size of an encoded topic or group, so that it fits in a record.
 pub const MAX_CONFIG: usize = 32 << 10;
 
-/// One change.
+/// A replicated change to one of the broker's tables.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Change {
-    /// A topic was made or changed.
+    /// A topic was created or updated.
     PutTopic(TopicConfig),
-    /// A topic is no more.
+    /// A topic was deleted.
     DeleteTopic {
-        /// The topic.
+        /// Topic name.
         topic: String,
-        /// Its messages before this physical offset belong to nobody.
+        /// The topic's messages before this physical offset are discarded.
         end: u64,
     },
-    /// A group was made or changed.
+    /// A group was created or updated.
     PutGroup(SubscriptionGroupConfig),
-    /// A group is no more.
+    /// A group was deleted.
     #[serde(rename_all = "camelCase")]
     DeleteGroup {
-        /// The group.
+        /// Group name.
         group: String,
-        /// Whether its offsets went too.
+        /// Whether its offsets were deleted too.
         clean_offset: bool,
     },
-    /// A group has consumed this far.
+    /// A group committed offsets.
     Offsets {
         /// `topic@group`.
         key: String,
-        /// Queue -> offset; none means that the group has no offset on the topic any more.
+        /// Offset by queue id. `None` removes all of the group's offsets on the topic.
         queues: Option<BTreeMap<i32, i64>>,
     },
-    /// A group has to go on elsewhere, also where its consumers run.
+    /// A group's offsets were reset. Also applies to running consumers.
     ResetOffsets {
         /// `topic@group`.
         key: String,
-        /// Queue -> offset.
+        /// Offset by queue id.
         queues: BTreeMap<i32, i64>,
     },
-    /// A group is to pull or pop a topic.
+    /// A group's request mode (pull or POP) was set for a topic.
     PutRequestMode(SetMessageRequestMode),
-    /// A user was made, or it or its rights were changed.
+    /// A user was created, or the user or its ACLs were updated.
     PutUser(StoredUser),
-    /// A user is no more, nor are its rights.
+    /// A user and its ACLs were deleted.
     DeleteUser {
-        /// The user.
+        /// User name.
         name: String,
     },
-    /// A client has got or renewed the locks of these queues.
+    /// A client acquired or renewed queue locks.
     Lock(LockBatch),
-    /// It has given them up.
+    /// A client released queue locks.
     Unlock(LockBatch),
 }
 
@@ -110,16 +111,16 @@ struct Read {
     changes: Vec<Box<RawValue>>,
 }
 
-/// What a record's body says.
+/// The decoded body of a metadata record.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Decoded {
     /// The changes that are understood, in order.
     pub changes: Vec<Change>,
-    /// What is not, in words.
+    /// Description of content that was not understood, if any.
     pub unknown: Option<String>,
 }
 
-/// Returns the bodies of the records that say these changes in this order.
+/// Encodes changes, in order, as one or more record bodies.
 pub fn encode(changes: Vec<Change>) -> serde_json::Result<Vec<Vec<u8>>> {
     let (mut bodies, mut gathered, mut bytes) = (Vec::new(), Vec::new(), 0);
     for change in changes.into_iter().flat_map(pieces) {
@@ -137,7 +138,7 @@ pub fn encode(changes: Vec<Change>) -> serde_json::Result<Vec<Vec<u8>>> {
     Ok(bodies)
 }
 
-/// Cuts what would not fit a record; the pieces say the same.
+/// Splits a change that would not fit in a record into equivalent smaller ones.
 fn pieces(change: Change) -> Vec<Change> {
     let cut = |queues: BTreeMap<i32, i64>, change: &dyn Fn(BTreeMap<i32, i64>) -> Change| {
         let all: Vec<(i32, i64)> = queues.into_iter().collect();
@@ -154,7 +155,7 @@ fn pieces(change: Change) -> Vec<Change> {
     }
 }
 
-/// Reads a body; never fails, because a slave goes on without what it does not understand.
+/// Decodes a record body. Never fails: a slave skips what it does not understand.
 pub fn decode(body: &[u8]) -> Decoded {
     let read: Read = match serde_json::from_slice(body) {
         Ok(read) => read,

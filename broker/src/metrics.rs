@@ -1,30 +1,3 @@
-//! What a broker shows to Prometheus. All names begin with `gantry_broker_`.
-//!
-//! | Name | Meaning |
-//! |---|---|
-//! | `requests_total` {request, result}, `response_bytes_total`, `request_duration_seconds` | answered requests |
-//! | `log_begin_bytes`, `log_end_bytes`, `log_flushed_bytes` | physical offsets of the commit log |
-//! | `unflushed_bytes`, `tail_cache_bytes` | against `maxUnflushedBytes` and `tailCacheBytes` |
-//! | `disk_used_percent`, `writes_refused` | disk use and whether it stops writes |
-//! | `damaged_bytes`, `repaired_bytes_total`, `scrubbed_bytes_total`, `set_aside_bytes_total` | damage of the log, and its repair |
-//! | `attention` {reason} | 1 for each reason for which the broker needs a person |
-//! | `delayed_messages`, `delayed_made_total`, `delayed_dropped_total` | messages that wait for their time |
-//! | `delay_level_messages` {level, delay}, `delayed_late_seconds` | a master: the same by level, how late they come |
-//! | `timer_messages`, `timer_bytes`, `timer_limit_bytes`, `timers_recalled_total`, `timers_carried_total` | a master: timers |
-//! | `open_transactions`, `transactions_*_total`, `oldest_transaction_seconds` | half messages and their verdicts |
-//! | `retried_messages`, `dead_letters` {group} | what came to a group's retry and dead-letter topics, ever |
-//! | `consumed_messages_total`, `failed_messages_total` {group} | a master: what became of what a group was given |
-//! | `pop_inflight_messages` {group}, `pop_revived_total`, `pop_dropped_total`, `parked_pops` | a master: POP |
-//! | `lite_topics`, `lite_subscriptions`, `lite_topics_ended_total`, `lite_lag_messages` {group} | a master: lite topics |
-//! | `filter_expressions`, `filter_expressions_refused_total` | SQL92 expressions of consumers |
-//! | `topics`, `producers`, `consumers`, `parked_pulls` | tables |
-//! | `followers`, `log_replicated_bytes`, `sends_waiting_for_slaves` | a master: its slaves, what enough members have |
-//! | `follower_acked_bytes`, `follower_lag_bytes`, `follower_lag_seconds`, `follower_in_sync` {follower} | each of them |
-//! | `slave_connected`, `slave_lag_bytes`, `slave_lag_seconds` | a slave: behind its master, as of their last contact |
-//! | `slave_joins_total`, `slave_joins_refused_total`, `slave_start_overs_total` | what became of its attempts to follow |
-//! | `epoch`, `sync_set_members`, `log_confirmed_bytes`, `controllers_reached` | where masters are elected |
-//! | `log_cut_bytes_total`, `forwarded_requests_total` | the same: what a member did for another master |
-//! | `connections`, `buffered_bytes`, `connections_*_total`, `network_*_bytes_total` | the remoting port |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -46,16 +19,17 @@ use crate::role::elected::Failover;
 use crate::role::slave::{SlaveLink, lag_time};
 use crate::stats::Taken;
 
-/// Consumer groups that have figures of their own: of more, those with most dead letters, then most retries.
+/// Maximum number of consumer groups with their own series. Groups with the most dead letters, then the most retries,
+/// are preferred.
 const MAX_GROUPS: usize = 1_000;
 
-/// Makes the counters of requests.
+/// Creates the per-request metrics.
 pub fn requests() -> RequestMetrics {
     let named = RequestCode::ALL.iter().map(|code| (code.0, code.name()));
     RequestMetrics::new("gantry_broker", named, |code| ResponseCode(code).name())
 }
 
-/// Adds everything a broker shows.
+/// Registers all broker metrics.
 pub fn register(metrics: &Metrics, broker: &Arc<Broker>, stats: &Arc<Stats>) {
     broker.access.register(metrics);
     let (owner, help) = (broker.clone(), "Users whose password no secret of the inner user opens.");
@@ -279,15 +253,15 @@ fn of_timers(metrics: &Metrics, broker: &Arc<Broker>) {
     });
 }
 
-/// What came to the retry and dead-letter topics of a group, ever.
+/// Total messages ever stored in the retry and dead-letter topics of a group.
 #[derive(Default)]
 struct Came {
     retried: u64,
     dead: u64,
 }
 
-/// Reads it off queue offsets: nothing is counted on the way of a message. A group is there from its first pull on, so that its
-/// first dead letter is seen to come.
+/// Derives the counts from queue offsets, so they add no work to the hot path. A group has a series from its first pull
+/// on, so that its first dead letter shows as an increase.
 fn groups(broker: &Broker) -> Vec<(String, Came)> {
     let mut groups: BTreeMap<String, Came> = BTreeMap::new();
     for (topic, last) in broker.store.topics() {
@@ -349,7 +323,7 @@ fn of_deliveries(metrics: &Metrics, broker: &Arc<Broker>) {
             let delays = b.config.delay_levels.to_string();
             let delays: Vec<&str> = delays.split(' ').collect();
             for (level, messages) in b.delays.waiting(&b) {
-                // A level that is no more has the delay of the last.
+                // A level that was removed from the configuration uses the delay of the last level.
                 let delay = delays[(level as usize).min(delays.len()) - 1];
                 emit(&[("level", &level.to_string()), ("delay", delay)], messages as f64);
             }

@@ -1,18 +1,18 @@
-//! Keeps every name server informed: registers all topics at the start and every 30 s, and changes at once,
-//! and leaves when the broker stops (P§9). A name server that goes from the list is informed a while longer, for clients
-//! still ask it. A slave learns from the answers where its master is.
+//! Registration with name servers: all topics at startup and every 30 s, changes immediately, and unregistration at
+//! shutdown. A name server that is removed from the list keeps getting registrations for a while, because clients still
+//! query it. A slave learns its master's address from the responses. See "Name servers" in docs/protocol.md.
 //!
-//! External name servers belong to a cluster that is being replaced. They get one listener's address and a permission of their
-//! own, are left without delay, and neither make the broker ready nor tell a slave where its master is.
+//! External name servers belong to a cluster that is being replaced. They get one listener's address and a separate
+//! permission, and are unregistered from without delay. They affect neither readiness nor a slave's choice of master.
 //!
-//! | File | Does |
+//! | Module | Purpose |
 //! |---|---|
-//! | `name_servers/registration.rs` | decides what is said |
-//! | `name_servers/frames.rs` | cuts it into frames |
-//! | `name_servers/name_server.rs` | the life with one name server |
-//! | `name_servers/resolver.rs` | where it is now |
-//! | `name_servers/known.rs` | who waits until they know a topic |
-//! | `name_servers/voice.rs` | decides what people are told of it |
+//! | `registration` | builds the registration requests |
+//! | `frames` | splits a registration into frames |
+//! | `name_server` | the task for one name server |
+//! | `resolver` | resolves a name server's address |
+//! | `registered` | defers responses until the name servers know a topic |
+//! | `logging` | decides what is logged about registration failures |
 
 mod frames;
 mod known;
@@ -38,20 +38,21 @@ pub use known::{Known, once_known};
 use name_server::{NameServer, News, Report, Stay};
 use registration::Registrations;
 
-/// Changes that come together are told together.
+/// Delay that coalesces a burst of changes into one registration.
 const GATHER: Duration = Duration::from_millis(5);
-/// How long a name server that went from the list is kept informed: clients hear of the shorter list later, and the
-/// operator lets it run for a minute. Left at once, it would answer them that there is no topic.
+/// How long a name server keeps getting registrations after its removal from the list. Clients learn of the new list
+/// later, and the operator keeps it running for a minute; without registrations it would report that topics do not
+/// exist.
 const LINGER: Duration = Duration::from_secs(90);
-/// Reports of name servers that wait to be looked at; further ones make them wait.
+/// Capacity of the channel for reports from the name server tasks.
 const MAX_REPORTS: usize = 64;
 
-/// Registers until shutdown; `registered` becomes true with the first success. Then leaves.
+/// Registers until shutdown, then unregisters. `registered` becomes true at the first success.
 pub async fn run(broker: Arc<Broker>, registered: watch::Sender<bool>, shutdown: Shutdown) {
     run_lingering(broker, registered, shutdown, LINGER).await;
 }
 
-/// As [`run`], but with another time than [`LINGER`].
+/// Runs the registration loop of [`run`] with a custom [`LINGER`] time.
 pub async fn run_lingering(
     broker: Arc<Broker>,
     registered: watch::Sender<bool>,
@@ -92,29 +93,29 @@ pub async fn run_lingering(
         crew.rounds.send_modify(|period| *period += u64::from(is_periodic));
         crew.follow_the_list(linger);
     }
-    // Nobody is to wait for its report to be read.
+    // Unblock tasks that are waiting to send a report.
     drop(reports);
     crew.leave().await;
 }
 
-/// All name servers.
+/// Starts and stops one registration task per name server.
 struct Crew {
     registrations: Arc<Registrations>,
     rounds: watch::Sender<u64>,
     report: mpsc::Sender<Report>,
     hired: BTreeMap<String, Hired>,
     hires: u64,
-    /// The name servers that know the broker, and where its master is as they said last.
+    /// The name servers at which the broker is registered, with the master's addresses that each last returned.
     masters: BTreeMap<String, Option<Addresses>>,
     registered: watch::Sender<bool>,
 }
 
-/// The task of one name server.
+/// Handle to the registration task of one name server.
 struct Hired {
     number: u64,
     external: bool,
     stay: watch::Sender<Stay>,
-    /// When one that lingers is left.
+    /// For a removed name server: when to unregister from it.
     leaves: Option<Instant>,
     task: JoinHandle<()>,
 }
@@ -124,18 +125,18 @@ impl Crew {
         &self.registrations.broker
     }
 
-    /// Takes up name servers that are new in the list; those that have gone from it linger.
+    /// Starts tasks for name servers that were added to the list, and lets removed ones linger.
     fn follow_the_list(&mut self, linger: Duration) {
         let live = self.broker().live.load();
         let wanted: BTreeSet<String> =
             live.name_servers.iter().chain(live.external_in_effect()).cloned().collect();
-        // Nothing ends the task of a member but a mistake in it; then it begins anew.
+        // The task of a listed name server ends only through a bug. Restart it in that case.
         self.hired.retain(|_, hired| !hired.task.is_finished());
         let mut gone = Vec::new();
         for (name, hired) in &mut self.hired {
             match (wanted.contains(name), hired.leaves) {
                 (true, _) if hired.external == live.name_servers.contains(name) => {
-                    // It is in the other list now, and is taken up again when it has been left.
+                    // It moved between the internal and external lists. Its task is restarted after unregistering.
                     hired.leaves = None;
                     hired.stay.send_replace(Stay::Leaves);
                 }
@@ -196,12 +197,12 @@ impl Crew {
     }
 
     fn on_report(&mut self, Report { name, number, news }: Report) {
-        // The last words of a task that has a successor already are not about that one.
+        // Ignore reports from a task that has been replaced.
         let Some(hired) = self.hired.get(&name).filter(|hired| hired.number == number) else { return };
         let is_member = hired.leaves.is_none();
         match news {
             News::Left if is_member => {
-                // Back in the list while it was being left.
+                // It was added back to the list while the broker was unregistering.
                 self.hired.remove(&name);
                 self.hire(name);
             }
@@ -220,7 +221,8 @@ impl Crew {
         }
     }
 
-    /// Name servers may differ for a while; the first in the list that knows a master is believed.
+    /// Passes the master's addresses to the slave link. Name servers may disagree for a while; the first in the list
+    /// that knows a master wins.
     fn tell_slave(&self) {
         let Role::Following(link) = self.broker().terms.role() else { return };
         let live = self.broker().live.load();
@@ -228,7 +230,7 @@ impl Crew {
         link.on_registered(master);
     }
 
-    /// Leaves all at the same time, so that one that does not answer keeps nothing from the others.
+    /// Unregisters from all name servers concurrently, so that an unresponsive one does not delay the others.
     async fn leave(self) {
         self.hired.values().for_each(|hired| _ = hired.stay.send_replace(Stay::Leaves));
         for hired in self.hired.into_values() {

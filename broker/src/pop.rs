@@ -1,13 +1,14 @@
-//! POP: the consumers of a group share queues message by message. A popped message is invisible to the others until it is
-//! acknowledged or its time is over. Only a master serves it. Why it is built this way: `docs/decisions/0023-pop.md`.
+//! POP consumption: the consumers of a group share queues message by message. A popped message is invisible to the
+//! others until it is acknowledged or its invisible time expires. Only a master serves POP. Design:
+//! `docs/decisions/0023-pop.md`.
 //!
-//! - [`share`] (pure): one group's progress in one queue; `subscription`: its shares of one topic, and their consumer
-//!   offsets; [`shares`]: all of them, for one term; `checkpoint`: how they are kept in the log
-//! - [`take`]: pop, peek and notification; `choose` (pure): in which order they look at queues; `haul`: the answer;
-//!   [`polling`]: how they wait
-//! - [`ack`]: what consumers do with a handle; [`revive`]: what happens when they do nothing
-//! - [`modes`]: which groups pop; [`assignment`]: which queues each consumer gets; [`priority`]: a sender's side of
-//!   priorities; [`config`]; `adopt`: what a Java master has left
+//! - [`queue_state`]: a group's progress in one queue; `subscription`: in one topic; [`state`]: all subscriptions;
+//!   `checkpoint`: their persistence in the commit log
+//! - [`pop_message`]: pop, peek and notification; `choose`: the order of queues; `response`: response encoding
+//! - [`polling`]: long polling; [`waiters`]: the table of suspended pops; [`maintenance`]: the background task
+//! - [`ack`]: acknowledgements and changes of the invisible time; [`revive`]: redelivery of expired messages
+//! - [`modes`]: pull or POP per group; [`assignment`]: queue assignment; [`priority`]: message priorities
+//! - [`config`]: settings; `takeover`: import of a Java master's state
 //!
 //! Locks are taken in this order: the journal of checkpoints, one subscription, anything outside this module.
 
@@ -49,18 +50,19 @@ const REVIVE: Duration = Duration::from_millis(100);
 /// and waiting pops whose connection is stuck.
 const SWEEP: Duration = Duration::from_secs(1);
 
-/// POP as the rest of the broker sees it.
+/// The broker's entry point to POP.
 #[derive(Default)]
 pub struct Pop {
     shares: RwLock<Option<Arc<Shares>>>,
-    /// The pops that wait.
+    /// Suspended pops.
     pub polling: Polling,
     pub(crate) counters: Counters,
     /// Created on first use, because the TLS settings are attached to the broker after it is built.
     name_servers: OnceLock<client::Connections>,
 }
 
-/// Messages since the start that were not acknowledged in time, and that retention took while they were in flight.
+/// Messages since startup that were not acknowledged in time (`revived`) or were deleted by retention while in flight
+/// (`dropped`).
 #[derive(Default)]
 pub(crate) struct Counters {
     pub revived: AtomicU64,
@@ -68,7 +70,7 @@ pub(crate) struct Counters {
 }
 
 impl Pop {
-    /// Returns the shares of this term. The first call reads them from the log.
+    /// Returns the POP state of the current role generation. The first call loads it from the log.
     ///
     /// # Errors
     /// This broker is not the master.
@@ -82,7 +84,7 @@ impl Pop {
         }
         blocking(|| {
             let mut shares = self.shares.write();
-            // Checked again under the lock, so that nothing is loaded after `end_term`.
+            // Checked again under the lock, so that nothing is loaded after `end_generation`.
             if !broker.leads_in(term) {
                 return Err(only_on_masters());
             }
@@ -91,7 +93,7 @@ impl Pop {
         })
     }
 
-    /// Returns where a group is in each queue of a topic; nothing unless it pops here.
+    /// Returns a group's position in each queue of a topic. Empty unless the group pops on this broker.
     pub fn positions(&self, broker: &Broker, topic: &str, group: &str) -> BTreeMap<u32, Position> {
         self.shares(broker).map(|shares| shares.positions(broker, topic, group)).unwrap_or_default()
     }
@@ -107,8 +109,8 @@ impl Pop {
         groups
     }
 
-    /// Drops some shares, then makes the change of consumer offsets that
-    /// they would contradict. `change` is told whether they are gone durably. Waits for the disk.
+    /// Drops the POP state in `scope`, then runs `change`, which modifies the corresponding consumer offsets. `change`
+    /// receives the result of persisting the removal. Blocks on disk I/O.
     pub fn forgetting<T>(
         &self,
         broker: &Broker,
@@ -121,14 +123,15 @@ impl Pop {
         }
     }
 
-    /// Writes a checkpoint now, so that a planned change of master repeats nothing. Waits for the disk.
+    /// Writes a checkpoint immediately, so that a switchover causes no redeliveries. Blocks on disk I/O.
     pub fn save(&self, broker: &Broker) {
         if let Some(Err(e)) = self.loaded().map(|shares| shares.save(broker)) {
             warn!("messages that were popped since the last checkpoint may be delivered again: {e}");
         }
     }
 
-    /// This broker no longer leads; waiting pops are answered. Call it before [`store::Store::end_term`].
+    /// Saves and drops the state when the broker stops being the master, and wakes suspended pops. Call it before
+    /// [`store::Store::end_role_generation`].
     pub fn end_term(&self, broker: &Broker) {
         self.save(broker);
         self.shares.write().take();
@@ -145,7 +148,7 @@ pub fn only_on_masters() -> Refusal {
     Refusal::new(ResponseCode::SERVICE_NOT_AVAILABLE, "service not available now: only the master serves POP")
 }
 
-/// Answers POP_ROLLBACK (200056), which moves Java's state from RocksDB to its revive topic.
+/// Rejects POP_ROLLBACK (200056), which in Java moves state from RocksDB to the revive topic.
 pub fn no_rollback() -> Refusal {
     let remark = "POP_ROLLBACK is not supported: there is neither RocksDB nor a revive topic here";
     Refusal::new(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, remark)

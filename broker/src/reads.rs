@@ -1,8 +1,11 @@
-//! How messages are found for consumers: [`waiting`], who waits for some; [`selector`], what a consumer asks for, by [`tags`] or
-//! by an expression, [`filter`]; `suggest`, which member a
-//! consumer is to ask next; `redirects`, pulls sent to the master; `remade`, those that go
-//! on in a topic made again; `in_memory` and `memory`, what need not be read from disk;
-//! [`cursor`], for whoever reads a system topic; [`by_tag`], for queries of tools.
+//! The read path for consumers.
+//!
+//! - [`long_polling`]: suspended pulls; [`selector`]: message filters, by [`tags`] or by a [`crate::filter`] expression
+//! - `suggest`: the member to pull from next; `redirects`: pulls redirected to the master; `recreated`: pulls from a
+//!   recreated topic
+//! - `in_memory` and `memory`: the part of the log assumed to be cached
+//! - [`cursor`]: internal readers of system topics; [`by_tag`]: admin queries by tag
+//! - `checks`: validation shared by pulls and pops
 
 pub mod by_tag;
 pub mod cursor;

@@ -1,6 +1,6 @@
-//! Repairs what is damaged on this broker's disk from the other replicas of its group, in every replication mode and role.
+//! Repairs damaged data on this broker's disk from the other replicas of its group, in every replication mode and role.
 //!
-//! - here: when that is tried; `peers`: whom to ask; `report`: what is damaged, and what people are told
+//! - This module schedules repairs; `peers` finds the replicas; `report` tracks damage and produces warnings.
 
 mod peers;
 mod report;
@@ -22,23 +22,24 @@ use crate::clock::blocking;
 use crate::metadata::apply;
 use crate::role::slave::sync_tables::{Absent, sync_damaged};
 
-/// Bytes of the log in one response.
+/// Maximum log bytes per response.
 pub const MAX_RANGE: u64 = 1 << 20;
-/// How long a fixed master with damage tries at its start to get a copy: it is going to lead in any case.
+/// How long a damaged fixed (not elected) master tries to get a copy at startup. It becomes the master either way.
 const FIXED_START_WAIT: Duration = Duration::from_secs(30);
-/// The same where masters are elected. Controllers prefer a sound member, which repairs this one later.
+/// How long a damaged member in controller mode tries to get a copy at startup. Short, because controllers elect an
+/// intact member, which repairs this one later.
 const ELECTED_START_WAIT: Duration = Duration::from_secs(3);
-/// Between two attempts.
+/// Interval between repair attempts.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// Repairs the log and the tables as far as other replicas allow, before anything is derived from them. What stays damaged
-/// is reported, and makes a member with elected masters doubtful.
+/// Repairs the log and tables as far as other replicas allow, before any state is derived from them. Remaining damage
+/// is reported; in controller mode it counts as an unclean shutdown.
 ///
 /// # Errors
-/// The disk failed.
+/// Disk I/O failed.
 pub async fn before_start(broker: &Broker, health: &Health) -> io::Result<()> {
     let store = &broker.store;
-    // A fixed slave never leads, and gets everything when it joins its master.
+    // A fixed slave never becomes the master, and gets everything when it joins one.
     let may_lead = broker.failover.is_some() || broker.terms.leads();
     if may_lead && (store.first_hole().is_some() || !broker.repairs.damaged_tables().is_empty()) {
         wait_for_copies(broker, health).await?;
@@ -58,7 +59,8 @@ async fn wait_for_copies(broker: &Broker, health: &Health) -> io::Result<()> {
         // An asynchronous master may have slaves of which its store shows no trace.
         None => RETRY,
     };
-    // Past a hole it would give the offsets of messages that its slave has to new ones, and the slave would drop those.
+    // With a hole in its log, the master would reuse queue offsets of messages that its slave has, and the slave would
+    // drop them.
     let mut needs_slave =
         is_fixed_master && store.first_hole().is_some() && !broker.config.start_without_repair;
     if needs_slave {
@@ -87,7 +89,7 @@ async fn wait_for_copies(broker: &Broker, health: &Health) -> io::Result<()> {
     }
 }
 
-/// Repairs what reads and the scrub find damaged, until it is dropped.
+/// Repairs the damage that reads and the scrub detect. Runs until dropped.
 pub async fn run(broker: Arc<Broker>) {
     let (store, mut reported) = (&broker.store, 0);
     loop {
@@ -109,7 +111,7 @@ pub async fn run(broker: Arc<Broker>) {
     }
 }
 
-/// Returns as much of a range's front as another replica has intact, at most [`MAX_RANGE`].
+/// Fetches the longest intact prefix of a log range from another replica, up to [`MAX_RANGE`] bytes.
 pub(crate) async fn fetch(
     broker: &Broker,
     peer: &Client,
@@ -129,7 +131,7 @@ pub(crate) async fn fetch(
 async fn repair_log(broker: &Broker, peers: &[Client]) -> io::Result<()> {
     let store = &broker.store;
     let before = store.repaired_bytes();
-    // A read may have failed only once.
+    // Verify the local copy again first: the read error may have been transient.
     store.damaged().into_iter().try_for_each(|range| {
         blocking(|| store.repair(range.start..range.end.min(range.start + MAX_RANGE), &[]))
     })?;
@@ -153,7 +155,7 @@ async fn repair_log(broker: &Broker, peers: &[Client]) -> io::Result<()> {
     Ok(())
 }
 
-/// Copies the damaged tables from the replica with the longest log, unless it lacks changes of them.
+/// Copies the damaged tables from the replica with the longest log, unless it is missing table changes.
 async fn repair_tables(broker: &Broker, peers: &[Client]) {
     if broker.repairs.damaged_tables().is_empty() {
         return;
@@ -164,7 +166,7 @@ async fn repair_tables(broker: &Broker, peers: &[Client]) {
     }
     let Some((end, peer)) = ends.into_iter().max_by_key(|(end, _)| *end) else { return };
     let (store, is_behind) = (&broker.store, end < broker.store.written());
-    // Changes are in the log only while slaves follow, so one that has never followed proves nothing.
+    // Table changes are logged only while slaves replicate, so the log proves nothing about a replica that never did.
     if is_behind && (end <= store.begin() || blocking(|| apply::changes_tables_from(broker, end))) {
         return;
     }

@@ -1,6 +1,8 @@
-//! What a member of a group is to the others: [`terms`], the role that it has now; `change`, how it gets another, and what
-//! runs until then; [`slave`], how one finds, joins and follows its master; [`joins`], whom a master lets in; [`elected`],
-//! how controllers give it its role.
+//! The broker's role in its group.
+//!
+//! - [`state`]: the current and target role; `transition`: role changes, and the tasks that each role runs
+//! - [`slave`]: finding, joining and replicating from the master; [`joins`]: admission of slaves by a master
+//! - [`controller_mode`]: roles assigned by controllers
 
 mod change;
 pub mod elected;

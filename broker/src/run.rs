@@ -1,4 +1,4 @@
-//! One broker from its start to its stop. The caller brings sockets and the stop signal.
+//! Starts, runs and shuts down a broker. The caller provides the sockets and the shutdown signal.
 
 use std::io;
 use std::net::SocketAddr;
@@ -32,12 +32,12 @@ use crate::tables::fit;
 use crate::tables::persist::LoadError;
 use crate::{disk_health, later, metadata, metrics, name_servers, repair};
 
-/// How often silent clients are looked for (P§8.3) and rates are noted.
+/// Interval for expiring inactive clients and sampling rates.
 const CLIENT_SCAN: std::time::Duration = std::time::Duration::from_secs(10);
-/// How often the store is told what must stay; it removes segments as often.
+/// Interval for updating the offset from which the store must retain segments. Matches the store's retention interval.
 const HOLD: std::time::Duration = std::time::Duration::from_secs(10);
 
-/// Why a broker could not start or go on.
+/// Reason why a broker failed to start or stopped running.
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
     /// A port cannot be used.
@@ -52,47 +52,47 @@ pub enum RunError {
     /// The store cannot be opened.
     #[error("open the store {dir}: {source}")]
     Open {
-        /// The folder.
+        /// The store directory.
         dir: String,
-        /// Why.
+        /// The underlying error.
         source: OpenError,
     },
-    /// The changes in the log cannot be taken over into the tables.
+    /// The changes in the log cannot be applied to the tables.
     #[error("take over the changes of topics, groups and offsets that are in the log: {0}")]
     Recover(io::Error),
-    /// What waited on a Java master cannot be taken over.
+    /// The scheduled, half and in-flight messages of a Java master cannot be taken over.
     #[error("take over from the Java master: {0}")]
     Takeover(io::Error),
-    /// The store cannot be put to use.
+    /// The store cannot be started.
     #[error("start the store: {0}")]
     Start(io::Error),
-    /// The folder of the store is not this broker's.
+    /// The store directory does not belong to this broker.
     #[error(transparent)]
     Identity(#[from] IdentityError),
     /// A table cannot be read.
     #[error(transparent)]
     Load(#[from] LoadError),
-    /// The store failed: nobody knows what is on the disk.
+    /// The store failed, and the state on disk is unknown.
     #[error("the store failed: {0}")]
     Store(String),
 }
 
-/// The sockets of a broker.
+/// All listening sockets of a broker.
 pub struct Listeners {
     /// For clients.
     pub remoting: TcpListener,
-    /// For clients that use the port two below.
+    /// For clients that use the VIP channel, at `listenPort` minus 2.
     pub fast: TcpListener,
-    /// For slaves; a slave opens one when it becomes a master.
+    /// For replication. A slave opens it when it becomes the master.
     pub ha: Option<TcpListener>,
     /// For probes and metrics.
     pub http: Option<TcpListener>,
-    /// For whoever looks after the broker.
+    /// For the admin API, which the operator uses.
     pub admin: Option<TcpListener>,
 }
 
 impl Listeners {
-    /// Binds what the settings name.
+    /// Binds the configured ports.
     ///
     /// # Errors
     /// [`RunError::Bind`] with address and setting.
@@ -103,16 +103,16 @@ impl Listeners {
     }
 }
 
-/// The sockets that are served from the first moment on, before there is a broker.
+/// The sockets that are served from process start, before the broker exists.
 pub struct Doors {
     /// For probes and metrics.
     pub http: Option<TcpListener>,
-    /// For whoever looks after the broker.
+    /// For the admin API, which the operator uses.
     pub admin: Option<TcpListener>,
 }
 
 impl Doors {
-    /// Binds what the settings name.
+    /// Binds the configured health and admin ports.
     ///
     /// # Errors
     /// [`RunError::Bind`] with address and setting.
@@ -126,14 +126,14 @@ impl Doors {
 
 /// The sockets that are served while the broker is up.
 pub struct Sockets {
-    /// For clients: the port and the one two below.
+    /// For clients: `listenPort` and `listenPort` minus 2.
     pub clients: [TcpListener; 2],
-    /// For slaves; a slave opens one when it becomes a master.
+    /// For replication. A slave opens it when it becomes the master.
     pub slaves: Option<TcpListener>,
 }
 
 impl Sockets {
-    /// Binds what the settings name.
+    /// Binds the configured client and replication ports.
     ///
     /// # Errors
     /// [`RunError::Bind`] with address and setting.
@@ -143,13 +143,13 @@ impl Sockets {
         Self::with_clients(config, [remoting, fast]).await
     }
 
-    /// Binds all but the ports for clients, which are open already.
+    /// Binds the replication port, given client ports that are already open.
     ///
     /// # Errors
     /// [`RunError::Bind`] with address and setting.
     pub async fn with_clients(config: &Config, clients: [TcpListener; 2]) -> Result<Self, RunError> {
         let slaves = match config.live.is_slave() && !config.live.elected {
-            // Opened when it becomes a master: until then another broker of this machine may have the port.
+            // Opened on promotion. Until then, another broker on this machine may be using the port.
             true => None,
             false => Some(bind(config.bind_address, config.ha.listen_port, "haListenPort").await?),
         };
@@ -157,11 +157,12 @@ impl Sockets {
     }
 }
 
-/// Runs a broker until `shutdown`: then it refuses sends, tells the name servers, lets open answers leave and slaves in
-/// sync get the last of the log, and closes its store so that the next start scans nothing.
+/// Runs a broker until `shutdown`. It then rejects sends, unregisters from the name servers, sends its pending
+/// responses, lets in-sync slaves finish replicating, and closes the store so that the next start needs no recovery
+/// scan.
 ///
 /// # Errors
-/// [`RunError`]; nothing runs any more.
+/// [`RunError`]; the broker has stopped.
 pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Result<(), RunError> {
     let basis = Basis { given: config.to_properties(), config: config.clone() };
     let Listeners { remoting, fast, ha, http, admin } = listeners;
@@ -171,12 +172,12 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
     process.run_broker(config, Sockets { clients: [remoting, fast], slaves: ha }).await
 }
 
-/// Runs a broker that has its live settings from a file, from the admin port, or from its store, where it keeps those it
-/// had last; otherwise as [`run`]. Without any, or with a store that is not the one it must have, it runs and is not
-/// ready, and says why; it serves clients from when that is put right, on the sockets that `sockets` makes then.
+/// Runs a broker like [`run`], with live settings from a file, the admin port, or the copy last saved in its store.
+/// Without live settings, or with the wrong store, the process keeps running and reports why it is not ready. Once that
+/// is fixed, it serves clients on the sockets that `sockets` creates.
 ///
 /// # Errors
-/// [`RunError`]; nothing runs any more.
+/// [`RunError`]; the broker has stopped.
 pub async fn run_with_live(
     basis: Basis,
     file: PathBuf,
@@ -193,14 +194,14 @@ pub async fn run_with_live(
     process.run_broker(begun, sockets).await
 }
 
-/// What runs from the first moment on.
+/// The parts that run from process start: health, metrics and the admin port.
 struct Process {
     member: Arc<Member>,
     health: Health,
     metrics: Metrics,
     tls: Tls,
     shutdown: Shutdown,
-    /// Ends with the process.
+    /// Background tasks, which end with the process.
     tasks: JoinSet<()>,
     beating: AbortHandle,
 }
@@ -224,7 +225,7 @@ impl Process {
                 }
             });
         }
-        // Without a token file nobody would be let in.
+        // Without a token file, no admin request could be authorized.
         if let (Some(listener), Some(token)) = (doors.admin, token) {
             let (member, tls) = (member.clone(), tls.clone());
             tasks.spawn(async move {
@@ -238,7 +239,7 @@ impl Process {
         Ok(Process { member, health, metrics, tls, shutdown, tasks, beating })
     }
 
-    /// Returns the settings to begin with, once there are some and the store is the right one.
+    /// Waits until there are live settings and the store is the expected one. Returns the startup configuration.
     async fn wait_for_settings(&mut self, file: PathBuf) -> Result<Config, RunError> {
         tokio::task::block_in_place(|| self.member.take_kept())?;
         let mut watch = LiveWatch::new(file.clone());
@@ -253,7 +254,7 @@ impl Process {
     }
 
     async fn run_broker(mut self, mut config: Config, sockets: Sockets) -> Result<(), RunError> {
-        // From here to its end only progress counts.
+        // During recovery, only actual progress keeps the liveness probe passing.
         self.beating.abort();
         self.health.set_recovering();
         if let Err(e) = daemon::logs::set_level(&config.live.log_level) {
@@ -261,7 +262,7 @@ impl Process {
         }
         let address = address(&config, &sockets.clients[0]).await?;
         if let Some(listener) = &sockets.slaves {
-            // What slaves are told is where the socket really is.
+            // Advertise the port that was actually bound.
             config.ha.listen_port = listener.local_addr().map_err(RunError::Address)?.port();
         }
         let secure = bind_optional(config.bind_address, config.secure_port, "secureListenPort").await?;
@@ -278,7 +279,7 @@ impl Process {
         tokio::task::block_in_place(|| crate::takeover::run(&broker)).map_err(RunError::Takeover)?;
         tokio::task::block_in_place(|| elected::prepare(&broker)).map_err(RunError::Start)?;
         if broker.terms.leads() {
-            // A master must start on a full disk too; what is moved back holds in memory.
+            // A master must start even on a full disk. The clamped offsets still apply in memory.
             if let Err(e) = tokio::task::block_in_place(|| fit::fit_to_log(&broker)) {
                 warn!(
                     "consumer offsets that were moved back to the ends of their queues are not written yet: {e}"
@@ -290,7 +291,7 @@ impl Process {
         let stats = broker.connections.clone();
         metrics::register(&self.metrics, &broker, &stats);
         self.tasks.spawn(broker.access.clone().watch());
-        // Before anything is removed.
+        // Protect scheduled messages before retention can delete any segment.
         tokio::task::block_in_place(|| later::hold::look(&broker));
         store.start().map_err(RunError::Start)?;
         store.set_scrub_rate(broker.config.scrub_bytes_per_second);
@@ -315,7 +316,7 @@ fn open(config: &Config, health: &Health) -> Result<Arc<Store>, RunError> {
     let fail = |source| RunError::Open { dir: config.store_dir.display().to_string(), source };
     std::fs::create_dir_all(&config.store_dir).map_err(|e| fail(e.into()))?;
     if !config.live.elected {
-        // Removing that file is how a store returns to a fixed master.
+        // Removing that file is how a store returns to a fixed (not elected) master.
         mirror::accept_removal(&RealDisk, &config.store_dir.join("epochs.json"))
             .map_err(|e| fail(e.into()))?;
     }
@@ -335,7 +336,7 @@ async fn serve(
 ) -> Result<(), RunError> {
     let service = Arc::new(BrokerService(broker.clone()));
     let limits = broker.config.limits();
-    // Connections end a moment after the broker began to refuse, so that open answers leave first.
+    // Connections close shortly after the broker starts rejecting requests, so that pending responses are sent first.
     let (stop_connections, connections_stop) = watch::channel(false);
     let mut servers = JoinSet::new();
     let usual = sockets.clients.map(|listener| (listener, Port::Main));
@@ -377,18 +378,19 @@ async fn serve(
     health.set_not_ready("stopping");
     shutdown.trigger();
     leave.trigger();
-    // The name servers hear of it first, so that clients find no route to a closed port.
+    // Unregister first, so that clients get no route to a closed port.
     let _ = tokio::time::timeout(std::time::Duration::from_secs(5), &mut membership).await;
     stop_connections.send_replace(true);
     while servers.join_next().await.is_some() {}
-    // Only now, so that slaves get all that clients were answered.
+    // Stop replication last, so that slaves receive every acknowledged message.
     stop_role.send_replace(true);
     let _ = terms.await;
     failover.shutdown().await;
     outcome
 }
 
-/// Tells whether the broker is ready: known to a name server and, on a slave, near its master.
+/// Keeps the readiness probe up to date. A broker is ready once it is registered at a name server and, as a slave, has
+/// caught up.
 async fn watch_readiness(broker: Arc<Broker>, health: Health, mut registered: watch::Receiver<bool>) {
     let (mut terms, mut link) = (broker.terms.changes(), broker.terms.link().changes());
     let mut standing = broker.failover.as_ref().map(|failover| failover.standing());
@@ -449,7 +451,7 @@ async fn persist_offsets(broker: Arc<Broker>) {
     }
 }
 
-/// Tells slaves, by way of the log, how far groups have come.
+/// Periodically logs consumer offsets for slaves.
 async fn tell_offsets(broker: Arc<Broker>) {
     loop {
         tokio::time::sleep(broker.config.ha.offset_interval).await;
@@ -457,7 +459,7 @@ async fn tell_offsets(broker: Arc<Broker>) {
     }
 }
 
-/// Lets segments go when nothing in them waits for its time any more.
+/// Periodically releases to retention the segments that no longer hold scheduled messages.
 async fn hold_what_waits(broker: Arc<Broker>) {
     loop {
         tokio::time::sleep(HOLD).await;
@@ -478,7 +480,7 @@ async fn watch_clients(broker: Arc<Broker>) {
     }
 }
 
-/// The address clients know the broker by, unless `brokerIP1` says otherwise: its pod's, else the one bound, else the one
+/// Returns the address for clients, unless `brokerIP1` overrides it: the pod's IP, else the bound IP, else the local IP
 /// that reaches the first name server.
 async fn address(config: &Config, listener: &TcpListener) -> Result<SocketAddr, RunError> {
     let bound = listener.local_addr().map_err(RunError::Address)?;

@@ -1,17 +1,16 @@
-//! Messages whose time has not come: delayed ones, and those that a consumer failed on.
+//! Messages with a delay level, including retries of messages that a consumer failed to process.
 //!
-//! Such a message is *parked*: a record in one of RocketMQ's system topics, in Java's form. When its time comes, the
-//! maker appends the record that consumers get. That record *names* the parked one: its `prepared_transaction_offset` is
-//! the other's physical offset. Delivering and noting the delivery are one write, so no crash can part them.
+//! Such a message is stored as a *pending record* in a system topic, in Java's format. When it is due, the scheduler
+//! appends the *delivery*, a copy in the target topic whose `prepared_transaction_offset` is the physical offset of the
+//! pending record. One write both delivers the message and records that, so a crash cannot separate the two.
 //!
-//! - [`levels`]: how long a level is; [`park`] (pure): what is stored instead of a message that must wait, and whom it
-//!   goes to in the end; [`retry`] (pure): what becomes of a message that a consumer failed on
-//! - [`made`]: the record that consumers get
-//! - [`delays`]: delayed messages as the rest of the broker sees them; [`maker`] makes them when they are due, while this
-//!   broker leads; [`late`]: how late that was
-//! - [`timers`]: messages for a time of their own
-//! - [`progress`]: where a maker is, read off the log after a start or a change of roles; no table lives beside it
-//! - [`hold`]: what retention must leave; `adopt`: what a Java master has left
+//! - [`levels`]: the delay of each level; [`retry`]: the choice between retry and dead letter
+//! - [`pending`]: the format of pending records; [`restore`]: builds deliveries
+//! - [`delays`]: the entry point for the rest of the broker; [`delivery`]: the scheduler, which runs on the master
+//! - [`checkpoint`]: delivery progress, stored in the commit log; [`retention`]: protects pending records from deletion
+//! - [`counters`], [`lateness`]: statistics; `takeover`: import of a Java master's state
+//!
+//! Messages with an arbitrary delivery time are in [`crate::timer`].
 
 pub(crate) mod adopt;
 pub mod delays;

@@ -1,5 +1,7 @@
-//! What a broker is told: [`config`], the settings and their manual; [`live`], those that change while it runs;
-//! [`live_file`], live settings from outside and what becomes of them; [`live_watch`], the file.
+//! Broker settings.
+//!
+//! - [`config`]: all settings and their documentation; [`live`]: those that can change at runtime
+//! - [`live_file`]: validation and storage of submitted live settings; [`live_watch`]: watches the live settings file
 
 pub mod config;
 pub mod live;

@@ -1,5 +1,9 @@
-//! What a broker knows besides messages: [`topics`], [`groups`], [`offsets`], [`users`], and, while it runs, [`clients`], [`locks`],
-//! [`requesters`] and [`resets`] of offsets. [`persist`] keeps the first four on disk, and [`limits`] bounds the first three.
+//! The broker's state other than messages.
+//!
+//! - Persisted by [`persist`]: [`topics`], [`groups`], [`offsets`], [`users`]; [`limits`] bounds the first three
+//! - In memory only: [`clients`], [`locks`], [`requesters`], and pending offset [`resets`]
+//!
+//! [`catalog`] and [`cascade`] change them.
 
 pub mod clients;
 pub mod fit;

@@ -1,11 +1,11 @@
-//! Takeover: the slave of a Java master is restarted as the master, and goes on with everything that waited there. Java keeps
-//! its progress beside the log. The slave saves that every few seconds, and reads what happened afterwards off the log, so
-//! the old master need not cooperate. The manual is `docs/takeover.md`.
+//! Takeover from Java RocketMQ: the slave of a Java master restarts as the master and resumes its scheduled, half and
+//! in-flight messages. Java keeps its progress outside the log. The slave saves that progress every few seconds and
+//! derives later events from the log, so the old master need not cooperate. See `docs/takeover.md`.
 //!
-//! - [`position`]: how far the master was; `role::slave::java` asks for it
-//! - [`delivered`]: which messages it has delivered since
-//! - `adopt` in [`crate::later`], [`crate::later::timers`], [`crate::transactions`] and [`crate::pop`]: each turns both into
-//!   its own progress records
+//! - [`position`]: the master's saved progress, fetched by `role::slave::java`
+//! - [`delivered`]: detects the messages that it delivered after that
+//! - `takeover` in [`crate::schedule`], [`crate::timer`], [`crate::transactions`] and [`crate::pop`]: converts both into
+//!   Gantry's checkpoint records
 
 pub mod delivered;
 pub mod position;
@@ -18,11 +18,11 @@ use self::position::Position;
 use crate::broker::Broker;
 use crate::{later, pop, transactions};
 
-/// Takes over if this broker followed a Java master until it was started. Runs before anybody is served. Each step can be
-/// repeated and the position is removed last, so a crash in between does no harm.
+/// Performs the takeover if this broker was the slave of a Java master before this start. Runs before any request is
+/// served. Every step is idempotent and the position is removed last, so a crash in between is harmless.
 ///
 /// # Errors
-/// Messages would be lost, or the disk failed. The broker must not start.
+/// Messages would be lost, or disk I/O failed. The broker must not start.
 pub fn run(broker: &Broker) -> io::Result<()> {
     if !broker.terms.leads() && broker.failover.is_none() {
         return Ok(());

@@ -1,11 +1,11 @@
-//! Timer messages: parked in `rmq_sys_wheel_timer` until a millisecond of their own. This file is what the rest of the
-//! broker sees of them. Why they work this way: `docs/decisions/0022-timers.md`.
+//! Timer messages, which are stored in `rmq_sys_wheel_timer` until an arbitrary delivery time. This is the broker's
+//! entry point to them. Design: `docs/decisions/0022-timers.md`.
 //!
-//! - [`record`] (pure): the properties of parked, copied, delivered and recalling records
-//! - `queue`: the timers in the order of the log; `index`: the pending ones in the order of time, most of them in the
-//!   sorted files of `run`
-//! - `frontier` (pure): which timers are done; `recover` reads it off the log, `adopt` off a Java master's
-//! - `scheduler`: delivers what is due, and carries forward what retention is about to reach; `tally` counts what waits
+//! - [`record`]: properties of pending, copied, delivered and recall records
+//! - `queue`: the timers in log order; `index`: the pending timers in time order, mostly in the sorted files of `run`
+//! - `frontier`: which timers are done; `recover` rebuilds it from the log, `takeover` from a Java master's state
+//! - `scheduler`: delivers due timers and copies forward those that retention is about to reach; `stats`: counts
+//!   pending timers
 
 pub(crate) mod adopt;
 mod frontier;
@@ -44,17 +44,18 @@ use crate::reads::cursor::more_in_any;
 use crate::refusal::Refusal;
 use crate::writes::acks::Promise;
 
-/// New timers are gathered for so long, so that not every send wakes the scheduler.
+/// Delay before the scheduler reacts to new timers, so that not every send wakes it.
 const GATHER: Duration = Duration::from_millis(2);
-/// How often the files of runs are brought in line with the queue.
+/// Interval at which the run files are synchronized with the queue.
 const UPKEEP: Duration = Duration::from_secs(5);
 
 /// All timer messages.
 #[derive(Default)]
+/// State and counters of timer messages.
 pub struct Timers {
     /// Held while anything is delivered, copied or recalled, and while a run is written.
     state: Mutex<State>,
-    /// Apart from it, so that sends and metrics never wait for the disk.
+    /// Separate from `state`, so that sends and metrics never block on disk I/O.
     status: Mutex<Status>,
     /// Messages that were not delivered because of a recall, since the start.
     pub recalled: AtomicU64,
@@ -64,32 +65,32 @@ pub struct Timers {
 
 #[derive(Default)]
 struct State {
-    /// There while this broker leads. After a failure it is dropped, and read off the log anew.
+    /// Set while this broker is the master. Dropped after a failure and recovered from the log.
     scheduler: Option<Scheduler>,
-    /// The last term in which this broker has stopped leading.
+    /// The last role generation in which this broker stopped being the master.
     ended: Option<Term>,
-    /// A failure was logged, and nothing has worked since.
+    /// Whether a failure was logged and delivery has not recovered since.
     is_stuck: bool,
 }
 
-/// How timers stand on a master.
+/// Timer statistics of a master.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Status {
-    /// Messages that wait, recalled ones among them. Never too few: what is not counted yet is taken as waiting.
+    /// Pending messages, including recalled ones. An upper bound: uncounted records are assumed to be pending.
     pub pending: u64,
     /// Bytes of their records, and of recalls.
     pub pending_bytes: u64,
-    /// From so many on new timers are refused; `None` until the disk was looked at.
+    /// New timers are rejected at this many pending bytes. `None` until the disk size is known.
     pub max_pending_bytes: Option<u64>,
-    /// The offset of the timer queue up to which they are counted,
+    /// The offset of the timer queue up to which records are counted.
     pub counted: u64,
-    /// and how many records are behind it.
+    /// Number of records after `counted`.
     pub uncounted: u64,
-    /// Everything that was due before this is done, ms since 1970; `None` until the index is loaded.
+    /// Every timer due before this time is done, in ms since the Unix epoch. `None` until the index is loaded.
     pub done_before_ms: Option<i64>,
-    /// Records that came to the timer queue per second lately,
+    /// Recent records appended to the timer queue per second.
     pub enqueue_rate: f64,
-    /// and records that were done with.
+    /// Recent records completed per second.
     pub dequeue_rate: f64,
 }
 
@@ -127,10 +128,10 @@ impl Timers {
         Ok(TimerQueue::of(&broker.store).push(batch, &parked))
     }
 
-    /// Stores a recall: once the promise is kept, the message is never delivered. Waits for the device.
+    /// Stores a recall. Once the returned condition is met, the message is never delivered. Blocks on disk I/O.
     ///
     /// # Errors
-    /// Its time has come, or the log takes nothing.
+    /// The message is already due, or the append fails.
     pub fn recall(
         &self,
         broker: &Broker,
@@ -145,8 +146,8 @@ impl Timers {
         state.scheduler(broker, term).map_err(Refusal::failed)?.recall(broker, handle, now_ms)
     }
 
-    /// Does a bounded piece of a master's work; returns when there is more, or `None` when the term is over. Waits for the
-    /// device.
+    /// Runs one bounded step of the scheduler. Returns when to run next, or `None` if the role generation has ended.
+    /// Blocks on disk I/O.
     pub fn work(&self, broker: &Broker, term: Term, now_ms: i64) -> Option<Next> {
         let mut state = self.state.lock();
         if state.is_over(broker, term) {
@@ -167,8 +168,8 @@ impl Timers {
         }))
     }
 
-    /// This broker leads no more: on return nothing is delivered here any more. Before [`store::Store::end_term`], so that
-    /// its progress is written down.
+    /// Stops delivery and writes a final checkpoint when the broker stops being the master. Call it before
+    /// [`store::Store::end_role_generation`], which would reject that write.
     pub fn end_term(&self, broker: &Broker) {
         let mut state = self.state.lock();
         state.ended = Some(broker.store.term());
@@ -187,11 +188,11 @@ impl Timers {
         Some(Status { pending: status.pending + uncounted, uncounted, ..status })
     }
 
-    /// Removes runs whose records are gone, and writes a missing one, so that a slave has them all when it is promoted.
-    /// Returns whether there may be more to do. Waits for the device.
+    /// Removes obsolete run files and writes one missing file, so that a slave has all of them when it is promoted.
+    /// Returns whether there may be more to do. Blocks on disk I/O.
     ///
     /// # Errors
-    /// Those of the disk; nothing is lost by them.
+    /// A disk error, which loses no data.
     pub fn keep_runs(&self, broker: &Broker) -> io::Result<bool> {
         let _one = self.state.lock();
         run::keep(&TimerQueue::of(&broker.store), broker.config.timers.entries_in_memory)

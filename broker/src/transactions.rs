@@ -1,14 +1,15 @@
-//! Messages that are announced only if their sender's own work has succeeded. The *half* message is stored where no
-//! consumer reads; the verdict makes the message that consumers get, or nothing.
+//! Transactional messages. The *half message* is stored in a topic that consumers cannot read. Its *resolution* either
+//! delivers the message (commit) or does not (rollback, discard).
 //!
-//! - [`half`] (pure): what is stored instead of such a message; [`open`] (pure): the halves without a verdict, who is to be
-//!   asked about them, and which are given up
-//! - [`verdicts`]: follows the half topic and carries out verdicts, each once; [`checks`]: asks producers that say nothing
-//! - [`listing`]: which are open, for people; [`resume`]: has a producer asked anew, also about one that was given up
-//! - `adopt`: what a Java master has left
+//! - [`half`]: the format of half messages; [`open`]: unresolved half messages and the planning of checks
+//! - [`resolve`]: tails the half topic and applies each resolution once; [`checks`]: transaction checks sent to
+//!   producers
+//! - [`listing`]: admin listing of open transactions; [`resume`]: restarts checks, also for a discarded transaction
+//! - `takeover`: import of a Java master's state
 //!
-//! A verdict names its half as a delivery names what was parked, see [`crate::later`]. Java's record of it, in the topic of
-//! verdicts, is written behind the message; which halves are open is read off both.
+//! A committed message references its half message as a delivery references its pending record, see
+//! [`crate::schedule`]. Java's *op record*, which lists resolved half messages, is written after it. Recovery uses both
+//! to find the open transactions.
 
 pub(crate) mod adopt;
 pub mod checks;

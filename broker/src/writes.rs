@@ -1,5 +1,11 @@
-//! Writing: [`append`] is the door to the log. What an answer about it waits for: [`acks`] decides, `progress` says how
-//! far the log is, [`unanswered`] holds those that wait. [`sendable`] remembers where sends may go.
+//! The write path.
+//!
+//! - [`append`]: the single entry point for appends to the log; [`topic_cache`]: caches the queues that sends may write
+//!   to
+//! - [`acks`]: acknowledgement conditions; `progress`: the watermarks they are checked against; [`pending_acks`]:
+//!   responses that await them
+//!
+//! [`copy`] builds a new record from a stored one.
 
 pub mod acks;
 pub mod append;

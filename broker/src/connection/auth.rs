@@ -1,5 +1,8 @@
-//! The part of access control that needs a broker: requests that name a place in the log, who may follow the log, and
-//! who may see half messages and replies. Everything else is judged by the gate, first thing in [`crate::session`].
+//! Access control checks that need broker state: requests that address a commit log offset, replication connections,
+//! and delivery of half messages and replies. The authorizer checks everything else when a frame enters
+//! [`crate::connection::session`].
+//!
+//! The inner user is the account with which the cluster's servers call each other.
 
 use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
@@ -31,12 +34,13 @@ const VOUCHED_FOR: Duration = Duration::from_secs(60);
 /// How often passwords that could not be written are sealed again.
 const RESEAL_AGAIN: Duration = Duration::from_secs(10);
 
-/// Returns the address that the rights of a connection go by.
+/// Returns the source address that ACLs are evaluated against.
 pub fn source(broker: &Broker, peer: &Peer) -> IpAddr {
     peer.source(&broker.config.limits.proxy_protocol_from)
 }
 
-/// Serves a request that the gate has admitted, unless its record forbids it, and writes its audit line.
+/// Serves a request that the authorizer has admitted, unless the caller may not access the record it addresses. Writes
+/// the audit log line.
 #[cold]
 pub fn serve(
     broker: &Broker,
@@ -71,12 +75,12 @@ pub fn serve(
     answer
 }
 
-/// Says whether the inner user has signed a request, in any mode.
+/// Returns whether the inner user signed the request, regardless of the access control mode.
 pub fn is_inner(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> bool {
     broker.access.identify(peer.socket_ip, frame).is_ok_and(|who| who.account.rank == Rank::Inner)
 }
 
-/// Returns who has signed a request, in any mode.
+/// Returns the name of the user who signed the request, regardless of the access control mode.
 pub fn user(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> Option<String> {
     broker.access.identify(peer.socket_ip, frame).ok().map(|who| who.account.name.clone())
 }
@@ -100,13 +104,15 @@ pub fn requester(broker: &Broker, client: &str) -> Result<Option<Claim>, Refusal
     Ok(claims.pop())
 }
 
-/// Decides whether an address may follow the log without a member's certificate; that protocol has no credentials. The future
-/// resolves if one that got in before rights were enforced turns out to be no member.
+/// Decides whether an address may replicate the log without a member certificate; the replication protocol has no
+/// credentials. The returned future resolves if a peer that connected before ACLs were enforced turns out not to be a
+/// member.
 pub fn admit_follower(broker: &Arc<Broker>, from: IpAddr) -> Option<impl Future<Output = ()> + use<>> {
     let broker = broker.clone();
     may_follow(&broker, from).then_some(async move {
         while !broker.callers.is_vouched_for(from) {
-            // Nobody is vouched for while the gate is off, so slaves get a whole interval to speak.
+            // No address is recorded while access control is off, so give slaves a full interval to send a signed
+            // request.
             let was_on = broker.access.gate.is_on();
             tokio::time::sleep(broker.config.ha.housekeeping).await;
             if was_on && !may_follow(&broker, from) {
@@ -172,7 +178,7 @@ pub async fn keep_sealed(broker: Arc<Broker>) {
     }
 }
 
-/// Judges a request by the record at the place that it names.
+/// Authorizes a request against the record at the physical offset that it addresses.
 fn check_record(broker: &Broker, from: IpAddr, frame: &FrameView<'_>) -> Result<(), Refusal> {
     let (access, code) = (&broker.access, RequestCode(frame.header.code));
     let Some((offset, actions)) = place(frame) else { return Ok(()) };
@@ -182,7 +188,7 @@ fn check_record(broker: &Broker, from: IpAddr, frame: &FrameView<'_>) -> Result<
         Ok(who) => who,
         Err(refused) => return if_enforced(refused.into()),
     };
-    // Not left to the handler: by then a record may have been appended there.
+    // A missing record is rejected here: by the time the handler runs, one may have been appended at this offset.
     let bytes = match messages::by_offset(broker, &ViewMessage { topic: None, offset }) {
         Ok(bytes) => bytes,
         Err(missing) => return if_enforced(missing),
@@ -200,7 +206,8 @@ fn check_record(broker: &Broker, from: IpAddr, frame: &FrameView<'_>) -> Result<
     }
 }
 
-/// Reads the place exactly as the request's handler does, which refuses what cannot be read.
+/// Returns the physical offset that a request addresses and the actions it needs. Must decode exactly as the handler
+/// does, which rejects malformed requests.
 fn place(frame: &FrameView<'_>) -> Option<(i64, Actions)> {
     let (ext, read) = (&frame.header.ext, Actions::SUB | Actions::GET);
     Some(match RequestCode(frame.header.code) {
@@ -217,7 +224,8 @@ fn place(frame: &FrameView<'_>) -> Option<(i64, Actions)> {
     })
 }
 
-/// Only in these topics has the broker written `REAL_TOPIC`; elsewhere a sender may have.
+/// Returns the topic to authorize against. `REAL_TOPIC` is trusted only in the topics where the broker sets it;
+/// elsewhere a producer could have forged it.
 fn real_topic<'r>(record: &Record<'r>) -> &'r str {
     let waits = [SCHEDULE_TOPIC, TIMER_TOPIC, HALF_TOPIC, CHECK_MAX_TIME_TOPIC].contains(&record.topic);
     park::target(record).filter(|_| waits).map_or(record.topic, |(topic, _)| topic)

@@ -1,24 +1,24 @@
-//! Who asked, remembered for an answer that leaves later than the request's bytes do.
+//! The part of a request header that is needed to respond after the request's buffer is released.
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{CommandHead, FrameView};
 use protocol::header::{LANGUAGE_JAVA, Serialization, VERSION};
 
-/// Who asked, and how the answer is addressed.
+/// Identifies a request and determines how its response is encoded.
 #[derive(Debug, Clone, Copy)]
 pub struct Caller {
     /// Request code.
     pub code: RequestCode,
     /// Correlation id.
     pub opaque: i32,
-    /// Encoding of the answer.
+    /// Header serialization of the response.
     pub serialization: Serialization,
-    /// No answer is wanted.
+    /// The client expects no response.
     pub oneway: bool,
 }
 
 impl Caller {
-    /// Remembers what an answer needs.
+    /// Copies the fields from a request's header.
     pub fn of(frame: &FrameView<'_>) -> Caller {
         let h = &frame.header;
         Caller {
@@ -29,7 +29,7 @@ impl Caller {
         }
     }
 
-    /// Returns the head of the answer.
+    /// Returns the header of the response.
     pub fn head<'r>(&self, code: ResponseCode, remark: Option<&'r str>) -> CommandHead<'r> {
         CommandHead {
             serialization: self.serialization,

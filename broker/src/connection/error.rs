@@ -1,28 +1,28 @@
-//! What a handler says instead of an answer: a code and a remark, both as the reference has them, because clients and
-//! tools show and match them.
+//! Error responses of handlers. Codes and remarks match Java RocketMQ's, because clients and tools display and match
+//! them.
 
 use protocol::codes::ResponseCode;
 use protocol::requests::MissingField;
 
-/// Ends remarks about topics and groups that do not exist, as in Java.
+/// Suffix of remarks about topics and groups that do not exist, as in Java.
 pub const FAQ: &str = "\nSee https://rocketmq.apache.org/docs/bestPractice/06FAQ for further details.";
 
-/// A refusal.
+/// An error response to a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refusal {
-    /// Code of the answer.
+    /// Response code.
     pub code: ResponseCode,
-    /// Text for people.
+    /// Human-readable description.
     pub remark: String,
 }
 
 impl Refusal {
-    /// Makes a refusal.
+    /// Creates an error response with any code.
     pub fn new(code: ResponseCode, remark: impl Into<String>) -> Refusal {
         Refusal { code, remark: remark.into() }
     }
 
-    /// A request that RocketMQ knows and this version does not serve.
+    /// Rejects a RocketMQ request or feature that this version does not implement.
     pub fn not_supported(what: &str) -> Refusal {
         Refusal::new(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, format!("{what} is not supported yet"))
     }
@@ -57,7 +57,7 @@ impl Refusal {
         )
     }
 
-    /// What access control forbids.
+    /// Rejects an invalid message or receipt handle.
     pub fn no_permission(remark: impl Into<String>) -> Refusal {
         Refusal::new(ResponseCode::NO_PERMISSION, remark)
     }

@@ -1,9 +1,11 @@
-//! Where masters are elected, an address that once led to the master goes on leading to it: clients look for routes only
-//! every 30 s. A member that does not lead forwards what only the master serves, and while nobody can serve it, holds it
-//! for up to `slaveTimeout`. This is one connection's part of that; its requests keep their order.
+//! Per-connection forwarding of requests to the master in controller mode.
 //!
-//! - `which`: the requests that are meant; `upstream`: the connection to the master; `replies`: what comes down it
-//! - `producers`: heartbeats go up and transaction checks come down
+//! Clients refresh routes only every 30 s, so the address of a former master must keep working. A member that is not
+//! the master forwards the requests that only the master serves. While there is no master, it queues them for up to
+//! `slaveTimeout`. Requests keep their order.
+//!
+//! - `classify`: selects the requests to forward; `upstream`: the connection to the master
+//! - `replies`: relays reply messages from the master; `producers`: relays heartbeats and transaction checks
 
 mod producers;
 mod replies;
@@ -31,7 +33,7 @@ use crate::role::elected::{Failover, Route, Standing};
 use upstream::Upstream;
 use which::{Need, need};
 
-/// The requests of one connection that this member cannot serve, or not now.
+/// Queues and forwards the requests of one connection that this member cannot currently serve.
 pub struct Forwarder {
     broker: Arc<Broker>,
     failover: Arc<Failover>,
@@ -39,10 +41,10 @@ pub struct Forwarder {
     held: VecDeque<Held>,
     held_bytes: usize,
     upstream: Upstream,
-    /// Of a connection from another member: the epoch whose master it takes this one for. Requests go on only to a later
-    /// one, so none goes round.
+    /// If the peer is another forwarding member: the epoch in which it considers this broker the master, else 0.
+    /// Requests are forwarded only to the master of a later epoch, which prevents loops.
     came_for: u64,
-    /// See [`Failover::enter`].
+    /// Whether this connection has an open [`Failover::enter`] call.
     has_entered: bool,
 }
 
@@ -52,16 +54,16 @@ struct Held {
     begun: Instant,
 }
 
-/// What the session is to do.
+/// Next action for the session.
 pub enum Released {
-    /// Serve this request after all.
+    /// Serve this request locally.
     Serve(OwnedFrame),
-    /// Give this answer to a request that came then.
+    /// Send this response to a request that arrived at the given time.
     Answer(Caller, Instant, Result<Answer, Refusal>),
 }
 
 impl Forwarder {
-    /// Makes one, where masters are elected.
+    /// Creates a forwarder, or returns `None` outside controller mode.
     pub fn new(broker: &Arc<Broker>, peer: &Peer) -> Option<Box<Forwarder>> {
         let failover = broker.failover.clone()?;
         let options = remoting::ClientOptions {
@@ -80,7 +82,7 @@ impl Forwarder {
         }))
     }
 
-    /// Takes a request unless the session is to serve it now.
+    /// Queues a request for forwarding. Returns false if the session must serve it locally.
     pub fn takes(&mut self, frame: &FrameView<'_>, peer: &mut Peer) -> bool {
         if RequestCode(frame.header.code) == RequestCode::FORWARDED_FOR && frame.header.is_oneway() {
             self.on_introduction(frame, peer);
@@ -101,14 +103,14 @@ impl Forwarder {
         true
     }
 
-    /// All that the session has served is appended.
+    /// Signals that everything the session has served is appended, which lets a role change proceed.
     pub fn on_committed(&mut self) {
         if std::mem::take(&mut self.has_entered) {
             self.failover.leave();
         }
     }
 
-    /// Forwards what can be, and returns the next thing for the session to do.
+    /// Forwards queued requests where possible and returns the session's next action.
     pub fn release(&mut self, peer: &Peer) -> Option<Released> {
         if let Some(answered) = self.upstream.answered() {
             return Some(answered);
@@ -133,7 +135,7 @@ impl Forwarder {
         None
     }
 
-    /// Resolves when [`Forwarder::release`] may have something. Safe to cancel.
+    /// Resolves when [`Forwarder::release`] may have work. Cancel safe.
     pub async fn progress(&mut self) {
         let deadline = self.deadline();
         tokio::select! {
@@ -143,19 +145,19 @@ impl Forwarder {
         }
     }
 
-    /// Says whether it may take more (`maxUnansweredSends`, `maxUnansweredBytes`).
+    /// Returns whether more requests fit within `maxUnansweredSends` and `maxUnansweredBytes`.
     pub fn has_room(&self) -> bool {
         let (config, (requests, bytes)) = (&self.broker.config, self.upstream.load());
         self.held.len() + requests < config.max_unanswered_sends
             && ((self.held_bytes + bytes) as u64) < config.limits.unanswered
     }
 
-    /// Says whether answers are due.
+    /// Returns whether any request is queued or awaits the master's response.
     pub fn owes(&self) -> bool {
         !self.held.is_empty() || self.upstream.load().0 > 0
     }
 
-    /// Says whether the connection is one by which another member forwards.
+    /// Returns whether the peer is another member that forwards a client's requests.
     pub fn serves_a_member(&self) -> bool {
         self.came_for > 0
     }
@@ -170,7 +172,7 @@ impl Forwarder {
             peer.socket_ip = source.and_then(|source| source.parse().ok()).unwrap_or(peer.socket_ip);
             return;
         }
-        // Whose address a message is stored with, those may say who may say it by a PROXY header.
+        // A peer that is trusted to send a PROXY header may also set the address that is stored with messages.
         if peer.tls.may_act_as_member()
             && self.broker.config.limits.proxy_protocol_from.contain(peer.addr.ip())
         {
@@ -187,7 +189,8 @@ impl Forwarder {
         self.held.pop_front().inspect(|held| self.held_bytes -= held.frame.size())
     }
 
-    /// When the group has had no master for that long already, nothing waits: clients are better off with another group.
+    /// Returns when the oldest queued request times out. The timeout counts from the loss of the master at the latest,
+    /// so that in a long outage clients move to another broker group at once.
     fn deadline(&self) -> Option<Instant> {
         let begun = self.held.front()?.begun;
         let from = match &*self.standing.borrow() {

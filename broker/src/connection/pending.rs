@@ -1,6 +1,5 @@
-//! What one connection owes: every answer that leaves later, whatever was asked. Those to writes wait for the flush and
-//! for slaves, in the order in which they came; others wait until something comes or their time is over. All of it runs
-//! on the connection's task.
+//! Pending responses of a connection: writes that await flush or replication, and long polls. Writes are acknowledged
+//! in arrival order; long polls complete when they are woken or time out. Everything runs on the connection's task.
 
 use std::collections::{BTreeSet, HashMap};
 use std::net::SocketAddr;
@@ -32,23 +31,24 @@ use crate::writes::acks::Promise;
 use crate::writes::progress;
 use crate::writes::unanswered::Unanswered;
 
-/// Requests of one connection held at once; a client has a pull per queue.
+/// Maximum suspended requests per connection. A client has one pull per queue.
 const MAX_HELD: usize = 16_384;
-/// How long writes wait on a connection that stops: a late answer tells more than none.
+/// Timeout for pending writes at shutdown. Shorter than the drain time, so that clients get a timeout code instead of
+/// no response.
 const LAST_ANSWERS: Duration = DRAIN.saturating_sub(Duration::from_millis(500));
-/// Bytes of answers gathered before they are written in the middle of releasing some.
+/// Size at which the output buffer is written before more responses are released.
 const MAX_ANSWER_BYTES: usize = 1 << 20;
-/// Sends whose memory is kept for the next batch.
+/// Largest capacity, in sends, of a buffer that is reused for the next batch.
 const MAX_KEPT: usize = 1024;
 
-/// All that a connection owes.
+/// All responses that a connection has yet to send.
 pub struct Owing {
     broker: Arc<Broker>,
     peer: Peer,
     promised: Unanswered<Promised>,
-    /// Answers that wait for a promise.
+    /// Number of responses in the deferred queue.
     unanswered: usize,
-    /// Sends among them that wait for slaves.
+    /// Number of deferred sends that await replication.
     waiting_for_slaves: usize,
     flushed: watch::Receiver<u64>,
     replicated: watch::Receiver<u64>,
@@ -58,7 +58,7 @@ pub struct Owing {
     next_token: u64,
     redirects: Redirects,
     remade: Remade,
-    /// Kept for their memory.
+    /// Reused buffers.
     entries: Vec<Entry>,
     spare: (Vec<PendingSend>, Vec<Stored>),
 }
@@ -69,22 +69,22 @@ enum Promised {
         caller: Caller,
         begun: Instant,
         reply: Box<Reply>,
-        /// Whether it answers a send that slaves must have.
+        /// Whether the request is a send that must be replicated.
         copied: bool,
     },
 }
 
-/// Stored sends whose answers wait, all of one batch.
+/// Stored sends of one batch that await their acknowledgement.
 pub struct SentBatch {
-    /// When the first came.
+    /// Arrival time of the first send.
     pub begun: Instant,
-    /// The broker's address then.
+    /// The broker's address at that time.
     pub address: SocketAddr,
-    /// The sends; each has its part of `stored`.
+    /// Each send refers to a range of `stored`.
     pub sends: Vec<PendingSend>,
-    /// Where the records of the batch went.
+    /// Positions of the batch's records.
     pub stored: Vec<Stored>,
-    /// Whether slaves must have them.
+    /// Whether the records must be replicated before they are acknowledged.
     pub copied: bool,
 }
 
@@ -113,7 +113,7 @@ impl Promised {
 }
 
 impl Owing {
-    /// Owes nothing yet.
+    /// Creates an empty set for a connection.
     pub fn new(broker: Arc<Broker>, peer: Peer) -> Owing {
         Owing {
             flushed: broker.store.flushed(),
@@ -134,7 +134,7 @@ impl Owing {
         }
     }
 
-    /// Gives what a handler said, now or later.
+    /// Encodes a handler's result into `out`, or queues it if it is deferred or suspended.
     pub fn give(
         &mut self,
         caller: Caller,
@@ -164,7 +164,7 @@ impl Owing {
         }
     }
 
-    /// A pull that goes on where a deleted topic's queue was begins at the beginning of the new one.
+    /// Redirects a pull that continues from an offset of a deleted topic to the start of the recreated queue.
     fn correct(&mut self, pull: &mut Pull) {
         let (broker, queue) = (&self.broker, &pull.queue);
         let was_deleted = || broker.terms.leads() && broker.store.was_deleted(&queue.topic);
@@ -173,7 +173,7 @@ impl Owing {
         }
     }
 
-    /// Refuses a request.
+    /// Encodes an error response into `out`, unless the request is one-way.
     pub fn refuse(&self, caller: &Caller, refusal: &Refusal, begun: Instant, out: &mut Vec<u8>) {
         let before = out.len();
         if !caller.oneway {
@@ -190,7 +190,7 @@ impl Owing {
         record(&self.broker, caller.code, reply.code, begun.elapsed(), out.len() - before);
     }
 
-    // ---- promises ----
+    // ---- deferred responses ----
 
     /// Answers sends when the promise is kept, or too late. Returns memory for the next batch.
     pub fn promise_sends(&mut self, promise: Promise, batch: SentBatch) -> (Vec<PendingSend>, Vec<Stored>) {
@@ -211,7 +211,7 @@ impl Owing {
         self.promised.push(promise, what);
     }
 
-    /// Returns true when there may be more to release once `out` is written; so does [`Self::release_held`].
+    /// Encodes the deferred responses that are due. Returns true if `out` must be written before more can be released.
     fn release_promised(&mut self, out: &mut Vec<u8>) -> bool {
         while !self.promised.is_empty() {
             if out.len() >= MAX_ANSWER_BYTES {
@@ -255,9 +255,9 @@ impl Owing {
         }
     }
 
-    // ---- what waits until something comes ----
+    // ---- suspended requests ----
 
-    /// Answers a request, or holds it until something comes or its time is over.
+    /// Responds if a result is available, otherwise suspends the request until it is woken or times out.
     fn hold(&mut self, mut waiter: Waiter, out: &mut Vec<u8>) {
         if self.look(&mut waiter, out) {
             return;
@@ -272,7 +272,7 @@ impl Owing {
         if !parked {
             return self.give_up(waiter, out);
         }
-        // Something may have come between looking and parking, or what it waits for may have gone.
+        // Poll again: data may have arrived, or the queue may have been deleted, before the wake handle was registered.
         if self.look(&mut waiter, out) {
             self.unpark(&mut waiter, token);
         } else {
@@ -359,9 +359,9 @@ impl Owing {
         false
     }
 
-    // ---- the connection's life ----
+    // ---- connection events ----
 
-    /// A held request was called: something has come.
+    /// Polls the suspended request that was woken with this token.
     pub fn on_token(&mut self, token: u64, out: &mut Vec<u8>) {
         if let Some(waiter) = self.held.remove(&token) {
             self.deadlines.remove(&(waiter.deadline, token));
@@ -369,15 +369,15 @@ impl Owing {
         }
     }
 
-    /// Resolves when [`Owing::release`] has something to do. Dropped and called anew at any time.
+    /// Resolves when [`PendingResponses::release`] has work. Cancel safe.
     pub async fn progress(&mut self) {
         let Self { broker, promised, flushed, replicated, settings, deadlines, .. } = self;
-        // Before looking at them: what a promise waits for below depends on them.
+        // Mark the settings as seen before reading them, so that a later change wakes this future.
         settings.mark_unchanged();
         let (flush, slaves) = (promised.waits_for_flush(), promised.waits_for_slaves());
         let recount = slaves && promised.waits_for_others_than(broker.live.load().required_acks());
         let mut reports = pin!(recount.then(|| broker.terms.leader().moved()));
-        // Before looking how far the log has come, or a report in between would be missed.
+        // Subscribe before reading the watermarks, or a slave's report in between would be missed.
         if let Some(reports) = reports.as_mut().as_pin_mut() {
             reports.enable();
         }
@@ -399,12 +399,12 @@ impl Owing {
         }
     }
 
-    /// Gives the answers whose time has come. Returns true when it stopped early to have `out` written first.
+    /// Encodes the responses that are due. Returns true if it stopped early because `out` must be written first.
     pub fn release(&mut self, out: &mut Vec<u8>) -> bool {
         self.release_promised(out) || self.release_held(out)
     }
 
-    /// The server stops: what is held is answered now, and writes soon.
+    /// Prepares for shutdown: suspended requests time out immediately, and pending writes get a short deadline.
     pub fn hurry(&mut self) {
         let now = Instant::now();
         self.promised.hurry(now + LAST_ANSWERS);
@@ -412,17 +412,17 @@ impl Owing {
         self.held.values_mut().for_each(|waiter| waiter.deadline = now);
     }
 
-    /// Says whether it may owe more than it does.
+    /// Returns whether fewer than `maxUnansweredSends` responses are deferred.
     pub fn has_room(&self) -> bool {
         self.unanswered < self.broker.config.max_unanswered_sends
     }
 
-    /// Says whether answers to writes are due.
+    /// Returns whether any write awaits its acknowledgement.
     pub fn is_due(&self) -> bool {
         !self.promised.is_empty()
     }
 
-    /// The connection is gone.
+    /// Releases counters and wake handles when the connection closes.
     pub fn forget(&mut self) {
         self.broker.waiting_for_slaves.fetch_sub(self.waiting_for_slaves, Ordering::Relaxed);
         for (token, mut waiter) in std::mem::take(&mut self.held) {
@@ -431,22 +431,22 @@ impl Owing {
     }
 }
 
-/// Answers the stored sends of one batch. They are counted together, at the latest when it is dropped.
+/// Encodes the responses to the stored sends of a batch. Records their metrics in bulk, at the latest on drop.
 pub struct SendAnswers<'a> {
     broker: &'a Broker,
-    /// Of the last `uncounted` answers, which are to requests of one code.
+    /// Accumulates the last `uncounted` responses, which share a request code.
     sample: Sample,
     uncounted: u64,
 }
 
 impl<'a> SendAnswers<'a> {
-    /// Begins to answer with a code; the first send came at `begun`.
+    /// Creates a responder that uses `code` for all sends of a batch.
     pub fn new(broker: &'a Broker, code: ResponseCode, begun: Instant) -> SendAnswers<'a> {
         let sample = Sample { result: code.0, latency: begun.elapsed(), ..Sample::default() };
         SendAnswers { broker, sample, uncounted: 0 }
     }
 
-    /// Answers one.
+    /// Encodes the response to one send, unless it is one-way.
     pub fn give(&mut self, reply: &SendReply<'_>, out: &mut Vec<u8>) {
         let (before, caller) = (out.len(), &reply.send.caller);
         if !caller.oneway {
@@ -478,7 +478,7 @@ fn record(broker: &Broker, request: RequestCode, result: ResponseCode, latency: 
     broker.requests.record(Sample { request: request.0, result: result.0, bytes_in: 0, bytes_out, latency });
 }
 
-/// Resolves when a watched offset has moved; never without one.
+/// Resolves when the watched offset changes. Never resolves for `None`.
 async fn moved(offset: Option<&mut watch::Receiver<u64>>) {
     if let Some(offset) = offset
         && offset.changed().await.is_ok()
@@ -488,7 +488,7 @@ async fn moved(offset: Option<&mut watch::Receiver<u64>>) {
     std::future::pending().await
 }
 
-/// Resolves with the next report of a slave; never when none is awaited.
+/// Resolves at the next report from a slave. Never resolves for `None`.
 async fn reported(report: Pin<&mut Option<Notified<'_>>>) {
     match report.as_pin_mut() {
         Some(report) => report.await,
@@ -508,7 +508,7 @@ mod tests {
     use crate::owed::Waits;
     use crate::test_slave;
 
-    /// What somebody brings, and who is to be called then.
+    /// A value that a test provides, and the handle of the request that waits for it.
     #[derive(Default)]
     struct Table {
         brought: Option<&'static str>,
@@ -544,7 +544,7 @@ mod tests {
         }
     }
 
-    /// Returns the only answer there is: code and body.
+    /// Decodes the only response in `out` and returns its code and body.
     fn answer(out: &mut Vec<u8>) -> (ResponseCode, String) {
         let Decoded::Frame(frame, used) = frame::decode(out) else { panic!("no answer") };
         let answer = (ResponseCode(frame.header.code), String::from_utf8_lossy(frame.body).into_owned());

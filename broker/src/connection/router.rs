@@ -1,5 +1,5 @@
-//! From request code to handler: the one match, but for sends and replies (`session.rs`). Bytes are decoded before a
-//! handler runs and encoded after.
+//! Dispatches requests to handlers by request code, decoding their fields and encoding their results. Sends and replies
+//! are dispatched in `session.rs`.
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::FrameView;
@@ -24,10 +24,10 @@ use crate::pop::{self, ack, assignment, modes, polling, take};
 use crate::refusal::Refusal;
 use crate::transactions::{listing, resume};
 
-/// Answers a request, or says what its answer waits for.
+/// Runs the handler for a request.
 ///
 /// # Errors
-/// The handler's refusal, or what is wrong with the request's fields or body.
+/// The handler rejected the request, or its fields or body are invalid.
 pub fn answer(
     broker: &Broker,
     peer: &Peer,
@@ -248,7 +248,7 @@ pub fn answer(
             cleaning::delete_expired(broker);
             Answer::done()
         }
-        // Always done already: index entries go with their segment, and queues with their topic.
+        // Nothing to do: index entries are deleted with their segment, and queues with their topic.
         RequestCode::CLEAN_EXPIRED_CONSUMEQUEUE | RequestCode::CLEAN_UNUSED_TOPIC => Answer::done(),
 
         RequestCode::GET_SEALED_USERS | RequestCode::GET_LOG_RANGE | RequestCode::EXCHANGE_BROKER_HA_INFO
@@ -267,7 +267,7 @@ pub fn answer(
             }
         }
         RequestCode::RESET_MASTER_FLUSH_OFFSET => {
-            // What slaves are to take for the master's flushed offset; slaves here compare the logs themselves.
+            // Java slaves use this as the master's flushed offset. Gantry slaves compare the logs instead.
             decode::<ResetMasterFlushOffset>(frame)?;
             Answer::done()
         }
@@ -300,7 +300,7 @@ fn decode_body<T: JsonBody>(text: &[u8]) -> Result<T, Refusal> {
     Ok(T::decode(text)?)
 }
 
-/// Refuses what only a master may do: its slaves learn it from their master.
+/// Rejects the requests that only a master may serve.
 pub(crate) fn check_on_slave(code: RequestCode) -> Result<(), Refusal> {
     match code {
         RequestCode::UPDATE_AND_CREATE_TOPIC
@@ -346,11 +346,11 @@ pub(crate) fn check_on_slave(code: RequestCode) -> Result<(), Refusal> {
     }
 }
 
-/// Says whether a request that is not served is one that RocketMQ's brokers do serve.
+/// Returns whether Java RocketMQ brokers serve this request code.
 fn is_for_brokers(code: RequestCode) -> bool {
     let elsewhere = matches!(
         code,
-        // Name servers serve these,
+        // Served by name servers.
         RequestCode::PUT_KV_CONFIG
             | RequestCode::GET_KV_CONFIG
             | RequestCode::DELETE_KV_CONFIG
@@ -373,7 +373,7 @@ fn is_for_brokers(code: RequestCode) -> bool {
             | RequestCode::GET_NAMESRV_CONFIG
             | RequestCode::QUERY_DATA_VERSION
             | RequestCode::BROKER_HEARTBEAT
-            // and clients these.
+            // Served by clients.
             | RequestCode::CHECK_TRANSACTION_STATE
             | RequestCode::NOTIFY_CONSUMER_IDS_CHANGED
             | RequestCode::NOTIFY_UNSUBSCRIBE_LITE

@@ -1,6 +1,6 @@
-//! One connection of a broker: every frame comes in here. Sends of one read become one batch and one write; whatever
-//! else is asked goes to the [`router`]. Answers that leave later are kept by [`crate::owing`]. All of it runs on the
-//! connection's task.
+//! Entry point of every frame of a client connection. The sends of one socket read become one batch and one write; all
+//! other requests go to the [`router`]. Responses that are sent later are kept in [`crate::connection::pending`].
+//! Everything runs on the connection's task.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ use crate::owing::{Owing, SendAnswers, SentBatch};
 use crate::router;
 use crate::writes::append::{self, Appended};
 
-/// Bytes of records gathered before they are appended in the middle of a read.
+/// Size at which a batch is appended without waiting for the end of the socket read.
 const MAX_BATCH_BYTES: usize = 1 << 20;
 /// Clients before 5.3.2 would hand `GO_AWAY` to the application.
 const FIRST_WITH_GO_AWAY: i32 = 476;
@@ -42,7 +42,7 @@ pub fn attention(broker: &Broker) -> Option<String> {
     })
 }
 
-/// Makes sessions.
+/// Creates a session for each accepted connection.
 pub struct BrokerService(pub Arc<Broker>);
 
 impl Service for BrokerService {
@@ -53,7 +53,7 @@ impl Service for BrokerService {
     }
 }
 
-/// One connection.
+/// State of one client connection.
 pub struct BrokerSession {
     broker: Arc<Broker>,
     peer: Peer,
@@ -61,17 +61,17 @@ pub struct BrokerSession {
     batch: Batch,
     /// Sends whose records are in the batch.
     sends: Vec<PendingSend>,
-    /// When the first of them came.
+    /// Arrival time of the batch's first send.
     begun: Option<Instant>,
-    /// The broker's address then.
+    /// The broker's address when the batch was started.
     address: SocketAddr,
     last_topic: LastTopic,
-    /// Where the records of the last batch went; kept for its memory.
+    /// Positions of the last batch's records. The buffer is reused.
     stored: Vec<Stored>,
     owing: Owing,
-    /// Where masters are elected.
+    /// Set only in controller mode.
     forwarder: Option<Box<Forwarder>>,
-    /// The version that the last send named.
+    /// Client version in the last send.
     producer_version: i32,
 }
 
@@ -93,7 +93,8 @@ impl BrokerSession {
         }
     }
 
-    /// Asks the gate, and answers its refusal. Out of line, so that a broker without rights pays for none of it.
+    /// Authorizes a request and responds if it is denied. Not inlined, so that it costs nothing when access control is
+    /// off.
     #[inline(never)]
     fn admit(&mut self, frame: &FrameView<'_>, out: &mut Vec<u8>) -> bool {
         let from = admission::source(&self.broker, &self.peer);
@@ -110,10 +111,10 @@ impl BrokerSession {
         }
     }
 
-    /// Anything but a send. Out of line, so that sends do not pay for its stack.
+    /// Handles any request other than a send. Not inlined, to keep the stack frame of the send path small.
     #[inline(never)]
     fn on_request(&mut self, frame: &FrameView<'_>, out: &mut Vec<u8>) {
-        // What is asked behind a send sees its message.
+        // Append first, so that a request sees the messages sent before it.
         self.commit(out);
         let (caller, begun) = (Caller::of(frame), Instant::now());
         let is_forwarded = || self.forwarder.as_ref().is_some_and(|forwarder| forwarder.serves_a_member());
@@ -133,7 +134,8 @@ impl BrokerSession {
         self.owing.give(caller, begun, answer, out);
     }
 
-    /// Serves what was held for the master, and gives the master's answers. Returns true when `out` is to be written first.
+    /// Serves the requests that the forwarder returns and relays the master's responses. Returns true if `out` must be
+    /// written first.
     fn release_forwarded(&mut self, out: &mut Vec<u8>) -> bool {
         while out.len() < MAX_BATCH_BYTES
             && let Some(released) =
@@ -185,13 +187,13 @@ impl BrokerSession {
     }
 
     fn begin_batch(&mut self) -> Instant {
-        // Before anything is checked: what the role allows now may not hold when the batch is appended.
+        // Capture the role generation before any check, so that the append fails if the role changes in between.
         self.batch.prepare_in(self.broker.store.term());
         self.address = self.broker.address();
         *self.begun.insert(Instant::now())
     }
 
-    /// Appends what was gathered, and answers it or lets it wait.
+    /// Appends the batch, then responds to its sends or defers their responses.
     fn commit(&mut self, out: &mut Vec<u8>) {
         let Some(begun) = self.begun.take() else { return };
         if self.sends.is_empty() {
@@ -236,14 +238,14 @@ impl Session for BrokerSession {
         match RequestCode(frame.header.code) {
             RequestCode::FORWARDED_FOR if is_member => Class::Forwarded,
             _ if is_member => Class::Member,
-            // A slave's join begins with it, and `gantry status` learns of the limit by it.
+            // A joining slave sends this first, and `gantry status` uses it to detect the connection limit.
             RequestCode::GET_BROKER_RUNTIME_INFO => Class::Undecided,
             _ => Class::Client,
         }
     }
 
     fn on_frame(&mut self, frame: FrameView<'_>, out: &mut Vec<u8>) {
-        // Every frame of every client passes here, and nothing has looked at it before.
+        // Every frame of every client enters here, not yet authenticated or validated.
         if frame.header.is_response() {
             return router::on_answer(&self.broker, &self.peer, &frame);
         }
@@ -277,7 +279,7 @@ impl Session for BrokerSession {
         };
         tokio::select! {
             () = self.owing.progress() => {}
-            // On the heap: this future is made for every read, and mostly nothing is forwarded.
+            // Boxed to keep this future small: it is created for every read, and forwarding is rare.
             () = Box::pin(forwarder.progress()) => {}
         }
     }
@@ -323,7 +325,7 @@ mod tests {
 
     use crate::test_slave;
 
-    /// Has a session prepare a send; `between` happens before it is appended. Returns the answer's code.
+    /// Prepares a send, runs `between`, then appends. Returns the response code.
     fn send(broker: &Arc<Broker>, between: impl FnOnce()) -> ResponseCode {
         let addr = "127.0.0.1:1".parse().unwrap();
         let peer = Peer::new(1, addr, addr, Arc::default());
@@ -354,7 +356,7 @@ mod tests {
     async fn a_send_that_was_checked_before_the_role_changed_is_not_stored_after_it() {
         let dir = tempfile::tempdir().unwrap();
         let broker = test_slave::open_master(dir.path(), &MemoryDisk::new(1 << 30));
-        // The first message of a topic does not wait for others of its read.
+        // Create the topic first: a send that auto-creates its topic is not batched.
         let topic = TopicConfig { topic_name: "T".to_owned(), ..TopicConfig::default() };
         broker.put_topic(topic).unwrap();
         assert_eq!(send(&broker, || ()), ResponseCode::SUCCESS);

@@ -1,5 +1,4 @@
-//! What needs a person although the broker itself is well: messages that consumers gave up on, transactions that nobody
-//! decides about, messages that a full disk took early. Looked at every 10 s; `gantry status` and the operator are told.
+//! The handle that wakes a suspended request or a background task.
 
 use std::time::Duration;
 

@@ -1,13 +1,13 @@
-//! Turns an SQL92 filter expression into a [`Program`]: checks what RocketMQ checks beforehand, and numbers the
-//! properties that are compared.
+//! Compiles an SQL92 filter expression into a [`Program`]: runs RocketMQ's static checks and assigns an index to each
+//! referenced property.
 
 use super::evaluate::{Condition, Operand, Value, compare};
 use super::parse::{Expr, Kind, Refused, parse};
 
-/// Most properties an expression can name.
+/// Maximum number of distinct properties in an expression.
 pub const MAX_NAMES: usize = 32;
 
-/// An expression that can be asked about messages.
+/// A compiled filter expression.
 #[derive(Debug, PartialEq)]
 pub struct Program {
     pub(super) names: Vec<Box<str>>,
@@ -15,10 +15,10 @@ pub struct Program {
 }
 
 impl Program {
-    /// Reads an expression and checks it.
+    /// Parses and validates an expression.
     ///
     /// # Errors
-    /// What Java refuses, and what is longer, deeper or has more names than the limits allow.
+    /// Java rejects the expression, or it exceeds a limit on length, depth or number of names.
     pub fn compile(text: &str) -> Result<Program, Refused> {
         let mut compiler = Compiler { text, names: Vec::new() };
         let condition = compiler.condition(&parse(text)?)?;
@@ -88,7 +88,7 @@ impl Compiler<'_> {
             Kind::Whole(_) | Kind::Decimal(_) => Operand::Number(constant(expr).unwrap_or(Value::Unknown)),
             Kind::Negate(inner) => match (constant(expr), self.operand(inner)?) {
                 (Some(number), _) => Operand::Number(number),
-                // Only constants can be negative. Of the rest remains what goes wrong in it.
+                // Only constants can be negated. Anything else is unknown, but its evaluation can still fail.
                 (None, Operand::Condition(inner) | Operand::Spent(inner)) => Operand::Spent(inner),
                 (None, _) => Operand::Number(Value::Unknown),
             },
@@ -96,7 +96,7 @@ impl Compiler<'_> {
         })
     }
 
-    /// Reads a side of `<` and its like.
+    /// Compiles an operand of `<`, `<=`, `>`, `>=` or `BETWEEN`.
     fn number(&mut self, expr: &Expr<'_>) -> Result<Operand, Refused> {
         match expr.kind {
             Kind::Name(_) | Kind::Whole(_) | Kind::Decimal(_) | Kind::Negate(_) => self.operand(expr),
@@ -116,7 +116,7 @@ impl Compiler<'_> {
         Ok([self.operand(left)?, self.operand(right)?])
     }
 
-    /// Refuses a range of two plain numbers that nothing is in.
+    /// Rejects an empty range between two unsigned constants.
     fn check_range(&self, low: &Expr<'_>, high: &Expr<'_>) -> Result<(), Refused> {
         let plain = |expr: &Expr<'_>| if let Kind::Negate(_) = expr.kind { None } else { constant(expr) };
         match (plain(low), plain(high)) {
@@ -143,7 +143,7 @@ impl Compiler<'_> {
     }
 }
 
-/// Returns the number that stands there, with its signs. A whole one is an `Int` where it fits, as in Java.
+/// Returns the value of a numeric constant with its signs applied. An integer is an `Int` if it fits, as in Java.
 fn constant(expr: &Expr<'_>) -> Option<Value<'static>> {
     match &expr.kind {
         Kind::Whole(value) => Some(i32::try_from(*value).map_or(Value::Long(*value), Value::Int)),

@@ -1,6 +1,6 @@
-//! Says whether a message is what an expression asks for. RocketMQ's rules are kept where they differ from SQL's:
-//! properties are text, which is read as whatever it is compared with, and where that fails the whole expression
-//! does, unless the left side of an `AND` or `OR` had decided before.
+//! Evaluates a filter expression against a message. Follows RocketMQ where it differs from SQL: properties are strings
+//! and are converted to the type of the other operand. If a conversion fails, the whole expression fails, unless an
+//! `AND` or `OR` has already short-circuited.
 
 use std::cmp::Ordering;
 
@@ -8,40 +8,39 @@ use super::compile::{MAX_NAMES, Program};
 use super::numbers;
 use super::parse::{Place, Relation};
 
-/// What a comparison sees.
+/// The value of an operand.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Value<'a> {
     /// A missing property, or `NULL`.
     Unknown,
-    /// True or false.
     Truth(bool),
-    /// A whole number of at most 32 bits; what is compared with it must fit too.
+    /// A 32-bit integer. A string compared with it must also fit 32 bits.
     Int(i32),
-    /// A longer one.
+    /// An integer that needs more than 32 bits.
     Long(i64),
-    /// One with a point or an exponent.
+    /// A number with a decimal point or an exponent.
     Double(f64),
     /// A property or a string.
     Text(&'a str),
 }
 
-/// What can be compared.
+/// An operand of a comparison.
 #[derive(Debug, PartialEq)]
 pub(super) enum Operand {
     Property(usize),
     Text(Box<str>),
-    /// Or nothing, which is what a negated text is.
+    /// A numeric constant, or `Value::Unknown` for a negated string.
     Number(Value<'static>),
     Condition(Box<Condition>),
-    /// A negated condition: unknown, but it can fail.
+    /// A condition after a minus sign. Its value is unknown, but its evaluation can fail.
     Spent(Box<Condition>),
 }
 
-/// What can be true, false or unknown.
+/// A three-valued condition: true, false or unknown.
 #[derive(Debug, PartialEq)]
 pub(super) enum Condition {
     Constant(Option<bool>),
-    /// A property that stands alone: false, because it is text, or unknown.
+    /// A bare property: false if present, because it is a string, and unknown otherwise.
     Present(usize),
     Not(Box<Condition>),
     All(Vec<Condition>),
@@ -49,7 +48,7 @@ pub(super) enum Condition {
     Equal(Box<[Operand; 2]>),
     Missing(Operand),
     Order(Relation, Box<[Operand; 2]>),
-    /// The value, the lowest, the highest.
+    /// `parts` are the value, the lower bound and the upper bound.
     Between {
         parts: Box<[Operand; 3]>,
         not: bool,
@@ -68,15 +67,15 @@ pub(super) enum Condition {
     },
 }
 
-/// Java throws here.
+/// An evaluation error, where Java throws an exception.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Failed;
 
-/// The named properties of a message, in the program's order.
+/// Values of the referenced properties, in the order of the program's names.
 type Found<'m> = [Option<&'m str>];
 
 impl Program {
-    /// Says whether a message with these properties is wanted. Allocates nothing.
+    /// Returns whether a message with these properties passes the filter. Does not allocate.
     pub fn matches<'m>(&self, properties: impl Iterator<Item = (&'m str, &'m str)>) -> bool {
         let mut found = [None; MAX_NAMES];
         // Java drops properties without a value, and of equal names it keeps the last.
@@ -120,7 +119,7 @@ impl Condition {
             }
             Condition::In { property, list, not } => found[*property]
                 .map(|text| list.binary_search_by(|known| (**known).cmp(text)).is_ok() != *not),
-            // Nothing contains the empty text, and nothing lacks it.
+            // As in Java, a search for the empty string is false even when negated.
             Condition::Search { text, .. } if text.is_empty() => Some(false),
             Condition::Search { value, place, text, not } => Some(match value.value(found)? {
                 Value::Text(value) => place.has(value, text) != *not,
@@ -130,8 +129,8 @@ impl Condition {
     }
 }
 
-/// Joins conditions from left to right: by `OR` when true decides, by `AND` when false does. What stands behind the
-/// one that decided is not looked at.
+/// Evaluates conditions from left to right and stops at the first that equals `decisive`: true for `OR`, false for
+/// `AND`.
 fn decide(
     conditions: impl Iterator<Item = Result<Option<bool>, Failed>>,
     decisive: bool,
@@ -195,7 +194,8 @@ impl Operand {
     }
 }
 
-/// Compares two known values. Text becomes what it is compared with; truth comes before every number.
+/// Compares two known values. A string is converted to the type of the other value. A boolean compared with a number is
+/// always less.
 pub(super) fn compare(left: Value<'_>, right: Value<'_>) -> Result<Ordering, Failed> {
     Ok(match (left, right) {
         (Value::Text(left), Value::Text(right)) => left.cmp(right),
@@ -213,7 +213,7 @@ pub(super) fn compare(left: Value<'_>, right: Value<'_>) -> Result<Ordering, Fai
     })
 }
 
-/// Reads a text as the type of another value.
+/// Converts a string to the type of `other`.
 fn read_as(other: Value<'_>, text: &str) -> Result<Value<'static>, Failed> {
     let whole = || numbers::whole(text).ok_or(Failed);
     Ok(match other {
@@ -237,7 +237,7 @@ impl Value<'_> {
     fn double(self) -> Option<f64> {
         match self {
             Value::Double(value) => Some(value),
-            // Java rounds a long one too.
+            // Java also loses precision on a long.
             _ => self.whole().map(|value| value as f64),
         }
     }
@@ -247,7 +247,7 @@ impl Value<'_> {
 mod tests {
     use super::*;
 
-    /// Java's own verdicts; the file says how they were made.
+    /// Results produced by Java RocketMQ. The file's header explains how.
     const JUDGED: &str = include_str!("judged.tsv");
 
     #[test]

@@ -1,19 +1,19 @@
-//! Reads numbers out of text as Java's `Integer`, `Long` and `Double` do.
+//! Parses numbers as Java's `Integer`, `Long` and `Double` do.
 
-/// Java takes these for the zeros of digits too, each with its nine followers.
+/// Code points of the non-ASCII zero digits that Java accepts. Each is followed by the digits 1 to 9.
 const ZEROS: &[u32] = &[
     0x0660, 0x06f0, 0x07c0, 0x0966, 0x09e6, 0x0a66, 0x0ae6, 0x0b66, 0x0be6, 0x0c66, 0x0ce6, 0x0d66, 0x0de6,
     0x0e50, 0x0ed0, 0x0f20, 0x1040, 0x1090, 0x17e0, 0x1810, 0x1946, 0x19d0, 0x1a80, 0x1a90, 0x1b50, 0x1bb0,
     0x1c40, 0x1c50, 0xa620, 0xa8d0, 0xa900, 0xa9d0, 0xa9f0, 0xaa50, 0xabf0, 0xff10,
 ];
 
-/// Reads a whole number: digits behind at most one sign, nothing else.
+/// Parses an integer: an optional sign followed by digits only.
 pub fn whole(text: &str) -> Option<i64> {
     let (negative, digits) = sign(text);
     if digits.is_empty() {
         return None;
     }
-    // Downwards, because the lowest number has no positive counterpart.
+    // Accumulates negatively, because `i64::MIN` has no positive counterpart.
     let below = digits.chars().try_fold(0i64, |sum, c| sum.checked_mul(10)?.checked_sub(digit(c)?))?;
     if negative { Some(below) } else { below.checked_neg() }
 }
@@ -25,8 +25,8 @@ fn digit(c: char) -> Option<i64> {
     ZEROS.iter().map(|zero| (c as u32).wrapping_sub(*zero)).find(|digit| *digit < 10).map(i64::from)
 }
 
-/// Reads a number with or without a point: blanks around it are skipped, and `1e3`, `1.5f`, `0x1.8p1`, `NaN` and
-/// `Infinity` are numbers.
+/// Parses a floating-point number. Ignores surrounding whitespace and accepts `1e3`, `1.5f`, `0x1.8p1`, `NaN` and
+/// `Infinity`.
 pub fn double(text: &str) -> Option<f64> {
     let (negative, number) = sign(text.trim_matches(|c| c <= ' '));
     let size = match number.as_bytes() {
@@ -51,14 +51,14 @@ fn without_type(number: &str) -> &str {
     number.strip_suffix(['f', 'F', 'd', 'D']).unwrap_or(number)
 }
 
-/// Reads `1.8p1`: hexadecimal digits, and a power of two that must be there.
+/// Parses `1.8p1`: hexadecimal digits and a mandatory binary exponent.
 fn hexadecimal(number: &str) -> Option<f64> {
     let (digits, power) = number.split_once(['p', 'P'])?;
     let (down, power) = sign(power);
     if power.is_empty() || !power.bytes().all(|b| b.is_ascii_digit()) {
         return None;
     }
-    // Text is far shorter than this, so nothing brings such a power back into range.
+    // The input is far shorter than 2^32 digits, so capping the exponent cannot change the result.
     let power = power.parse::<i64>().unwrap_or(i64::MAX).min(1 << 32);
     let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
     if whole.is_empty() && fraction.is_empty() {
@@ -70,7 +70,7 @@ fn hexadecimal(number: &str) -> Option<f64> {
         if bits >> 60 == 0 {
             bits = bits << 4 | digit;
         } else {
-            // Too fine to be kept, but it breaks ties.
+            // Beyond the available precision, but still needed to break ties in rounding.
             dropped += 4;
             bits |= u64::from(digit != 0);
         }
@@ -99,7 +99,7 @@ fn scaled(bits: u64, exponent: i64) -> f64 {
         }
         _ => 0,
     };
-    // The highest bit of `kept`, if it is there, counts the exponent up by one, and so does a carry.
+    // The implicit leading bit of `mantissa`, if set, increments the exponent, and so does a rounding carry.
     f64::from_bits((((highest + 1022) as u64) << 52) + kept)
 }
 

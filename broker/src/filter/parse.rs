@@ -1,33 +1,33 @@
-//! Reads an SQL92 filter expression as RocketMQ's own parser does. What it means is [`super::compile`]'s business.
+//! Parses an SQL92 filter expression as RocketMQ's parser does. Semantic checks are in [`super::compile`].
 //!
-//! Loosest first: `OR`; `AND`; `=`, `<>`, `IS [NOT] NULL`; `<`, `<=`, `>`, `>=`, `[NOT] BETWEEN`, `[NOT] IN`,
-//! `[NOT] CONTAINS`, `STARTSWITH`, `ENDSWITH`; `+`, `-`, `NOT` before a value. So `NOT a = 'x'` is `(NOT a) = 'x'`.
-//! Java reads as far as an expression goes and leaves the rest alone, and so does this: `a = 1 b` is `a = 1`.
+//! Precedence, lowest first: `OR`; `AND`; `=`, `<>`, `IS [NOT] NULL`; `<`, `<=`, `>`, `>=`, `[NOT] BETWEEN`,
+//! `[NOT] IN`, `[NOT] CONTAINS`, `STARTSWITH`, `ENDSWITH`; unary `+`, `-`, `NOT`. So `NOT a = 'x'` is `(NOT a) = 'x'`.
+//! As in Java, input after a complete expression is ignored: `a = 1 b` is `a = 1`.
 
 use std::borrow::Cow;
 use std::ops::Range;
 
-/// Longest expression, in bytes.
+/// Maximum length of an expression, in bytes.
 pub const MAX_LENGTH: usize = 32 << 10;
-/// Most names and constants that are compared; what stands in the list of an `IN` does not count.
+/// Maximum number of names and constants, not counting the items of `IN` lists.
 pub const MAX_OPERANDS: usize = 1_024;
-/// Deepest nesting of parentheses, signs and `NOT`; results that are compared again count too.
+/// Maximum nesting of parentheses, signs, `NOT` and chained comparisons.
 pub const MAX_DEPTH: usize = 64;
 
-/// Why an expression is refused.
+/// A syntax or validation error in a filter expression.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("character {character}: expected {expected}, found {found}")]
 pub struct Refused {
-    /// Where, counted from 1.
+    /// Position of the error, counted from 1.
     pub character: usize,
-    /// What may stand there.
+    /// What is valid at this position.
     pub expected: String,
-    /// What does.
+    /// The offending input.
     pub found: String,
 }
 
 impl Refused {
-    /// Names the place and what stands there.
+    /// Creates an error that quotes the given byte range of `text`.
     pub(super) fn new(text: &str, place: &Range<usize>, expected: impl Into<String>) -> Refused {
         const SHOWN: usize = 40;
         let there = &text[place.clone()];
@@ -40,16 +40,16 @@ impl Refused {
     }
 }
 
-/// A part of an expression.
+/// A node of the syntax tree.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Expr<'t> {
-    /// Where it stands, in bytes.
+    /// Byte range in the source text.
     pub place: Range<usize>,
-    /// What it is.
+    /// The operator or literal.
     pub kind: Kind<'t>,
 }
 
-/// What a part can be. `not` stands for the negated form of the same thing.
+/// The kinds of syntax tree nodes. `not` marks the negated form of an operator.
 #[derive(Debug, Clone, PartialEq)]
 #[allow(missing_docs)]
 pub enum Kind<'t> {
@@ -77,7 +77,7 @@ pub enum Kind<'t> {
         relation: Relation,
         sides: Box<[Expr<'t>; 2]>,
     },
-    /// The value, the lowest, the highest.
+    /// `parts` are the value, the lower bound and the upper bound.
     Between {
         parts: Box<[Expr<'t>; 3]>,
         not: bool,
@@ -95,7 +95,7 @@ pub enum Kind<'t> {
     },
 }
 
-/// Which comes first.
+/// An ordering operator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub enum Relation {
@@ -105,7 +105,7 @@ pub enum Relation {
     GreaterOrEqual,
 }
 
-/// Where a text is looked for.
+/// Where a substring must occur: `CONTAINS`, `STARTSWITH` or `ENDSWITH`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub enum Place {
@@ -114,7 +114,7 @@ pub enum Place {
     End,
 }
 
-/// Reads an expression.
+/// Parses an expression into a syntax tree.
 pub fn parse(text: &str) -> Result<Expr<'_>, Refused> {
     if text.len() > MAX_LENGTH {
         let end = text.floor_char_boundary(MAX_LENGTH);
@@ -131,7 +131,7 @@ enum Token<'t> {
     Name(&'t str),
     /// A keyword, in capitals.
     Word(&'static str),
-    /// Between its quotes.
+    /// A string literal without its enclosing quotes.
     Text(&'t str),
     Whole(&'t str),
     Decimal(&'t str),
@@ -140,10 +140,10 @@ enum Token<'t> {
 
 struct Parser<'t> {
     text: &'t str,
-    /// What comes next, and where it stands.
+    /// The lookahead token.
     token: Token<'t>,
     place: Range<usize>,
-    /// Where the token before it ended.
+    /// End of the previous token, in bytes.
     taken: usize,
     depth: usize,
     operands: usize,
@@ -268,7 +268,7 @@ impl<'t> Parser<'t> {
                 Err(_) => return Err(self.refuse(format!("a whole number up to {}", i64::MAX))),
             },
             Token::Decimal(digits) => match digits.parse() {
-                // Java's check of the range takes zero for too small.
+                // Java's range check rejects zero as too small.
                 Ok(value) if value > 0.0 && value < f64::INFINITY => Kind::Decimal(value),
                 _ => return Err(self.refuse("a decimal above 0 that fits a double (zero is written 0)")),
             },
@@ -312,8 +312,8 @@ impl<'t> Parser<'t> {
         Ok(unquote(quoted))
     }
 
-    /// Puts a part above those it was made of. A comparison whose left side is one too adds a level for good:
-    /// it would otherwise lengthen the tree without nesting.
+    /// Builds a node of a comparison chain. Each link after the first permanently adds one level of depth, because a
+    /// chain deepens the tree without nesting.
     fn link(&mut self, link: usize, start: usize, kind: Kind<'t>) -> Result<Expr<'t>, Refused> {
         if link > 0 {
             self.deeper()?;
@@ -365,7 +365,7 @@ impl<'t> Parser<'t> {
     }
 }
 
-/// Returns the length of the blank or comment that comes next. A comment that nothing ends is none.
+/// Returns the length of the leading whitespace character or comment. An unterminated comment counts as 0.
 fn blank(rest: &str) -> usize {
     if rest.starts_with([' ', '\t', '\n', '\r', '\u{c}']) {
         1
@@ -397,7 +397,8 @@ fn unreadable(rest: &str) -> &'static str {
     }
 }
 
-/// Returns the length of a string with its quotes. Two quotes are one within it, unless nothing closes it afterwards.
+/// Returns the length of a string literal including its quotes. A doubled quote is an escape, unless no closing quote
+/// follows it.
 fn quoted(rest: &str) -> Option<usize> {
     let (mut closed, mut at) = (None, 1);
     while let Some(quote) = rest[at..].find('\'') {
@@ -415,7 +416,7 @@ fn unquote(quoted: &str) -> Cow<'_, str> {
     if quoted.contains('\'') { quoted.replace("''", "'").into() } else { quoted.into() }
 }
 
-/// Reads a number. A whole one ends behind a leading 0 and may end in `L`.
+/// Scans a number. An integer ends after a leading 0 and may have the suffix `L`.
 fn number(rest: &str) -> Option<(Token<'_>, usize)> {
     let digits = |from: usize| rest[from..].bytes().take_while(u8::is_ascii_digit).count();
     let whole = digits(0);

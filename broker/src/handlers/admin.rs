@@ -1,4 +1,4 @@
-//! Small administrative requests, a file per noun (P§2.4).
+//! Administrative requests, one file per resource. See "Administration of brokers" in docs/protocol.md.
 
 mod attributes;
 pub mod cleaning;

@@ -1,5 +1,5 @@
-//! A send to a topic that does not exist yet: the topic is made if that is allowed. Such a send is stored by itself, and
-//! its answer waits until the name servers know the topic; no other send of the connection waits with it.
+//! Handles a send to a topic that does not exist, creating the topic if allowed. The send is stored outside the
+//! connection's batch, so only its own response waits for the topic's registration with the name servers.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use crate::refusal::Refusal;
 use crate::tables::topics;
 use crate::writes::append::{self, Appended};
 
-/// Makes the topic and stores the message; `address` is the broker's.
+/// Creates the topic and stores the message. `address` is the broker's own.
 pub fn send(
     broker: &Arc<Broker>,
     address: SocketAddr,
@@ -32,7 +32,7 @@ pub fn send(
     Ok(once_known(broker, store_alone(broker, address, peer, frame, last)?))
 }
 
-/// Stores the message of a send with a write of its own, and returns the answer to it.
+/// Stores one send outside the connection's batch and returns its response.
 pub(super) fn store_alone(
     broker: &Arc<Broker>,
     address: SocketAddr,
@@ -41,7 +41,7 @@ pub(super) fn store_alone(
     last: &mut LastTopic,
 ) -> Result<Answer, Refusal> {
     let (begun, mut batch) = (Instant::now(), Batch::default());
-    // Before anything is checked, as for every send.
+    // Capture the role generation before any check, so that the append fails if the role changes in between.
     batch.prepare_in(broker.store.term());
     let request = SendMessage::decode(RequestCode(frame.header.code), &frame.header.ext)?;
     let send = match send_message::prepare(broker, address, peer, frame, last, &mut batch) {
@@ -82,7 +82,7 @@ fn unknown_topic(topic: &str) -> Refusal {
     Refusal::new(ResponseCode::TOPIC_NOT_EXIST, remark)
 }
 
-/// The fields of the answer, as every send has them.
+/// Header fields of a send response, as an owned [`SendReply`].
 pub(crate) struct OwnedReply {
     pub broker: Arc<Broker>,
     pub address: SocketAddr,

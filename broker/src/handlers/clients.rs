@@ -1,5 +1,5 @@
-//! HEART_BEAT (34), UNREGISTER_CLIENT (35), GET_CONSUMER_LIST_BY_GROUP (38), CHECK_CLIENT_CONFIG (46): P§8.3.
-//! And PROXIED_CLIENTS (19003), a proxy's heartbeat for its clients.
+//! Client registration: HEART_BEAT (34), UNREGISTER_CLIENT (35), GET_CONSUMER_LIST_BY_GROUP (38), CHECK_CLIENT_CONFIG
+//! (46), and PROXIED_CLIENTS (19003), a proxy's heartbeat for its clients. See "Heartbeats" in docs/protocol.md.
 
 use std::time::{Duration, Instant};
 
@@ -24,25 +24,25 @@ use crate::tables::requesters::Proof;
 use crate::tables::topics::retry_topic_config;
 use crate::writes::acks::Promise;
 
-/// Bytes of a heartbeat: all of it stays in memory as long as the connection.
+/// Maximum size of a heartbeat in bytes. It stays in memory for the lifetime of the connection.
 const MAX_HEARTBEAT: usize = 1 << 20;
-/// How long a client's first heartbeat waits for copies of its groups: consumers that start give it 3 s.
+/// How long a first heartbeat waits for its new groups to be replicated. Starting consumers time out after 3 s.
 const LONGEST_WAIT: Duration = Duration::from_secs(1);
 
-/// Reads a heartbeat, of a size that may be kept.
+/// Decodes a heartbeat, rejecting oversized ones.
 pub fn read_heartbeat(text: &[u8]) -> Result<HeartbeatData, Refusal> {
     if text.len() > MAX_HEARTBEAT {
         let remark = format!("heartbeat of {} bytes is more than {MAX_HEARTBEAT}", text.len());
         return Err(Refusal::new(ResponseCode::INVALID_PARAMETER, remark));
     }
     let mut data = HeartbeatData::decode(text)?;
-    // As in Java: a group that cannot be is passed over, and the others of this client count.
+    // As in Java, skip groups with invalid names and register the client's other groups.
     data.consumer_data_set.retain(|consumer| groups::check_name(&consumer.group_name).is_ok());
     Ok(data)
 }
 
-/// Registers the sender's groups; makes a consumer group and its retry topic when they are new, and promises copies of
-/// them then.
+/// Registers a client's groups. Creates missing consumer groups and retry topics, and then returns a condition for
+/// their replication.
 pub fn heartbeat(
     broker: &Broker,
     peer: &Peer,
@@ -69,7 +69,7 @@ pub fn forwarded_heartbeat(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) 
     Ok(Answer::done())
 }
 
-/// Lists the clients behind a proxy. Tools find a group's brokers by its retry topic, so that is created here too.
+/// Registers the clients behind a proxy. Also creates retry topics, because tools use them to find a group's brokers.
 pub fn proxied(broker: &Broker, peer: &Peer, changes: &ProxiedClients) -> Result<(), Refusal> {
     broker.clients.on_proxied(peer, changes, Instant::now())?;
     for consumer in changes.joined.iter().filter_map(|client| client.consumer.as_ref()) {
@@ -80,7 +80,7 @@ pub fn proxied(broker: &Broker, peer: &Peer, changes: &ProxiedClients) -> Result
     Ok(())
 }
 
-/// Creates a consumer's group and retry topic; says whether either was missing.
+/// Creates a consumer's group and retry topic. Returns whether either was missing.
 fn create_group(broker: &Broker, consumer: &ConsumerData) -> Result<bool, Refusal> {
     let name = &consumer.group_name;
     let mut is_new = broker.groups.get(name).is_none();
@@ -89,7 +89,7 @@ fn create_group(broker: &Broker, consumer: &ConsumerData) -> Result<bool, Refusa
     let retry = TopicConfig { topic_sys_flag, ..retry_topic_config(name, group.retry_queue_nums) };
     if broker.topics.get(&retry.topic_name).is_none() {
         is_new = true;
-        // A heartbeat goes on without it, on a full disk say; the next one tries again.
+        // The heartbeat succeeds anyway, for example on a full disk. The next one retries.
         if let Err(refusal) = broker.put_topic_if_absent(retry) {
             tracing::debug!(group = name, "retry topic not made yet: {}", refusal.remark);
         }
@@ -97,7 +97,7 @@ fn create_group(broker: &Broker, consumer: &ConsumerData) -> Result<bool, Refusa
     Ok(is_new)
 }
 
-/// Lets a client leave its groups.
+/// Removes a client from a producer group, a consumer group or both.
 pub fn unregister(broker: &Broker, peer: &Peer, r: &UnregisterClient<'_>) {
     let (producers, consumers) = (r.producer_group.as_deref(), r.consumer_group.as_deref());
     broker.clients.unregister(peer, producers, consumers, |g| broker.notifies(g));

@@ -10,8 +10,9 @@ use crate::refusal::Refusal;
 use crate::tables::topics::MAX_QUEUES;
 use crate::writes::acks::Promise;
 
-/// Returns how far a group has consumed. A group that never did begins at 0 while the queue still begins there and is
-/// in memory, whatever it asks for; otherwise the client is told to decide.
+/// Returns a group's committed offset. Without one, returns 0 if the queue still starts at 0 and its first message is
+/// in memory, regardless of the consumer's start position. Otherwise responds QUERY_NOT_FOUND, so that the client
+/// decides.
 pub fn query(broker: &Broker, r: &QueryConsumerOffset<'_>) -> Result<OffsetReply, Refusal> {
     if let Some(offset) = broker.offsets.get(&r.consumer_group, &r.topic, r.queue_id) {
         return Ok(OffsetReply { offset });
@@ -31,7 +32,7 @@ fn not_found(remark: &str) -> Refusal {
 
 fn begins_in_memory(broker: &Broker, r: &QueryConsumerOffset<'_>) -> Result<bool, Refusal> {
     let Some(queue) = u32::try_from(r.queue_id).ok().and_then(|id| broker.store.queue(&r.topic, id)) else {
-        // Where nothing was ever stored, 0 skips nothing.
+        // The queue has never held a message, so offset 0 skips nothing.
         return Ok(broker.topics.get(&r.topic).is_some());
     };
     let (min, max) = queue.bounds();
@@ -44,13 +45,14 @@ fn begins_in_memory(broker: &Broker, r: &QueryConsumerOffset<'_>) -> Result<bool
     Ok(behind <= in_memory::bytes(broker))
 }
 
-/// Sets how far a group has consumed. An elected master promises whoever waits that its successor will know.
+/// Commits a group's offset. In controller mode, a two-way request is acknowledged only after replication, so that the
+/// next master has the offset.
 pub fn update(
     broker: &Broker,
     caller: &Caller,
     r: &UpdateConsumerOffset<'_>,
 ) -> Result<Option<Promise>, Refusal> {
-    // Only groups and topics have offsets, so that nobody can fill the table with names.
+    // Require an existing group and topic, so that clients cannot fill the table with arbitrary names.
     if broker.group_or_create(&r.consumer_group)?.is_none() {
         let remark = format!("Group {} not exist!", r.consumer_group);
         return Err(Refusal::new(ResponseCode::SUBSCRIPTION_GROUP_NOT_EXIST, remark));

@@ -1,4 +1,4 @@
-//! LOCK_BATCH_MQ (41) and UNLOCK_BATCH_MQ (42): P§8.6.
+//! Queue locks for ordered consumption: LOCK_BATCH_MQ (41) and UNLOCK_BATCH_MQ (42). See "Locks" in docs/protocol.md.
 
 use std::time::{Duration, Instant};
 
@@ -10,16 +10,16 @@ use crate::clock::blocking;
 use crate::metadata::Change;
 use crate::writes::acks::Promise;
 
-/// How long the answer waits for copies of a lock: clients give it a second.
+/// How long the response waits for a lock to be replicated. Clients time out after 1 s.
 const LONGEST_WAIT: Duration = Duration::from_millis(500);
-/// Queues in one change,
+/// Maximum queues per logged change, so that it fits in a record.
 const MAX_QUEUES: usize = 50;
-/// and bytes of the names of client and group beside them; so it fits a record.
+/// Maximum combined length of client id and group name in a logged change.
 const MAX_NAMES: usize = 1024;
 
-/// Locks what is free or held by the caller already.
+/// Locks the requested queues that are free or already held by the caller.
 pub fn lock(broker: &Broker, mut r: LockBatch) -> (LockedQueues, Option<Promise>) {
-    // Only queues of this broker: nobody can fill the table with names.
+    // Only existing queues, so that clients cannot fill the table with arbitrary names.
     let exists = |q: &MessageQueue| {
         broker
             .topics
@@ -32,15 +32,15 @@ pub fn lock(broker: &Broker, mut r: LockBatch) -> (LockedQueues, Option<Promise>
     (LockedQueues { lock_ok_mq_set: r.mq_set }, promise)
 }
 
-/// Gives up what the caller holds.
+/// Releases the caller's locks on the requested queues.
 pub fn unlock(broker: &Broker, r: LockBatch) {
-    // First, so that it stands in the log before the next holder's lock.
+    // Log first, so that the unlock precedes the next holder's lock in the log.
     tell_slaves(broker, &r, Change::Unlock);
     broker.locks.unlock(&r.consumer_group, &r.client_id, r.mq_set.into_iter());
 }
 
-/// A slave that may be elected has to know who holds a queue, or it would give it to a second consumer. On a full disk
-/// consumers go on without that.
+/// Logs a lock change in controller mode, so that the next master does not grant the queue to a second consumer.
+/// Skipped if the disk is full, so that consumers keep running.
 fn tell_slaves(broker: &Broker, r: &LockBatch, change: fn(LockBatch) -> Change) -> Option<Promise> {
     let is_elected = broker.failover.is_some() && broker.terms.leads();
     if !is_elected || r.client_id.len() + r.consumer_group.len() > MAX_NAMES {

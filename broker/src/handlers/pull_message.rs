@@ -1,5 +1,5 @@
-//! PULL_MESSAGE (11) and LITE_PULL_MESSAGE (361): checks, reading, and what a client is told when there is nothing
-//! (P§8.4). A held pull runs through here again when it is woken or its time is over.
+//! Handles PULL_MESSAGE (11) and LITE_PULL_MESSAGE (361): validation, message selection and responses for empty
+//! results. A suspended pull is retried here when it is woken or times out. See "Pulls" in docs/protocol.md.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -29,58 +29,58 @@ use crate::reads::tags::TagFilter;
 use crate::refusal::{FAQ, Refusal};
 use crate::role::Role;
 
-/// Index entries looked at per pull when a filter passes few, as in Java (`maxFilterMessageSize` 16000 of them).
+/// Maximum index entries scanned per pull, as in Java (`maxFilterMessageSize`).
 const MAX_SCANNED: u64 = 16_000;
-/// Bytes of messages that an expression is asked about per pull,
+/// Maximum message bytes evaluated against a filter expression per pull.
 const MAX_LOOKED_AT: usize = 4 << 20;
-/// and how long that may take; then the client is told where to go on.
+/// Maximum time spent on a filter expression per pull. The client then continues from the returned offset.
 const LONGEST_LOOK: Duration = Duration::from_millis(2);
-/// Messages read at once for it.
+/// Messages read at once to evaluate a filter expression.
 const EXPRESSION_BLOCK: usize = 32;
 /// Index entries fetched at once.
 const BLOCK: usize = 512;
-/// No pull is held longer, whatever the client says.
+/// Upper bound on the suspend time that a client requests.
 const MAX_SUSPEND_MS: i64 = 600_000;
-/// Bytes of records in an answer that still fits a frame.
+/// Maximum record bytes per response, leaving room for the header in a frame.
 const MAX_ANSWER: usize = frame::MAX_FRAME - (64 << 10);
 
-/// An offset that is nowhere: the client is told where the queue begins.
+/// An invalid offset, which redirects the client to the start of the queue.
 pub const NOWHERE: i64 = -1;
 
-/// A pull that was checked.
+/// A validated pull request.
 pub struct Pull {
-    /// The queue.
+    /// Queue to read.
     pub queue: Arc<Queue>,
-    /// First offset wanted.
+    /// First queue offset to read.
     pub offset: i64,
-    /// Which messages are wanted.
+    /// Tag or expression filter.
     pub selector: Selector,
-    /// How long it may be held; zero for not at all.
+    /// Maximum time to suspend the pull. Zero disables long polling.
     pub suspend: Duration,
-    /// Who pulls.
+    /// The consumer's group.
     pub group: Arc<SubscriptionGroupConfig>,
     max_messages: usize,
     max_bytes: usize,
 }
 
-/// What became of a pull.
+/// Result of one attempt to serve a pull.
 pub enum Outcome {
-    /// The answer was written.
+    /// The response was encoded with this code.
     Answered(ResponseCode),
-    /// The client was sent to the master, with this code.
+    /// The client was redirected to the master with this code.
     Redirected(ResponseCode),
-    /// There is nothing, and the client is willing to wait.
+    /// There are no new messages and the pull may be suspended.
     Nothing,
-    /// There is nothing that it wants up to the end of the queue; it waits for what comes from this offset on.
+    /// No message up to the end of the queue matches the filter. The pull is suspended from this offset.
     Passed(u64),
 }
 
-/// What may be done with a pull that finds nothing, besides telling so.
+/// Alternatives to an empty response for a pull that finds no messages.
 #[derive(Debug, Clone, Copy)]
 pub struct Allowed {
-    /// Leave it unanswered.
+    /// Suspend the pull.
     pub wait: bool,
-    /// Send the client to the master; only slaves do.
+    /// Redirect the client to the master. Only on slaves.
     pub redirect: bool,
 }
 
@@ -128,7 +128,7 @@ pub fn prepare(broker: &Broker, request: &PullMessage<'_>) -> Result<Pull, Refus
     })
 }
 
-/// Refuses reading where the whole broker forbids it, in Java's words.
+/// Rejects a pull if `brokerPermission` forbids reads. The remark is Java's.
 fn check_permission(broker: &Broker) -> Result<(), Refusal> {
     if broker.live.may_read() {
         return Ok(());
@@ -192,7 +192,7 @@ fn find_selector(
     selector::read(broker, Some(&subscription.expression_type), &subscription.sub_string)
 }
 
-/// Answers a pull, as far as its answer may be given now.
+/// Tries to serve a pull, and encodes the response into `out` unless the pull is to be suspended.
 pub fn answer(
     broker: &Broker,
     caller: &Caller,
@@ -216,7 +216,7 @@ pub fn answer(
     };
     let redirect = allowed.redirect && answering.redirects();
     if let Err(refusal) = check_permission(broker) {
-        // Taken away while the pull waited.
+        // The read permission was revoked while the pull was suspended.
         return refuse(caller, &refusal, out);
     }
     if pull.queue.is_removed() {
@@ -236,7 +236,7 @@ pub fn answer(
     let wished =
         broker.offsets.reset_to(&pull.group.group_name, &pull.queue.topic, pull.queue.id as i32, pull.offset);
     if let Some(next) = wished {
-        // The master answers for its slaves while it is there, for they may have heard of it late.
+        // While the master is available, it delivers offset resets, because a slave may learn of them late.
         match answering.redirects() {
             true if redirect => return send_to_master(out),
             true => {}
@@ -275,11 +275,11 @@ pub fn answer(
     let behind = selected.last.map_or(0, |at| broker.store.written().saturating_sub(at));
     let found = reply(behind > in_memory::bytes(broker), selected.next);
     if entries.is_empty() && allowed.wait && pull.selector.expression.is_some() && selected.next >= max {
-        // Of tags the next message is known before it wakes anybody, of properties it is not.
+        // Keep waiting. Tags are matched before a pull is woken, but expressions only here.
         return Outcome::Passed(selected.next);
     }
     if entries.is_empty() {
-        // Everything was filtered away. At the end a client that waits is spared a round trip for nothing new.
+        // The filter matched nothing. Return the next offset to pull from.
         return tell(broker, caller, ResponseCode::PULL_RETRY_IMMEDIATELY, &found, out);
     }
     let head = caller.head(ResponseCode::SUCCESS, None);
@@ -321,7 +321,8 @@ pub fn answer(
     Outcome::Answered(ResponseCode::SUCCESS)
 }
 
-/// Says whether another master may have shown the queue up to where a pull points, which is further than this one does.
+/// Returns whether another master may have confirmed the queue up to the pull's offset, beyond what this broker has
+/// confirmed.
 fn may_be_confirmed(broker: &Broker, pull: &Pull) -> bool {
     broker
         .failover
@@ -329,7 +330,7 @@ fn may_be_confirmed(broker: &Broker, pull: &Pull) -> bool {
         .is_some_and(|failover| !failover.is_open() || pull.offset as u64 <= pull.queue.next())
 }
 
-/// Says who answers.
+/// Returns the role in which this broker serves a pull.
 fn answering(broker: &Broker) -> Answering {
     if broker.terms.leads() {
         return Answering::Master { slave_read: broker.live.load().slave_read };
@@ -341,7 +342,7 @@ fn answering(broker: &Broker) -> Answering {
     Answering::Slave { id: broker.terms.id(), master_is_alive }
 }
 
-/// Tells the client that there is nothing, and where to go on.
+/// Encodes a response without messages, which gives the client the next offset.
 fn tell(
     broker: &Broker,
     caller: &Caller,
@@ -373,19 +374,19 @@ fn refuse(caller: &Caller, refusal: &Refusal, out: &mut Vec<u8>) -> Outcome {
     Outcome::Answered(refusal.code)
 }
 
-/// Where a pull points.
+/// Position of a pull's offset relative to the queue's bounds.
 #[derive(Debug, PartialEq, Eq)]
 enum Position {
-    /// At messages.
+    /// At an existing message.
     Inside,
-    /// Right behind the last message, or at 0 of an empty queue; on a slave, anywhere behind the last message.
+    /// Directly after the last message, or at 0 in an empty queue. On a slave, anywhere after the last message.
     End,
-    /// Nowhere: the client must go on at this offset.
+    /// Out of range. The client must continue at this offset.
     Moved(u64),
 }
 
-/// Decides what an offset means for a queue with these bounds (P§8.4). `began_anew`: there was another queue of this name,
-/// and an offset that is too large is of that one.
+/// Classifies an offset against a queue's bounds. If the topic was recreated, an offset past the end belongs to the old
+/// queue and is moved to the start.
 fn decide_position(
     offset: i64,
     (min, max): (u64, u64),
@@ -402,17 +403,17 @@ fn decide_position(
     }
 }
 
-/// What was looked at for an answer.
+/// Scan progress of a message selection.
 struct Selected {
-    /// The offset to go on from.
+    /// Queue offset at which the next pull continues.
     next: u64,
-    /// Where the last message is in the log.
+    /// Physical offset of the last scanned message.
     last: Option<u64>,
 }
 
 impl Pull {
-    /// Adds a message to those of an answer, which have so many bytes; returns false when it has no room any more. One
-    /// message always fits.
+    /// Adds an entry to `chosen` and its size to `bytes`. Returns false if the response is full. The first message
+    /// always fits.
     fn take(&self, entry: &Entry, bytes: &mut usize, chosen: &mut Vec<Entry>) -> bool {
         let is_full = chosen.len() >= self.max_messages || *bytes + entry.size as usize > self.max_bytes;
         if is_full && !chosen.is_empty() {
@@ -424,7 +425,7 @@ impl Pull {
     }
 }
 
-/// Chooses up to `max_messages` among these offsets as a pull would. Returns them and the offset to go on from.
+/// Selects up to `max_messages` in a range of offsets, as a pull would. Returns them and the next offset to scan.
 pub(crate) fn choose(
     broker: &Broker,
     group: &Arc<SubscriptionGroupConfig>,
@@ -481,7 +482,7 @@ fn select(broker: &Broker, pull: &Pull, end: u64, chosen: &mut Vec<Entry>) -> st
     }
 }
 
-/// Chooses the messages that an expression wants: looks at their properties.
+/// Selects the messages whose properties match a filter expression.
 fn select_by_expression(
     broker: &Broker,
     pull: &Pull,
@@ -523,8 +524,8 @@ fn select_by_expression(
     }
 }
 
-/// Keeps a consumer from skipping messages that are missing from the index because the log is damaged: it gets what stands
-/// before them, and then an error.
+/// Truncates `block` at an index gap caused by log damage, so that a consumer cannot skip messages silently. It
+/// receives the messages before the gap, then an error.
 fn stop_at_hole(broker: &Broker, pull: &Pull, next: u64, block: &mut Vec<Entry>) -> std::io::Result<()> {
     if block.last().is_none_or(|last| last.queue_offset < next + block.len() as u64) {
         return Ok(());
@@ -545,8 +546,8 @@ fn stop_at_hole(broker: &Broker, pull: &Pull, next: u64, block: &mut Vec<Entry>)
     Ok(())
 }
 
-/// Appends the records of entries to `out`, and returns how many: a consumer gets those before a damaged one, and an error
-/// only when that is the first.
+/// Appends the records of entries to `out`, and returns how many: a consumer gets those before a damaged one, and an
+/// error only when that is the first.
 pub(crate) fn read_records(
     broker: &Broker,
     entries: &[Entry],
@@ -560,7 +561,7 @@ pub(crate) fn read_records(
     }
 }
 
-/// Reads up to `max` index entries, waiting for the disk only if it must.
+/// Reads up to `max` index entries. Blocks on disk I/O only if they are not in memory.
 pub(crate) fn fetch(
     queue: &Queue,
     offsets: Range<u64>,

@@ -35,7 +35,7 @@ pub fn search(broker: &Broker, r: &SearchOffset<'_>) -> Result<OffsetReply, Refu
                 return broker.store.offset_at_or_after(&queue, r.timestamp);
             }
             let later = broker.store.offset_at_or_after(&queue, r.timestamp.saturating_add(1))?;
-            // As in Java: before everything it is the beginning.
+            // As in Java, a time before the first message yields the minimum offset.
             Ok(later.saturating_sub(1).max(queue.bounds().0))
         })?,
     };

@@ -1,4 +1,5 @@
-//! RECALL_MESSAGE (370): a producer cancels a timer message. Codes and the first words of remarks are Java's. P§8.8.
+//! Handles RECALL_MESSAGE (370), with which a producer cancels a timer message. Codes and remark prefixes are Java's.
+//! See "Delay levels and timers" in docs/protocol.md.
 
 use protocol::codes::ResponseCode;
 use protocol::requests::{RecallMessage, RecallMessageReply};
@@ -9,8 +10,8 @@ use crate::clock::{blocking, now_ms};
 use crate::owed::Answer;
 use crate::refusal::Refusal;
 
-/// Stores the recall; it is as safe as a send when the answer leaves. A broker that takes no sends still takes recalls,
-/// because no other holds the message.
+/// Stores a recall and acknowledges it with the same durability as a send. A read-only broker still accepts recalls,
+/// because no other broker has the message.
 pub fn recall(broker: &Broker, r: &RecallMessage<'_>) -> Result<Answer, Refusal> {
     let refuse = |code, why: &str| Err(Refusal::new(code, format!("recall failed, {why}")));
     let illegal = ResponseCode::ILLEGAL_OPERATION;

@@ -1,6 +1,7 @@
-//! CONSUMER_SEND_MSG_BACK (36): a consumer failed on a message, which comes again later or goes to the dead letters. And
-//! messages that consumers send to their retry topic themselves: those that take them in order, and all when 36 did not
-//! work. P§8.9.
+//! Retries and dead letters for messages that a consumer failed to process.
+//!
+//! Handles CONSUMER_SEND_MSG_BACK (36), and direct sends to a retry topic, which orderly consumers always use and
+//! others fall back to. See "Retry and dead letters" in docs/protocol.md.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -25,14 +26,14 @@ use crate::refusal::{FAQ, Refusal};
 use crate::tables::topics::{dlq_topic_config, retry_topic_config};
 use crate::writes::append::{self, Appended};
 
-/// Stores what becomes of a message; it is as safe as a send when the answer leaves.
+/// Stores a failed message as a retry or a dead letter. It is acknowledged with the same durability as a send.
 pub fn send_back(broker: &Broker, r: &SendMessageBack<'_>) -> Result<Answer, Refusal> {
     let (begun, mut batch) = (Instant::now(), Batch::default());
     batch.prepare_in(broker.store.term());
     check_limits(broker)?;
     let group = find_group(broker, &r.group)?;
     if group.retry_queue_nums <= 0 {
-        // As in Java: such a group does without.
+        // As in Java, a group without retry queues gets no retries.
         return Ok(Answer::done());
     }
     let missing = || Refusal::failed(format!("look message by offset failed, {}", r.offset));
@@ -40,7 +41,7 @@ pub fn send_back(broker: &Broker, r: &SendMessageBack<'_>) -> Result<Answer, Ref
     let bytes = blocking(|| broker.store.read_record(offset)).map_err(|_| missing())?;
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return Err(missing()) };
     if !record.is_meant(&[r.origin_msg_id.as_deref()]) {
-        // It was lost with another master. Java's clients send it themselves then.
+        // The message was lost in a failover. On this error, Java clients send it to the retry topic themselves.
         return Err(missing());
     }
     let most = r.max_reconsume_times.unwrap_or(group.retry_max_times);
@@ -67,7 +68,7 @@ fn find_group(broker: &Broker, name: &str) -> Result<Arc<SubscriptionGroupConfig
     broker.group_or_create(name)?.ok_or_else(missing)
 }
 
-/// Returns a topic that belongs to a group, made when it is needed first.
+/// Returns a group's retry or dead letter topic, creating it on first use.
 fn topic_of_group(broker: &Broker, topic: TopicConfig) -> Result<Arc<TopicConfig>, Refusal> {
     let topic = match broker.topics.get(&topic.topic_name) {
         Some(topic) => topic,
@@ -85,7 +86,7 @@ fn push_again(
     batch: &mut Batch,
 ) -> Result<(), Refusal> {
     let topic = topic_of_group(broker, retry_topic_config(&group.group_name, group.retry_queue_nums))?;
-    // Spread like the messages themselves.
+    // Derive the queue from the physical offset, which spreads retries without any state.
     let queue_id = (record.physical_offset as u64 / 64 % group.retry_queue_nums as u64) as u32;
     let (tried, levels) = (retry::tried_again(record), &broker.config.delay_levels);
     let parked = park::by_level(&topic.topic_name, queue_id, &tried, level, levels);
@@ -127,8 +128,8 @@ fn push(
     Ok(())
 }
 
-/// Looks at a message that a consumer sends to its retry topic: one that was tried too often, or by a group that takes its
-/// messages in order, which would not wait for it, goes to the dead letters instead.
+/// Inspects a direct send to a retry topic. Redirects it to the dead letter topic if its retries are exhausted or the
+/// group consumes in order and so would not wait for it.
 #[cold]
 pub fn divert(broker: &Broker, request: &mut SendMessage<'_>) -> Result<(), Refusal> {
     let Some(name) = request.topic.strip_prefix(names::RETRY_PREFIX).map(str::to_owned) else {
@@ -138,7 +139,7 @@ pub fn divert(broker: &Broker, request: &mut SendMessage<'_>) -> Result<(), Refu
         let remark = format!("a batch cannot be sent to a retry topic ({})", request.topic);
         return Err(Refusal::new(ResponseCode::MESSAGE_ILLEGAL, remark));
     }
-    // What was committed once is no half any more.
+    // A retry of a committed transaction must not become a half message again.
     if properties::get(&request.properties, properties::names::TRANSACTION_PREPARED).is_some() {
         let kept = properties::without(&request.properties, properties::names::TRANSACTION_PREPARED);
         request.properties = Cow::Owned(kept);

@@ -1,5 +1,6 @@
-//! SEND_REPLY_MESSAGE (324) and V2 (325): a reply is stored as any message is, and pushed (326) to the client that sent the
-//! request. Its sender hears of success when that client has it and the record is safe. P§8.11.
+//! Handles SEND_REPLY_MESSAGE (324) and its V2 (325). A reply is stored like any message and pushed to the
+//! requester. It is acknowledged once the requester has received it and the record is durable. See "Request and reply"
+//! in docs/protocol.md.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,7 +28,7 @@ pub fn is_reply(code: RequestCode) -> bool {
     matches!(code, RequestCode::SEND_REPLY_MESSAGE | RequestCode::SEND_REPLY_MESSAGE_V2)
 }
 
-/// Notes the way back, if a send asks for a reply.
+/// Records the sender's connection if its message expects a reply.
 #[cold]
 pub fn note_requester(broker: &Broker, peer: &Peer, frame: &FrameView<'_>, send: &SendMessage<'_>) {
     // Replies and retries name the requester too, but come from its consumers.
@@ -39,8 +40,8 @@ pub fn note_requester(broker: &Broker, peer: &Peer, frame: &FrameView<'_>, send:
     }
 }
 
-/// Stores a reply and pushes it. `is_forwarded` says that `peer` is a member of the group, which may know a requester that
-/// this one does not: one that asked before the master changed.
+/// Stores a reply and pushes it to the requester. `is_forwarded` means that `peer` is a group member, which may know a
+/// requester that connected before the master changed.
 pub fn send(
     broker: &Arc<Broker>,
     peer: &Peer,
@@ -57,7 +58,7 @@ pub fn send(
     if let Answer::After(promise, _) = &stored
         && let Some(flush) = promise.flush
     {
-        // Its time runs while the requester is waited for.
+        // Start the flush now, because its timeout runs while the requester is awaited.
         broker.store.request_flush(flush.to);
     }
     let reply = PushReply {
@@ -80,10 +81,10 @@ pub fn send(
     Ok(Answer::When(Held::Other(Box::new(Pushed { relayed, stored: Some(stored) }))))
 }
 
-/// Pushes a reply to the client that it names, or to `otherwise` when that client is not known.
+/// Pushes a reply to the client that it names, or to `fallback` if that client is unknown.
 ///
 /// # Errors
-/// It names nobody, or the client cannot be reached. With these codes its sender tries another broker.
+/// The reply names no client, or the client is unreachable. The error code makes the sender try another broker.
 pub fn push(
     broker: &Broker,
     reply: &PushReply<'_>,
@@ -103,7 +104,7 @@ pub fn push(
         let head =
             CommandHead::request(Serialization::Json, RequestCode::PUSH_REPLY_MESSAGE_TO_CLIENT.0, opaque);
         let encode = |out: &mut Vec<u8>| frame::encode(out, &head, reply, body);
-        // A reply of the largest size does not keep the next one out.
+        // Allow enough room that a reply of the maximum size does not block the next one.
         let most = broker.config.max_message_size + broker.config.limits.unanswered as usize;
         mailbox.send_within(most, encode).then_some(connection)
     };
@@ -117,7 +118,7 @@ fn not_pushed(why: Refusal) -> Refusal {
 /// A reply that the requester has not confirmed yet.
 struct Pushed {
     relayed: Relayed,
-    /// What its sender is told then.
+    /// Response for the sender once the requester has confirmed.
     stored: Option<Answer>,
 }
 

@@ -1,5 +1,5 @@
-//! Whose messages a folder holds: `store.json`, written before anything else. It keeps a broker from serving or
-//! following with another broker's data, on a volume that was attached to the wrong member say.
+//! Identity of a store directory, kept in `store.json`, which is written before any other file. Prevents a broker from
+//! serving or replicating with another broker's data, for example when a volume is attached to the wrong member.
 
 use std::hash::{BuildHasher, RandomState};
 use std::io;
@@ -14,23 +14,23 @@ use crate::clock::now_ms;
 use crate::settings::config::Config;
 use crate::takeover::position::Position;
 
-/// The owner of a folder.
+/// The owner of a store directory.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Identity {
-    /// 128 random bits in hex: tells two folders of the same member apart.
+    /// 128 random bits in hex. Distinguishes two stores of the same member.
     pub store_id: String,
-    /// Cluster.
+    /// Cluster name.
     pub cluster: String,
-    /// Group of master and slaves.
+    /// Name of the broker group.
     pub broker_name: String,
-    /// Member of the group, 0 for the master.
+    /// Member id in the group, 0 for the master.
     pub broker_id: i64,
-    /// When the folder was taken, ms since 1970.
+    /// When the directory was claimed, in ms since the Unix epoch.
     pub created_at: i64,
 }
 
-/// What `store.json` holds.
+/// Contents of `store.json`.
 #[derive(Serialize)]
 struct Text<'i> {
     format: u32,
@@ -38,77 +38,77 @@ struct Text<'i> {
     identity: &'i Identity,
 }
 
-/// Why a broker may not use a folder. Nothing was written to it.
+/// Reason why a broker may not use a store directory. Nothing was written to it.
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
-    /// The folder is another broker's.
+    /// The store belongs to another broker.
     #[error(
         "{path}: this store belongs to {found}; configured is {configured}; attach the right volume or set storePathRootDir to the right folder, or, if this one is meant, remove {path}"
     )]
     Foreign {
-        /// The file that says so.
+        /// Path of the identity file.
         path: PathBuf,
-        /// Whose it is.
+        /// The recorded owner.
         found: String,
-        /// Who asks.
+        /// The configured member.
         configured: String,
     },
-    /// The folder is this member's and not the one it must have.
+    /// The store belongs to this member, but its id is not `expectedStoreId`.
     #[error(
         "{path}: this is store {found}, expected is {expected} (expectedStoreId); attach the right volume, or clear expectedStoreId if this one is meant"
     )]
     Other {
-        /// The file that says so.
+        /// Path of the identity file.
         path: PathBuf,
-        /// Which it is.
+        /// The recorded store id.
         found: String,
-        /// Which it must be.
+        /// The expected store id.
         expected: String,
     },
-    /// The folder is nobody's yet, where this member must have a certain one.
+    /// The directory has no identity, but `expectedStoreId` is set.
     #[error(
         "{path} is not there: the store is empty, expected is {expected} (expectedStoreId); attach the volume that has it, or clear expectedStoreId to begin with an empty one, which gives up what only this member had"
     )]
     Lost {
-        /// The file that is not there.
+        /// Path of the missing identity file.
         path: PathBuf,
-        /// Which store it must be.
+        /// The expected store id.
         expected: String,
     },
-    /// A later version wrote the folder.
+    /// The store was written in a newer format.
     #[error("{path}: {later}")]
     Later {
-        /// The file that says so.
+        /// Path of the identity file.
         path: PathBuf,
-        /// Which format it has.
+        /// The format that was found.
         later: Later,
     },
-    /// The file is no identity.
+    /// The identity file cannot be parsed.
     #[error("{path}: {error}; restore that file, or remove it if the folder is this broker's")]
     Damaged {
-        /// The file.
+        /// Path of the identity file.
         path: PathBuf,
-        /// What is wrong.
+        /// The parse error.
         error: String,
     },
-    /// The disk failed.
+    /// Disk I/O failed.
     #[error("{path}: {source}")]
     Io {
-        /// The file.
+        /// Path of the identity file.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: io::Error,
     },
 }
 
-/// Names a member of a group, in words for people.
+/// Describes a member of a broker group for messages.
 pub fn member(cluster: &str, broker_name: &str, broker_id: i64) -> String {
     format!("cluster {cluster}, group {broker_name} (member {broker_id})")
 }
 
 impl Identity {
-    /// Checks that a broker's folder is its own. A folder that is nobody's yet, made by an earlier version or new, is
-    /// taken: durable on return.
+    /// Checks that the store directory belongs to this broker. Claims a directory without an identity, whether new or
+    /// created by an earlier version. Durable on return.
     ///
     /// # Errors
     /// [`IdentityError`]; the broker must not open its store.
@@ -138,10 +138,10 @@ impl Identity {
         Ok(identity)
     }
 
-    /// Returns whose messages a broker's folder holds, if anybody's. Writes nothing.
+    /// Reads the identity of the store directory, if it has one. Writes nothing.
     ///
     /// # Errors
-    /// [`IdentityError::Later`], [`IdentityError::Damaged`] and [`IdentityError::Io`].
+    /// [`IdentityError::NewerFormat`], [`IdentityError::Damaged`] and [`IdentityError::Io`].
     pub fn find(config: &Config) -> Result<Option<Identity>, IdentityError> {
         let path = path(config);
         let text = match mirror::find(&RealDisk, &path) {
@@ -150,10 +150,11 @@ impl Identity {
             Err(source) => return Err(IdentityError::Io { path, source }),
         };
         let is_expected = |found: &Identity| Some(&found.store_id) == config.live.expected_store_id.as_ref();
-        // A later version may keep no copy, or another kind.
+        // A newer version may keep no mirror copy, or a different one, so check the file itself too.
         let own = std::fs::read(&path).unwrap_or_default();
         match (format::check(&own).and(format::check(&text)), serde_json::from_slice::<Identity>(&text)) {
-            // People remove the file to give a directory a new identity. Only the expected store has lost it by accident.
+            // Administrators remove the file to give a directory a new identity. Treat it as lost by accident only if
+            // the mirror has the expected store id.
             (_, found) if !path.exists() && !found.as_ref().is_ok_and(is_expected) => Ok(None),
             (Err(later), _) => Err(IdentityError::Later { path, later }),
             (Ok(()), Ok(identity)) => Ok(Some(identity)),
@@ -161,8 +162,8 @@ impl Identity {
         }
     }
 
-    /// Says whether it is the identity of the member that is configured. The slave of a Java master may change its
-    /// number: that is how it takes over.
+    /// Returns whether this is the configured member's identity. The slave of a Java master may change its broker id,
+    /// which is how it is promoted.
     pub fn is_of(&self, config: &Config) -> bool {
         self.cluster == config.cluster
             && self.broker_name == config.name
@@ -190,7 +191,7 @@ fn path(config: &Config) -> PathBuf {
     config.store_dir.join("store.json")
 }
 
-/// Returns the identity if the member may have this store, and none if it may take the folder.
+/// Returns the identity if the member may use this store, or `None` if it may claim the directory.
 fn check(path: &Path, found: Option<Identity>, config: &Config) -> Result<Option<Identity>, IdentityError> {
     let path = || path.to_owned();
     match (found, config.live.expected_store_id.clone()) {

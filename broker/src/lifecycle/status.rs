@@ -1,4 +1,4 @@
-//! What a broker says about itself on its admin port. Cheap: nothing here waits for the disk or for anybody.
+//! Builds the status that a broker reports on its admin port. Never blocks on disk or network I/O.
 
 use std::time::{Duration, Instant};
 
@@ -12,7 +12,7 @@ use crate::role::{
 };
 use crate::settings::config::Config;
 
-/// Returns the status of a member. Whether it is ready, and which revision its live settings have, the caller adds.
+/// Returns a member's status. The caller fills in readiness and the revision of the live settings.
 pub fn of(phase: &Phase, config: &Config) -> AdminStatus {
     let (state, store_id) = match phase {
         Phase::Waiting => (StoreState::Recovering, None),
@@ -95,7 +95,7 @@ fn add_link(status: &mut AdminStatus, broker: &Broker, link: &SlaveLink) {
     status.lag_millis = Some(lag.as_millis() as u64);
 }
 
-/// The same for the same settings, whatever their order; of two with one key the later counts.
+/// Hashes settings independently of their order. For duplicate keys, the last value counts.
 fn digest(settings: impl IntoIterator<Item = (String, String)>) -> String {
     let settings: std::collections::BTreeMap<_, _> = settings.into_iter().collect();
     let text: String = settings.iter().map(|(key, value)| format!("{key}={value}\n")).collect();

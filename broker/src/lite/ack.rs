@@ -32,7 +32,8 @@ pub fn change(
     })
 }
 
-/// `work` gets the share, the message's offset in it, and the pop time of the handle.
+/// Validates the request, runs `work` and commits the offset. `work` gets the POP state, the message's slot offset and
+/// the pop time of the receipt handle.
 fn update<T>(
     broker: &Broker,
     request: &AckMessage<'_>,

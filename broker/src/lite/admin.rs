@@ -1,4 +1,4 @@
-//! What `mqadmin` asks about lite topics: 200074 to 200079.
+//! Admin queries about lite topics, used by `mqadmin`: request codes 200074 to 200079.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,9 +16,9 @@ use crate::broker::Broker;
 use crate::owed::Answer;
 use crate::refusal::Refusal;
 
-/// Entries of a list in an answer.
+/// Maximum number of entries in a list of a response.
 const MAX_LISTED: i32 = 10_000;
-/// How answers say "none" or "never".
+/// Value for "none" or "never" in responses.
 const NONE: i32 = -1;
 
 /// Returns the broker's totals, its parent topics and their groups.

@@ -1,4 +1,4 @@
-//! What requests about lite topics are refused for, with RocketMQ's codes and words.
+//! Validation of lite topic requests, with RocketMQ's response codes and remarks.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use protocol::names::{MAX_TOPIC, illegal_character};
 use crate::broker::Broker;
 use crate::refusal::Refusal;
 
-/// Bytes of a client's id or an attempt's; both are kept in memory.
+/// Maximum length of a client id or attempt id, in bytes. Both are held in memory.
 const MAX_ID: usize = 512;
 
 pub(super) fn invalid(remark: impl Into<String>) -> Refusal {

@@ -1,5 +1,5 @@
-//! What a pop gets: the next batch of each lite topic that its client subscribes to, in turn. Batches are chosen under
-//! the lock, read without it, and handed out under it again unless something has changed meanwhile.
+//! Selects the messages for a lite pop: the next batch of each subscribed lite topic, round-robin. Batches are chosen
+//! under the lock, read without it, and marked in flight under the lock again if nothing has changed in between.
 
 use std::sync::Arc;
 
@@ -22,23 +22,23 @@ use crate::refusal::Refusal;
 pub(super) struct Batch {
     name: Name,
     topic: LiteTopic,
-    /// As it was when they were chosen.
+    /// The POP state at the time the offsets were chosen.
     share: Share,
     offsets: Vec<u64>,
-    /// Of the first offsets, as many as fit the answer; `None` for a message that retention has removed.
+    /// Records of the leading offsets that fit the response. `None` for a message that retention has removed.
     records: Vec<Option<Vec<u8>>>,
 }
 
-/// What keeps messages from a pop and ends without a request.
+/// Conditions that withhold messages from a pop and clear without another request.
 #[derive(Default)]
 pub(super) struct Blocked {
-    /// When the first batch in flight becomes visible again, ms since 1970.
+    /// When the first batch in flight becomes visible again, in ms since the Unix epoch.
     pub until_ms: Option<i64>,
     /// Slots whose next message is not confirmed yet, with its offset.
     pub unconfirmed: Vec<(Arc<Queue>, u64)>,
 }
 
-/// Chooses what to read.
+/// Chooses the offsets to read, and reports what blocks the other lite topics.
 pub(super) fn choose(
     broker: &Broker,
     directory: &Directory,
@@ -83,17 +83,17 @@ pub(super) fn choose(
     }
     let inbox = group.inbox(&request.client_id);
     done.iter().for_each(|name| _ = inbox.pending.remove(name));
-    // Here and not when they are handed out, so that a lite topic that cannot be read holds up no other.
+    // Advance the round-robin position before reading, so that an unreadable lite topic does not block the others.
     if let Some(first) = batches.first() {
         inbox.last = first.name.clone();
     }
     (batches, blocked)
 }
 
-/// Reads as many of the chosen messages as fit an answer; one always does. Waits for the device.
+/// Reads as many of the chosen messages as fit a response, at least one. Blocks on disk I/O.
 ///
 /// # Errors
-/// The first message cannot be read. A later one just ends the answer.
+/// The first message cannot be read. A later read error only shortens the response.
 pub(super) fn read(broker: &Broker, batches: &mut [Batch]) -> Result<(), Refusal> {
     let (mut bytes, most) = (0, broker.config.max_pull_bytes.min(MAX_FRAME / 2));
     for batch in batches {
@@ -116,7 +116,7 @@ pub(super) fn read(broker: &Broker, batches: &mut [Batch]) -> Result<(), Refusal
     Ok(())
 }
 
-/// Puts what was read in flight. Returns the records, and how often each was delivered before.
+/// Marks the messages that were read as in flight. Returns their records and their numbers of earlier deliveries.
 pub(super) fn hand_out(
     broker: &Broker,
     directory: &Directory,

@@ -1,5 +1,5 @@
-//! Which lite topics exist, and in which slots. All of it follows from the last record of each slot, and changes only when
-//! such a record has been appended.
+//! Maps the existing lite topics to their slots. Derived entirely from the last record of each slot, and updated only
+//! after such a record is appended.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -31,17 +31,17 @@ pub(super) struct Directory {
 pub(super) struct LiteTopic {
     pub slot: Arc<Queue>,
     pub base: u64,
-    /// When its last message was stored, ms since 1970,
+    /// Store time of the last message, in ms since the Unix epoch.
     pub last_ms: i64,
-    /// and where.
+    /// Physical offset of the last message.
     last_physical: u64,
 }
 
-/// The lite topics that a send goes to, new ones included.
+/// The target lite topics of a send, including new ones.
 pub(super) type Places<'a> = HashMap<&'a str, LiteTopic>;
 
 impl LiteTopic {
-    /// Returns its first offset that retention has left.
+    /// Returns the first offset that retention has not removed.
     pub fn first(&self) -> u64 {
         self.slot.bounds().0.max(self.base)
     }
@@ -51,12 +51,12 @@ impl LiteTopic {
         self.slot.bounds().1.max(self.base)
     }
 
-    /// Returns an offset as clients see it.
+    /// Converts a slot offset to the offset that clients see.
     pub fn shown(&self, offset: u64) -> i64 {
         offset.saturating_sub(self.base) as i64
     }
 
-    /// Says whether all its messages have gone, by retention or with their parent.
+    /// Returns whether all its messages were deleted, by retention or with the parent topic.
     pub fn is_gone(&self, store: &Store, parent: &str) -> bool {
         self.last_physical < store.begin() || store.is_dropped(parent, self.last_physical)
     }
@@ -87,17 +87,17 @@ impl Directory {
         self.parents.keys().cloned().collect()
     }
 
-    /// Returns a lite topic unless it is gone.
+    /// Returns a lite topic, unless all its messages were deleted.
     pub fn get(&self, store: &Store, parent: &str, name: &str) -> Option<&LiteTopic> {
         self.find(parent, name).filter(|topic| !topic.is_gone(store, parent))
     }
 
-    /// Returns a lite topic, even if it is gone and waits to be ended.
+    /// Returns a lite topic, even if its messages were deleted and only its slot remains to be freed.
     pub fn find(&self, parent: &str, name: &str) -> Option<&LiteTopic> {
         self.parents.get(parent)?.get(name)
     }
 
-    /// Returns the lite topics of a parent, those that are gone included.
+    /// Returns the lite topics of a parent, including those whose messages were deleted.
     pub fn of(&self, parent: &str) -> impl Iterator<Item = (&Name, &LiteTopic)> {
         self.parents.get(parent).into_iter().flatten()
     }

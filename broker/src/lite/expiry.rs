@@ -1,4 +1,4 @@
-//! The sweep: ends lite topics that are silent or gone, drops subscriptions that were not renewed, and measures lag.
+//! Periodic sweep that ends idle or deleted lite topics, drops subscriptions that were not renewed, and measures lag.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::clock::{blocking, now_ms};
 use crate::refusal::Refusal;
 
 const INTERVAL: Duration = Duration::from_secs(30);
-/// A shorter `lite.topic.expiration` counts as this, as in RocketMQ.
+/// Lower bound for `lite.topic.expiration`, as in RocketMQ.
 const MIN_EXPIRATION_MINUTES: i32 = 15;
 
 /// Sweeps now and then, while the broker leads.
@@ -42,7 +42,8 @@ pub fn expire(broker: &Broker, now_ms: i64) -> Result<(), Refusal> {
             .by_name
             .retain(|name, _| broker.groups.get(name).is_some_and(|g| g.lite_parent().is_some()));
         for group in state.groups.by_name.values_mut() {
-            // Times from a clock that was ahead would keep messages invisible, and silent clients, for that long.
+            // Timestamps from a clock that was ahead would keep messages invisible and idle clients registered for too
+            // long.
             group.shares.values_mut().for_each(|share| share.correct_times(now_ms));
             group.clients.values_mut().for_each(|client| client.renewed_ms = client.renewed_ms.min(now_ms));
             group.expire(since_ms);
@@ -73,7 +74,7 @@ fn measure(broker: &Broker) -> Result<(), Refusal> {
         }
     }
     let mut published = broker.lite.lags.lock();
-    // Checked under the lock, so that nothing is published after `end_term`.
+    // Checked under the lock, so that nothing is published after `Lite::end_generation`.
     if broker.terms.leads() {
         *published = lags;
     }

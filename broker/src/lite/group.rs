@@ -1,5 +1,5 @@
-//! One group that consumes lite topics: its clients, where their pops should look, what is in flight, and who waits.
-//! In memory only; knows nothing of the store.
+//! In-memory state of a group that consumes lite topics: clients, inboxes, in-flight messages and suspended pops. Does
+//! not access the store.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Bound::{Excluded, Included, Unbounded};
@@ -13,7 +13,7 @@ use super::subscriptions::Subscriptions;
 use crate::owed::Ticket;
 use crate::pop::share::Share;
 
-/// Stands for all clients of a wildcard group, which share one inbox.
+/// Key of the single inbox that all clients of a wildcard group share.
 const EVERYBODY: &str = "*";
 
 #[derive(Default)]
@@ -26,9 +26,9 @@ pub(super) struct Group {
     pub binding: Binding,
     pub clients: HashMap<Name, Client>,
     pub subscriptions: Subscriptions,
-    /// By lite topic, while it has messages in flight.
+    /// POP state of each lite topic that has messages in flight.
     pub shares: HashMap<Name, Share>,
-    /// By client.
+    /// Keyed by client id.
     inboxes: HashMap<Name, Inbox>,
 }
 
@@ -42,9 +42,9 @@ pub(super) struct Binding {
 
 #[derive(Default)]
 pub(super) struct Client {
-    /// Of the connection that it last subscribed on.
+    /// Mailbox of the connection on which the client last subscribed.
     pub mailbox: Arc<Mailbox>,
-    /// When it last subscribed, popped, and got messages; ms since 1970.
+    /// Times of the last subscription, pop and delivery, in ms since the Unix epoch.
     pub renewed_ms: i64,
     pub popped_ms: i64,
     pub consumed_ms: i64,
@@ -56,7 +56,7 @@ pub(super) struct Inbox {
     pub pending: BTreeSet<Name>,
     /// The lite topic that was served last.
     pub last: Name,
-    /// By connection and token.
+    /// Suspended pops, by connection and token.
     pub parked: BTreeMap<(u64, u64), Ticket>,
 }
 
@@ -71,7 +71,7 @@ impl Binding {
 }
 
 impl Groups {
-    /// Returns a group. One whose binding has changed starts without subscriptions.
+    /// Returns a group's state, creating it if needed. A changed binding resets it.
     pub fn get(&mut self, config: &SubscriptionGroupConfig) -> &mut Group {
         let (group, binding) =
             (self.by_name.entry(config.group_name.clone()).or_default(), Binding::of(config));
@@ -119,7 +119,7 @@ impl Group {
         })
     }
 
-    /// A lite topic may have something to pop now.
+    /// Notifies the subscribers that a lite topic may have messages to pop.
     pub fn on_available(&mut self, topic: &str) {
         for client in self.subscribers(topic) {
             self.inboxes.entry(client).or_default().add(topic.into());
@@ -133,13 +133,13 @@ impl Group {
         }
     }
 
-    /// What the client has in flight stays so, or the next subscriber would overtake it.
+    /// Removes a subscription. Its messages stay in flight, or the next subscriber would break their order.
     pub fn unsubscribe(&mut self, client: &str, topic: &str) {
         self.subscriptions.remove(client, topic);
         self.inbox(client).pending.remove(topic);
     }
 
-    /// Forgets clients that have not renewed their subscriptions since a time.
+    /// Removes clients that have not renewed their subscriptions since `since_ms`.
     pub fn expire(&mut self, since_ms: i64) {
         let silent: Vec<_> = self.clients.extract_if(|_, client| client.renewed_ms < since_ms).collect();
         for (client, _) in silent {
@@ -172,7 +172,7 @@ impl Inbox {
 }
 
 impl Drop for Inbox {
-    /// Its group or the term has ended, and parked pops must hear so.
+    /// Wakes suspended pops when the group is removed or the role generation ends.
     fn drop(&mut self) {
         self.wake();
     }

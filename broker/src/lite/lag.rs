@@ -1,4 +1,4 @@
-//! How many messages of each lite topic a group has not acknowledged.
+//! Consumer lag of a group in each lite topic.
 
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 
@@ -39,7 +39,7 @@ pub(super) fn of(
             .map(whole)
             .collect())
     })?;
-    // Without the lock, which sends need.
+    // Runs outside the lock, so that sends are not blocked.
     lags.retain(|lag| !lag.topic.is_gone(&broker.store, parent));
     for lag in &mut lags {
         let committed = offsets::committed(broker, &config.group_name, &lag.topic);
@@ -50,7 +50,7 @@ pub(super) fn of(
     Ok(lags)
 }
 
-/// Returns the lag in the lite topics that the group follows.
+/// Returns the total lag in the lite topics that the group subscribes to or has consumed from.
 pub(super) fn total(lags: &[Lag]) -> u64 {
     lags.iter().filter(|lag| lag.is_followed).map(|lag| lag.messages).sum()
 }

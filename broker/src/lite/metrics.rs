@@ -1,4 +1,4 @@
-//! What a master shows to Prometheus about lite topics.
+//! Prometheus metrics of lite topics, exported by masters.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -8,7 +8,7 @@ use daemon::metrics::Metrics;
 use super::State;
 use crate::broker::Broker;
 
-/// Adds all of them.
+/// Registers the lite topic metrics.
 pub fn register(metrics: &Metrics, broker: &Arc<Broker>) {
     let gauge = |name: &'static str, help: &'static str, read: fn(&State) -> usize| {
         let broker = broker.clone();

@@ -1,13 +1,13 @@
-//! How far a group has acknowledged each lite topic: an ordinary consumer offset on its slot. A slot's offsets only grow,
-//! so what a group has committed for an ended lite topic never skips a message of the next one there.
+//! Consumer offsets of lite topics, stored as ordinary consumer offsets of their slots. A slot's offsets only grow, so
+//! an offset committed for an ended lite topic never skips messages of the slot's next one.
 
 use protocol::names::LITE_TOPIC;
 
 use super::directory::LiteTopic;
 use crate::broker::Broker;
 
-/// The table is written and replicated key by key, so slots are spread over keys `rmq_sys_gantry_lite_N@group`. It is on
-/// disk: never change it.
+/// The offset table is written and replicated key by key, so slots are spread over keys `rmq_sys_gantry_lite_N@group`.
+/// This value is part of the on-disk format and must not change.
 const SLOTS_PER_KEY: u32 = 32;
 
 /// Returns what a group has committed, if that is past the lite topic's start.

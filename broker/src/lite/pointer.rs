@@ -1,5 +1,5 @@
-//! The records of [`LITE_TOPIC`]. Each of its queues is a *slot*, used by one lite topic at a time; its last record says
-//! by which. The body is JSON:
+//! The records of [`LITE_TOPIC`]. Each of its queues is a *slot*, used by one lite topic at a time. The last record of
+//! a slot identifies that lite topic. The body is JSON:
 //!
 //! | Body | Means |
 //! |---|---|
@@ -25,7 +25,7 @@ pub(super) struct Pointer {
     pub at: u64,
 }
 
-/// Puts a pointer, or the end of a lite topic, into a batch.
+/// Adds a pointer record to a batch, or an end marker if `pointer` is `None`.
 pub(super) fn push(broker: &Broker, batch: &mut Batch, slot: &Arc<Queue>, pointer: Option<&Pointer>) {
     let body = serde_json::to_vec(&pointer).expect("plain data always has a json text");
     let host = broker.address();
@@ -50,7 +50,7 @@ pub(super) fn read(store: &Store, slot: &Queue, offset: u64) -> Result<Option<(P
     with_record(store, entry.physical, decode)?.unwrap_or(Ok(None))
 }
 
-/// Looks at the record at a physical offset; `None` if retention has removed it. Waits for the device.
+/// Calls `f` with the record at a physical offset. Returns `None` if retention has removed it. Blocks on disk I/O.
 pub(super) fn with_record<T>(
     store: &Store,
     at: u64,

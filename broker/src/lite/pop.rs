@@ -1,4 +1,4 @@
-//! POP_LITE_MESSAGE (200070): its checks, its answer, and how it waits. What it gets is decided in `delivery.rs`.
+//! POP_LITE_MESSAGE (200070): validation, long polling and the response. Messages are selected in `delivery.rs`.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -22,10 +22,10 @@ use crate::pop::share::Taker;
 use crate::reads::tags::TagFilter;
 use crate::refusal::Refusal;
 
-/// No pop is held longer, whatever the client says.
+/// Upper bound for the poll time that a client requests.
 const MAX_POLL_MS: i64 = 600_000;
 
-/// Checks a pop, which is answered as soon as there is something for it.
+/// Validates a pop and returns a long poll that completes as soon as messages are available.
 pub fn pop(mut request: PopLiteMessage) -> Result<Answer, Refusal> {
     if !(1..=MAX_MESSAGES).contains(&request.max_msg_num) {
         return Err(checks::invalid(format!(
@@ -42,11 +42,11 @@ pub fn pop(mut request: PopLiteMessage) -> Result<Answer, Refusal> {
 struct Pop {
     request: PopLiteMessage,
     parked: Option<Parked>,
-    /// Whether the last attempt to park it succeeded.
+    /// Whether the last attempt to suspend it was within the limit.
     found_room: bool,
 }
 
-/// Everything that may call a parked pop, besides its inbox.
+/// The wake-up sources of a suspended pop, other than its inbox.
 struct Parked {
     ticket: Ticket,
     slots: Vec<Arc<Queue>>,
@@ -62,7 +62,7 @@ impl Waits for Pop {
         self.take(broker).transpose().inspect(|_| self.leave(broker))
     }
 
-    /// The look that follows leaves the ticket wherever it finds something to wait for.
+    /// Only stores the wake handle. The next poll registers it with whatever blocks the pop.
     fn park(&mut self, broker: &Broker, ticket: Ticket) -> bool {
         self.leave(broker);
         self.parked = Some(Parked { ticket, slots: Vec::new(), timers: JoinSet::new() });
@@ -124,7 +124,7 @@ impl Pop {
             ))
         })?;
         if attempts.is_empty() {
-            // Another pop or retention was faster; other lite topics may have something.
+            // Another pop or retention took the messages first. Poll again: other lite topics may have some.
             self.parked.iter().for_each(|parked| parked.ticket.call());
             return Ok(None);
         }
@@ -133,7 +133,7 @@ impl Pop {
         Ok(Some(Answer::fields_and_bytes(self.fields(taker.now_ms, &attempts), body)))
     }
 
-    /// Runs at every look: any of it may change while the pop is parked.
+    /// Checks permissions and configuration. Runs on every poll, because they may change while the pop is suspended.
     fn check(&self, broker: &Broker) -> Result<Arc<SubscriptionGroupConfig>, Refusal> {
         let PopLiteMessage { topic, consumer_group, .. } = &self.request;
         let forbidden = |remark| Err(Refusal::new(ResponseCode::NO_PERMISSION, remark));
@@ -166,7 +166,7 @@ impl Pop {
         }
     }
 
-    /// Takes the ticket back from everywhere.
+    /// Removes the wake handle from all wake-up sources.
     fn leave(&mut self, broker: &Broker) {
         let Some(Parked { ticket, slots, .. }) = self.parked.take() else { return };
         broker.lite.parked.fetch_sub(1, Relaxed);

@@ -1,5 +1,5 @@
-//! A send to a parent of lite topics. Its messages are stored like any others, then their pointers; the answer waits for
-//! both. A crash in between leaves an unacknowledged message that is in the parent only.
+//! Sends to a parent of lite topics. Stores the messages as usual, then their pointers, and responds after both. A
+//! crash in between leaves an unacknowledged message in the parent topic only.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -23,7 +23,7 @@ use crate::refusal::Refusal;
 use crate::writes::acks::Promise;
 use crate::writes::append::append;
 
-/// Room for the properties that a message gets when it is popped, and for a unique key.
+/// Bytes reserved for a unique key and for the properties that a pop adds.
 const ADDED_PROPERTIES: usize = 512;
 
 /// Stores a message or a batch; `address` is the broker's.
@@ -92,7 +92,7 @@ fn store(
     begun: Instant,
 ) -> Result<(Vec<Stored>, Option<Promise>), Refusal> {
     let distinct: BTreeSet<&str> = names.iter().flatten().copied().collect();
-    // A new message must not bring back those of a deleted parent.
+    // End deleted lite topics first, so that a new message does not restore the messages of a deleted parent.
     let is_gone = |name: &&str| {
         state.directory.find(parent, name).is_some_and(|topic| topic.is_gone(&broker.store, parent))
     };

@@ -48,7 +48,7 @@ fn illegal(remark: &str) -> Refusal {
     Refusal::new(ResponseCode::ILLEGAL_OPERATION, remark)
 }
 
-/// Returns what an entry changes, if that is allowed.
+/// Validates an entry and returns the change it causes.
 fn admit(
     broker: &Broker,
     groups: &mut Groups,
@@ -108,7 +108,8 @@ fn apply(
     inbox.wake();
 }
 
-/// Tells a client that it does not have a lite topic. If that is lost, its next renewal has it told again.
+/// Notifies a client that it is not subscribed to a lite topic. If the notification is lost, the client's next renewal
+/// triggers another.
 fn notify(group: &Group, group_name: &str, id: &str, name: &str) {
     let Some(client) = group.clients.get(id) else { return };
     let header = NotifyUnsubscribeLite {
@@ -120,7 +121,7 @@ fn notify(group: &Group, group_name: &str, id: &str, name: &str) {
     client.mailbox.send(|out| frame::encode(out, &head, &header, b""));
 }
 
-/// Returns the lite topics in which the group goes on elsewhere.
+/// Returns the lite topics whose consumer offset must be reset, each with its target.
 fn decide_seeks<'a>(
     config: &SubscriptionGroupConfig,
     entry: &'a LiteSubscription,

@@ -1,4 +1,4 @@
-//! Which client of one group subscribes to which lite topics. Pure.
+//! The lite topic subscriptions of one group's clients. No I/O.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -13,19 +13,19 @@ pub(super) struct Subscriptions {
     len: usize,
 }
 
-/// What a request does to the subscriptions.
+/// The effect of a request on the subscriptions.
 #[derive(Debug, Default)]
 pub(super) struct Change {
     pub added: Vec<Name>,
     pub removed: Vec<Name>,
     /// Other clients, each with the lite topic that it loses to this one.
     pub evicted: Vec<(Name, Name)>,
-    /// What the client believes it has, and another one has.
+    /// Lite topics that the client tries to renew but another client holds exclusively.
     pub denied: Vec<Name>,
 }
 
 impl Change {
-    /// Returns how many more subscriptions there are afterwards, if any.
+    /// Returns the net increase in subscriptions, or 0.
     pub fn growth(&self) -> usize {
         self.added.len().saturating_sub(self.removed.len() + self.evicted.len())
     }
@@ -48,8 +48,8 @@ impl Subscriptions {
         self.by_topic.get(topic).map_or(&[], Vec::as_slice)
     }
 
-    /// Decides what a request changes. In an exclusive group only a new subscription takes a lite topic away: the
-    /// periodic renewal by a client that has missed its eviction must not take it back.
+    /// Computes the change that a request causes. In an exclusive group only a new subscription evicts other clients:
+    /// the periodic renewal of a client that missed its eviction must not take the lite topic back.
     pub fn decide(
         &self,
         client: &str,

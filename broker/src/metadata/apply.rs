@@ -1,5 +1,5 @@
-//! A slave's side: takes over what its master put into the log. How far it has come is noted as a consumer offset, so
-//! that a restart goes on there; to take something over twice does no harm.
+//! Applies the master's metadata records on a slave. The position is stored as a consumer offset, so a restart resumes
+//! there. Applying a record twice is harmless.
 
 use std::io;
 use std::sync::Arc;
@@ -18,11 +18,11 @@ use crate::role::Role;
 use crate::role::slave::SlaveLink;
 use crate::tables::offsets;
 
-/// Brings the tables up to the log after a restart. A slave goes on where it was, and starts on a full disk too, or
-/// nobody would ever make space there: what cannot be written now is taken over before it follows its master again.
+/// Catches the tables up with the log after a restart. A slave starts even on a full disk, since only a running broker
+/// frees space; it applies the remaining records before it replicates again.
 ///
 /// # Errors
-/// The disk failed; a master must not start with tables behind its log.
+/// Disk I/O failed. A master must not start with tables that lag its log.
 pub fn recover(broker: &Broker) -> io::Result<()> {
     match broker.terms.role() {
         Role::Leading(_) => prepare_to_lead(broker),
@@ -39,7 +39,8 @@ pub fn recover(broker: &Broker) -> io::Result<()> {
     }
 }
 
-/// An elected master that was killed has the offsets of its last seconds in its log only, and may be elected again.
+/// Restores recent offsets and locks from the log. An elected master that was killed has those of its last seconds only
+/// there, and may be elected again.
 fn replay_offsets(broker: &Broker) -> io::Result<()> {
     let store = &broker.store;
     let Some((epoch, queue)) = store.epochs().epochs.pop().zip(store.queue(METADATA_TOPIC, 0)) else {
@@ -48,7 +49,7 @@ fn replay_offsets(broker: &Broker) -> io::Result<()> {
     let since = store.last_store_time() - 3 * broker.config.offset_interval.as_millis() as i64;
     let first = store.offset_at_or_after(&queue, since).unwrap_or(queue.next());
     Cursor::new(METADATA_TOPIC, 0, first).read(store, |entry| {
-        // Offsets that cannot be read cost a repetition, and must not prevent the start that repairs them.
+        // Unreadable offsets only cause redelivery, and must not prevent the startup that repairs the log.
         let changes =
             (entry.physical >= epoch.begin).then(|| read(broker, entry).unwrap_or_default().changes);
         for change in changes.into_iter().flatten() {
@@ -57,7 +58,7 @@ fn replay_offsets(broker: &Broker) -> io::Result<()> {
                 Change::ResetOffsets { key, queues } => put_offsets(broker, &key, &queues),
                 Change::DeleteTopic { topic, .. } => broker.offsets.remove_topic(&topic),
                 Change::DeleteGroup { group, clean_offset: true } => broker.offsets.remove_group(&group),
-                // Durable before their records were written.
+                // These were persisted before their records were written.
                 Change::PutTopic(_)
                 | Change::PutGroup(_)
                 | Change::PutUser(_)
@@ -70,10 +71,10 @@ fn replay_offsets(broker: &Broker) -> io::Result<()> {
     })
 }
 
-/// A master that was a slave before takes over the rest once, and from then on its own tables count.
+/// Applies the remaining records when a former slave becomes the master. Its own tables are authoritative from then on.
 ///
 /// # Errors
-/// The disk failed; it must not lead with tables behind its log.
+/// Disk I/O failed. The broker must not be the master with tables that lag its log.
 pub fn prepare_to_lead(broker: &Broker) -> io::Result<()> {
     if mark(broker).is_some() {
         take_over(broker, None)?;
@@ -81,15 +82,16 @@ pub fn prepare_to_lead(broker: &Broker) -> io::Result<()> {
     } else if broker.terms.link().taken.is_empty() {
         return Ok(());
     }
-    // There is nobody to hand them to.
+    // There is no master left to send locally committed offsets to.
     forget_taken(broker, |_, _| true)?;
     broker.persist_offsets()
 }
 
-/// What is in the log of a slave that was none before is its own doing, or nothing.
+/// Initializes the applied position when a broker first becomes a slave. The existing records are its own, so they are
+/// skipped.
 ///
 /// # Errors
-/// The disk failed.
+/// Disk I/O failed.
 pub fn prepare_to_follow(broker: &Broker) -> io::Result<()> {
     if mark(broker).is_some() {
         return Ok(());
@@ -98,8 +100,8 @@ pub fn prepare_to_follow(broker: &Broker) -> io::Result<()> {
     broker.persist_offsets()
 }
 
-/// Says whether the log from a physical offset on changes any table but those of offsets and locks. If it is truncated, those
-/// changes have to be undone by the master's tables.
+/// Returns whether the log after a physical offset changes any table other than offsets and locks. If so, truncating
+/// there requires a sync of the master's tables.
 pub fn changes_tables_from(broker: &Broker, physical: u64) -> bool {
     let Some(queue) = broker.store.queue(METADATA_TOPIC, 0) else { return false };
     let is_minor = |change: &Change| {
@@ -116,22 +118,22 @@ pub fn changes_tables_from(broker: &Broker, physical: u64) -> bool {
     false
 }
 
-/// How far a slave has taken over what its log tells.
+/// Returns the queue offset of the next record to apply, or `None` if this broker was not a slave.
 fn mark(broker: &Broker) -> Option<i64> {
     broker.offsets.get(METADATA_GROUP, METADATA_TOPIC, 0)
 }
 
-/// Takes over all records that have not been.
+/// Applies all records that are not yet applied.
 ///
 /// # Errors
-/// The disk failed; what was taken over stays so, and the rest is tried again next time.
+/// Disk I/O failed. The next call resumes at the record that failed.
 pub fn take_over_rest(broker: &Broker, link: &SlaveLink) -> io::Result<()> {
     take_over(broker, Some(link))
 }
 
 fn take_over(broker: &Broker, link: Option<&SlaveLink>) -> io::Result<()> {
     let mut cursor = Cursor::new(METADATA_TOPIC, 0, mark(broker).unwrap_or(0).max(0) as u64);
-    // What retention took is in the tables, which are asked for now and then.
+    // Records deleted by retention are covered by the periodic table sync.
     cursor.read(&broker.store, |entry| {
         take_over_record(broker, link, entry)?;
         note(broker, entry.queue_offset + 1);
@@ -166,8 +168,8 @@ fn take_over_record(broker: &Broker, link: Option<&SlaveLink>, entry: &Entry) ->
     decoded.changes.into_iter().try_for_each(|change| apply(broker, change))
 }
 
-/// Stores the topics or groups that a record begins with in one write; [`apply`] then finds them unchanged. With an fsync
-/// for each, a slave would report nothing for seconds and its master would be replaced.
+/// Stores the topics or groups at the start of a record in one write; [`apply`] then finds them unchanged. With one
+/// fsync each, the slave would not report for seconds and its master would be replaced.
 fn put_together(broker: &Broker, changes: &[Change]) -> io::Result<()> {
     let topics = changes.iter().map_while(|change| match change {
         Change::PutTopic(topic) if !broker.topics.is_system(&topic.topic_name) => Some(topic),
@@ -208,7 +210,7 @@ fn apply(broker: &Broker, change: Change) -> io::Result<()> {
         Change::Offsets { key, queues: Some(queues) } => put_offsets(broker, &key, &queues),
         Change::Offsets { key, queues: None } => remove_offsets(broker, &key),
         Change::ResetOffsets { key, queues } => {
-            // What clients have committed here is older than the wish of whoever reset them.
+            // The reset overrides offsets that clients committed on this slave earlier.
             forget_taken(broker, |topic, group| offsets::key(topic, group) == key)?;
             broker.offsets.reset(&key, &queues);
             broker.wake_pulls(&key, &queues);
@@ -224,8 +226,7 @@ fn apply(broker: &Broker, change: Change) -> io::Result<()> {
     Ok(())
 }
 
-/// Removes a topic as its master did. Its messages before `end` go, or, when the master does not say where they end,
-/// all that are here.
+/// Deletes a topic that the master deleted. Discards its messages before `end`, or all of them if `end` is unknown.
 pub fn drop_topic(broker: &Broker, topic: &str, end: Option<u64>) -> io::Result<()> {
     let queues = broker.queues_of(topic);
     let drop_all = || match end {
@@ -244,7 +245,7 @@ pub fn drop_topic(broker: &Broker, topic: &str, end: Option<u64>) -> io::Result<
     Ok(())
 }
 
-/// Gives up the messages of a deleted topic that are before `end`, whatever has become of its name since.
+/// Discards a deleted topic's messages before `end`, even if the topic has been recreated since.
 pub fn drop_messages(broker: &Broker, topic: &str, end: u64) -> io::Result<()> {
     let queues = broker.queues_of(topic);
     if broker.store.drop_topic_at(topic, end)? {
@@ -259,17 +260,18 @@ fn wake_removed(broker: &Broker, queues: &[Arc<Queue>]) {
     queues.iter().filter(|queue| queue.is_removed()).for_each(|queue| broker.waiting.wake_all(queue));
 }
 
-/// Takes over a master's offsets, without those that a client has moved further here.
+/// Applies the master's offsets, except where a client has committed a later one on this slave.
 pub fn put_offsets(broker: &Broker, key: &str, queues: &offsets::Queues) {
     broker.terms.link().taken.take_over(key, queues, |newer| broker.offsets.put(key, newer));
 }
 
-/// Forgets offsets as the master did, unless a client has committed here since.
+/// Removes offsets that the master removed, unless a client has committed on this slave since.
 pub fn remove_offsets(broker: &Broker, key: &str) {
     broker.terms.link().taken.take_over_none(key, || broker.offsets.remove_key(key));
 }
 
-/// Forgets offsets that the master was to get from here: a topic or group made anew of that name begins anew.
+/// Drops locally committed offsets that were to be sent to the master, so that a recreated topic or group does not
+/// inherit them.
 fn forget_taken(broker: &Broker, is_gone: impl Fn(&str, &str) -> bool) -> io::Result<()> {
     broker.terms.link().taken.remove(is_gone)
 }
@@ -295,7 +297,7 @@ mod tests {
         broker.metadata.change(&broker, tell).unwrap();
         broker.store.close();
         drop(broker);
-        // A file that is empty and whose writes fail when they are to be durable.
+        // An empty file on which fsync fails.
         let groups = dir.path().join("config/groups.jsonl");
         std::fs::remove_file(&groups).unwrap();
         std::os::unix::fs::symlink("/dev/null", &groups).unwrap();

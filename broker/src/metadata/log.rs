@@ -1,6 +1,6 @@
-//! A master's side: puts changes into its log, in the order in which they are made, once a Gantry slave has joined since
-//! the start, or as soon as writes wait for slaves. Nobody else would read them, and what was changed before is in the
-//! tables that a joining slave asks for.
+//! Appends table changes to the master's commit log, in the order in which they are made. Logging starts when a Gantry
+//! slave joins or writes need replication. Until then the records would have no reader, and a joining slave fetches
+//! earlier changes with the tables.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,22 +19,22 @@ use crate::writes::acks::Promise;
 use crate::writes::append::{Appended, append};
 use crate::writes::progress;
 
-/// Writes changes into the log.
+/// Serializes table changes and logs them for slaves.
 pub struct MetadataLog {
-    /// Changes only under the lock.
+    /// Whether changes are logged. Modified only under the lock.
     on: AtomicBool,
-    /// This broker leads no more; changes only under the lock.
+    /// Set once this broker is no longer the master. Modified only under the lock.
     over: AtomicBool,
-    /// Where the log ended behind the last change, and the term: a slave that has it up to here has the change. What was
-    /// changed before the term counts as of its beginning.
+    /// Role generation and log end after the last change: a slave that has replicated up to there has the change.
+    /// Changes from earlier generations count as made at the start of this one.
     last: Mutex<(Term, u64)>,
-    /// What the last change was and could not be written; nothing else is changed before it is. One lock for all
-    /// tables: a change is made, durable and in the log before the next one begins.
+    /// Changes that were made but could not be logged yet. They block further changes. This lock covers all tables: a
+    /// change is applied, persisted and logged before the next one starts.
     owed: Mutex<Vec<Change>>,
 }
 
 impl MetadataLog {
-    /// Makes one that is off.
+    /// Creates a log that is disabled.
     pub fn new(store: &Store) -> MetadataLog {
         MetadataLog {
             on: AtomicBool::new(false),
@@ -44,21 +44,21 @@ impl MetadataLog {
         }
     }
 
-    /// Switches it on until the term ends; every change from here on is in the log or was made before the return. Says
-    /// whether it was off.
+    /// Enables logging until the role generation ends. Every change that completes after the call is logged. Returns
+    /// whether logging was disabled before.
     pub fn switch_on(&self, offsets: &Offsets) -> bool {
         let _one = self.owed.lock();
         !self.over.load(Ordering::SeqCst) && self.turn_on(offsets)
     }
 
-    /// The caller holds the lock.
+    /// Enables logging and returns whether it was disabled. The caller must hold the lock.
     fn turn_on(&self, offsets: &Offsets) -> bool {
         offsets.note_changes();
         !self.on.swap(true, Ordering::SeqCst)
     }
 
-    /// This broker leads no more: from the return on nothing is changed here, and it is off. Before [`Store::end_term`].
-    /// Returns whether the tables hold changes that never reached the log.
+    /// Disables logging and rejects further changes when this broker stops being the master. Call it before
+    /// [`Store::end_role_generation`]. Returns whether the tables hold changes that never reached the log.
     pub fn end_term(&self) -> bool {
         let mut owed = self.owed.lock();
         self.over.store(true, Ordering::SeqCst);
@@ -66,23 +66,23 @@ impl MetadataLog {
         !std::mem::take(&mut *owed).is_empty()
     }
 
-    /// This broker leads again: its tables are its own, and whoever joins asks for them.
+    /// Accepts changes again when this broker becomes the master. Joining slaves fetch its current tables.
     pub fn begin_term(&self, store: &Store) {
         let _one = self.owed.lock();
         *self.last.lock() = (store.term(), store.written());
         self.over.store(false, Ordering::SeqCst);
     }
 
-    /// Says whether it is on.
+    /// Returns whether changes are being logged.
     pub fn is_on(&self) -> bool {
         self.on.load(Ordering::SeqCst)
     }
 
-    /// Makes changes, which `make` names as it goes, and puts them into the log. May wait for the disk.
+    /// Runs `mutate`, which modifies the tables and lists its changes, then logs the changes. May block on disk I/O.
     ///
     /// # Errors
-    /// Those of `make`, and those of the log; then the changes may have been made here, and slaves hear of them later.
-    /// Nothing is made when the log takes nothing.
+    /// `mutate` or the append failed. The changes may then be applied locally, and reach slaves later. `mutate` is not
+    /// run while the log is known to reject appends.
     pub fn change<T>(
         &self,
         broker: &Broker,
@@ -109,16 +109,15 @@ impl MetadataLog {
         made.and_then(|made| told.map(|()| made))
     }
 
-    /// Returns what whoever asked for a change is promised now that it is made: as many copies as a send is. It is on
-    /// this broker's disk already. `None` when that is kept.
+    /// Returns the condition for acknowledging the last change: as many replicas as a send needs. No flush is required,
+    /// because the tables are already durable. `None` if there is nothing to wait for.
     pub fn promise(&self, broker: &Broker) -> Option<Promise> {
         let (term, end) = *self.last.lock();
         let promise = progress::promise(broker, term, end, Instant::now())?;
         promise.copies.is_some().then_some(Promise { flush: None, ..promise })
     }
 
-    /// Puts the offsets that have changed since the last time into the log. What it does not take is tried again next
-    /// time.
+    /// Logs the offsets that changed since the last call. After a failure, the next call retries them.
     pub fn tell_offsets(&self, broker: &Broker) -> io::Result<()> {
         let mut owed = self.owed.lock();
         if !self.is_on() {
@@ -132,7 +131,7 @@ impl MetadataLog {
             .inspect_err(|_| broker.offsets.give_back_changed(changed.into_iter().map(|(key, _)| key)))
     }
 
-    /// Writes what is owed.
+    /// Appends the changes that are not logged yet. Fails on a full disk even if there are none.
     fn settle(&self, broker: &Broker, owed: &mut Vec<Change>) -> io::Result<()> {
         if broker.store.is_full() {
             return Err(io::Error::new(

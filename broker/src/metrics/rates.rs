@@ -1,4 +1,4 @@
-//! How many messages come and go: totals since the start, and rates over the last 10 s, minute and ten minutes.
+//! Message throughput: totals since startup, and rates over the last 10 s, 1 min and 10 min.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -6,28 +6,28 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-/// Seconds the rates are told over, as in Java.
+/// Windows of the rates in seconds, as in Java.
 const SPANS: [u64; 3] = [10, 60, 600];
 
-/// Counts of messages.
+/// Counters since startup, and the periodic samples from which rates are computed.
 #[derive(Default)]
 pub struct Rates {
     /// Messages stored.
     pub put: AtomicU64,
-    /// Messages given to consumers.
+    /// Messages delivered to consumers.
     pub got: AtomicU64,
-    /// Pulls that found something.
+    /// Pulls that returned messages.
     pub found: AtomicU64,
-    /// Pulls that found nothing.
+    /// Pulls that returned no messages.
     pub missed: AtomicU64,
     samples: Mutex<VecDeque<Sample>>,
     days: Mutex<Days>,
 }
 
-/// Messages stored and given out when the last days began, as of UTC.
+/// Totals of stored and delivered messages at the start of today and yesterday (UTC).
 #[derive(Default)]
 struct Days {
-    /// Since 1970.
+    /// Days since the Unix epoch.
     day: i64,
     today: [u64; 2],
     yesterday: [u64; 2],
@@ -41,7 +41,7 @@ pub struct Sample {
 }
 
 impl Rates {
-    /// Notes the totals; to be called every 10 s. `now_ms` is the wall clock.
+    /// Records the current totals. Call it every 10 s. `now_ms` is the wall clock.
     pub fn sample(&self, now: Instant, now_ms: i64) {
         let [put, got, ..] = self.totals();
         let (mut days, day) = (self.days.lock(), now_ms.div_euclid(86_400_000));
@@ -61,13 +61,13 @@ impl Rates {
         [&self.put, &self.got, &self.found, &self.missed].map(|n| n.load(Ordering::Relaxed))
     }
 
-    /// Returns how many messages had been stored and given out, since the start, when today and yesterday began.
+    /// Returns the totals of stored and delivered messages at the start of today and of yesterday.
     pub fn mornings(&self) -> [[u64; 2]; 2] {
         let days = self.days.lock();
         [days.today, days.yesterday]
     }
 
-    /// Returns the rates of put, got, found and missed, each over the three spans, per second.
+    /// Returns the rates of put, got, found and missed, each over the three windows, per second.
     pub fn per_second(&self, now: Instant) -> [[f64; 3]; 4] {
         let samples = self.samples.lock();
         let totals = self.totals();
@@ -87,7 +87,7 @@ impl Rates {
         rates
     }
 
-    /// Returns the rate of all pulls over the three spans.
+    /// Returns the rate of all pulls over the three windows.
     pub fn pulls_per_second(&self, now: Instant) -> [f64; 3] {
         let [_, _, found, missed] = self.per_second(now);
         std::array::from_fn(|i| found[i] + missed[i])

@@ -1,6 +1,5 @@
-//! How many messages topics got and groups took lately, by name (315), and what became of those that groups took. Every
-//! 10 s the queues and the consumer offsets are looked at, which are there anyway: no message is counted on its way but those
-//! that come back.
+//! Recent traffic per topic and consumer group (VIEW_BROKER_STATS_DATA), and consumption results per group. Sampled
+//! every 10 s from queue offsets and consumer offsets, so only failed messages are counted on the hot path.
 
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::sync::Arc;
@@ -14,30 +13,30 @@ use store::Store;
 use crate::broker::Broker;
 use crate::tables::offsets;
 
-/// Names with a history: those of which something moved within a day. Any further one has none.
+/// Maximum number of keys with a history. A key has one if it had traffic within the last day.
 const MAX_HISTORIES: usize = 20_000;
-/// Messages whose sizes stand for all that moved in a queue since the last look.
+/// Number of messages sampled to estimate the bytes that passed through a queue.
 const LOOKED_AT: u64 = 64;
-/// Between two marks, and how many are kept: a minute, an hour and a day, as in Java.
+/// Interval and number of retained samples for the minute, hour and day windows, as in Java.
 const SPANS: [(Duration, usize); 3] =
     [(Duration::ZERO, 7), (Duration::from_secs(600), 7), (Duration::from_secs(3600), 25)];
 
-/// What moved.
+/// Traffic statistics of a broker.
 #[derive(Default)]
 pub struct Stats {
     inner: Mutex<Inner>,
     /// By consumer group.
     taken: Mutex<HashMap<String, Taken>>,
-    /// Messages sent back since the last look, by `topic@group`.
+    /// Messages sent back since the last sample, by `topic@group`.
     sent_back: Mutex<HashMap<String, u64>>,
 }
 
-/// What became of the messages that a consumer group was given since the start, each try counted.
+/// Consumption results of a group since startup, counting every attempt.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Taken {
-    /// How many it has behind it,
+    /// Messages consumed, successfully or not.
     pub consumed: u64,
-    /// and how many of these it failed on.
+    /// Messages that consumers failed to process.
     pub failed: u64,
 }
 
@@ -47,16 +46,16 @@ struct Inner {
     topics: HashMap<Arc<str>, Followed>,
     /// By `topic@group`.
     groups: HashMap<String, Followed>,
-    /// Likewise.
+    /// By `topic@group`.
     sent_back: HashMap<String, Followed>,
     put: Followed,
     got: Followed,
 }
 
-/// A topic or a group, since the start.
+/// Traffic of a topic or a group since startup.
 #[derive(Default)]
 struct Followed {
-    /// By queue: how far it was at the last look.
+    /// Offset of each queue at the last sample.
     offsets: BTreeMap<u32, u64>,
     totals: Totals,
     history: Option<Box<History>>,
@@ -69,7 +68,7 @@ struct Totals {
 }
 
 impl Stats {
-    /// Looks at everything; to be called every 10 s. What was there at the first look counts as old.
+    /// Samples all queues and consumer offsets. Call it every 10 s. The first sample only sets the baseline.
     pub fn look(&self, broker: &Broker, now: Instant) {
         let mut inner = self.inner.lock();
         let inner = &mut *inner;
@@ -121,12 +120,12 @@ impl Stats {
         }
     }
 
-    /// A consumer of a group that exists gave a message back.
+    /// Counts a failed delivery. The group must exist.
     pub fn on_failed(&self, group: &str) {
         self.taken.lock().entry(group.to_owned()).or_default().failed += 1;
     }
 
-    /// A consumer gave back a message that was first sent to this topic.
+    /// Counts a message that a consumer sent back. `topic` is its original topic.
     pub fn on_sent_back(&self, topic: &str, group: &str) {
         let mut counts = self.sent_back.lock();
         if counts.len() < MAX_HISTORIES {
@@ -139,12 +138,12 @@ impl Stats {
         self.get("", name, key).map_or(0.0, |data| data.stats_minute.tps)
     }
 
-    /// Returns what became of the messages that a group was given; what it consumed as of the last look.
+    /// Returns the consumption results of a group. The consumed count is as of the last sample.
     pub fn taken(&self, group: &str) -> Taken {
         self.taken.lock().get(group).copied().unwrap_or_default()
     }
 
-    /// Returns the rest of the names of topics that begin with a prefix and got something within the last hour, sorted.
+    /// Returns the topics with this prefix that received messages within the last hour, sorted and without the prefix.
     pub fn came_within_an_hour(&self, prefix: &str) -> Vec<String> {
         let inner = self.inner.lock();
         let came = inner.topics.iter().filter_map(|(topic, followed)| {
@@ -157,7 +156,7 @@ impl Stats {
         came
     }
 
-    /// Returns a statistic by Java's name and key; `None` when nothing moved within a day, or nobody counts it.
+    /// Returns a statistic by Java's name and key. `None` if it is unsupported or had no traffic within a day.
     pub fn get(&self, cluster: &str, name: &str, key: &str) -> Option<BrokerStatsData> {
         let inner = self.inner.lock();
         let (followed, value): (_, fn(Totals) -> u64) = match name {
@@ -176,7 +175,7 @@ impl Stats {
     }
 }
 
-/// Adds what was counted since the last look, and forgets the keys that have been quiet for a day.
+/// Adds the counts since the last sample, and removes keys that have been idle for a day.
 fn follow_counts(
     all: &mut HashMap<String, Followed>,
     counts: &HashMap<String, u64>,
@@ -194,7 +193,7 @@ fn follow_counts(
     });
 }
 
-/// What was gone through in a queue: its number, from, to.
+/// An offset range consumed in a queue: queue id, start, end.
 type Step = (u32, u64, u64);
 
 /// Notes how far groups are now, and returns what they went through since the last look. Where a group was not seen
@@ -223,7 +222,7 @@ fn steps_of_groups(broker: &Broker, groups: &mut HashMap<String, Followed>) -> V
     steps
 }
 
-/// Returns how much is between two offsets of a queue, judged by the last messages of it.
+/// Returns the traffic between two offsets of a queue. Bytes are extrapolated from the last messages of the range.
 fn moved_in(store: &Store, topic: &str, id: u32, from: u64, to: u64) -> Totals {
     let messages = to - from;
     let mut last = Vec::new();
@@ -231,7 +230,7 @@ fn moved_in(store: &Store, topic: &str, id: u32, from: u64, to: u64) -> Totals {
         && let Some(queue) = store.queue(topic, id)
     {
         let looked_at = messages.min(LOOKED_AT);
-        // What is not in memory is not worth the disk's time.
+        // An estimate is not worth a disk read.
         let _ = queue.entries(to - looked_at, looked_at as usize, false, &mut last);
     }
     let bytes: u64 = last.iter().map(|entry| u64::from(entry.size)).sum();
@@ -246,7 +245,7 @@ impl std::ops::AddAssign for Totals {
 }
 
 impl Followed {
-    /// Something, or nothing, moved since the last look at `since`.
+    /// Adds the traffic, possibly zero, since the previous sample at `since`.
     fn on_moved(&mut self, moved: Totals, since: Instant, now: Instant, histories: &mut usize) {
         if self.history.is_none() {
             if moved == Totals::default() || *histories >= MAX_HISTORIES {
@@ -265,7 +264,7 @@ impl Followed {
     }
 }
 
-/// Totals as they were.
+/// Past totals for the minute, hour and day windows.
 struct History {
     now: (Instant, Totals),
     marks: [VecDeque<(Instant, Totals)>; 3],
@@ -288,13 +287,13 @@ impl History {
         }
     }
 
-    /// Says whether nothing moved for a day.
+    /// Returns whether there was no traffic for a day.
     fn is_idle(&self) -> bool {
         let [.., day] = &self.marks;
         day.len() == SPANS[2].1 && day.front().is_some_and(|(_, totals)| *totals == self.now.1)
     }
 
-    /// Returns what moved over the three spans, each as far back as is known.
+    /// Returns the traffic in each of the three windows, as far back as samples exist.
     fn items(&self, value: fn(Totals) -> u64) -> [BrokerStatsItem; 3] {
         let (now, totals) = self.now;
         std::array::from_fn(|span| {

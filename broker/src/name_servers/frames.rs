@@ -1,7 +1,8 @@
-//! Cuts the topics of a registration into frames. Pure.
+//! Splits the topics of a registration into frames.
 //!
-//! Every name server adds the topics of a registration to those it has, so a frame needs nothing that Java's lack. Only with
-//! `deleteTopicWithBrokerRegistration` does it also remove the others; [`Part`] limits that on Gantry's.
+//! A name server merges a registration's topics into those it has, so splitting also works with Java name servers. Only
+//! with `deleteTopicWithBrokerRegistration` does it remove the topics that are not listed; on Gantry name servers,
+//! [`Part`] limits that to a range of names.
 
 use std::ops::Range;
 
@@ -13,16 +14,18 @@ use protocol::json::{self, Dialect};
 
 use crate::tables::topics::Snapshot;
 
-/// Bytes of topics in a frame for a name server that understands parts: route requests wait while it applies one.
+/// Maximum topic bytes per frame for a name server that supports parts. Small, because applying a frame blocks route
+/// requests.
 const SMALL_FRAME: usize = 1 << 20;
-/// For any other name server, which gets a single frame for as long as that is possible.
+/// Maximum topic bytes per frame for other name servers, which get a single frame whenever possible.
 const LARGE_FRAME: usize = MAX_FRAME - MAX_HEADER;
 /// Upper bound on the JSON of a topic, without its names and attributes.
 const TOPIC_BYTES: usize = 170;
-/// More than a permission subtracts from the timestamp of a data version.
+/// Difference between the data version timestamps of consecutive frames. Exceeds what a permission subtracts from the
+/// timestamp.
 const VERSION_STEP: i64 = 8;
 
-/// The frames of one registration; at least one.
+/// The frames of one registration. There is always at least one.
 pub(super) struct Frames {
     pub snapshot: Snapshot,
     ranges: Vec<Range<usize>>,
@@ -31,7 +34,7 @@ pub(super) struct Frames {
 }
 
 impl Frames {
-    /// `is_changed` says whether the name server may hold other values for these topics.
+    /// Splits a snapshot into frames. `is_changed` means that the name server may hold other values for these topics.
     pub fn new(snapshot: Snapshot, understands_parts: bool, is_changed: bool) -> Frames {
         let limit = if understands_parts { SMALL_FRAME } else { LARGE_FRAME };
         let (mut ranges, mut start, mut bytes) = (Vec::new(), 0, 0);

@@ -1,31 +1,32 @@
-//! What people are told of one name server: changes of state, each once, and trouble only when it lasts. At the start
-//! of a cluster names do not resolve yet and nobody listens; that is no trouble.
+//! Decides what to log about the registration at one name server: each state change once, and a warning only if a
+//! failure persists. Brief failures are normal while a cluster starts, when names do not resolve yet and ports are
+//! closed.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// A name server that is not reached for so long is trouble.
+/// A registration failure that lasts this long is logged as a warning.
 pub(super) const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A line for the log.
+/// A state change to log.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Line {
-    /// INFO: it knows the broker, for the first time.
+    /// INFO: first successful registration.
     Registered,
-    /// INFO: it knows the broker again.
+    /// INFO: registration succeeded after a failure.
     RegisteredAgain,
-    /// INFO: it does not know the broker, for now.
+    /// INFO: registration failed.
     NotYet,
-    /// WARN: and it has been so for [`PATIENCE`].
+    /// WARN: registration has been failing for [`WARN_AFTER`].
     Trouble,
 }
 
-/// Remembers what was said.
+/// Tracks the registration state, so that each change is logged once.
 #[derive(Debug, Default)]
 pub(super) struct Voice {
     knew: bool,
-    /// Since when it has not known the broker, and whether that was called trouble.
+    /// Start of the current failure, and whether a warning was logged for it.
     down: Option<(Instant, bool)>,
 }
 

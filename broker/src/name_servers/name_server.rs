@@ -1,5 +1,5 @@
-//! The life with one name server: found by its name, told of the broker in every round, looked for again when it is lost
-//! or its name leads elsewhere, and left at the end. What other name servers do is not known here.
+//! The registration task for one name server: resolves its name, registers in every round, reconnects when the
+//! connection is lost or the name resolves to another address, and unregisters at the end.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -21,90 +21,90 @@ use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::role::slave::Addresses;
 
-/// A name server that does not know the broker is tried again after this long: a cluster that starts waits for it.
+/// Delay before retrying an unreachable name server. Short, because a starting cluster waits for the registration.
 const RETRY: Duration = Duration::from_millis(500);
-/// One that is there and takes no registration is tried after twice as long each time, but no more seldom than this: all
-/// topics go over the wire every time.
+/// Cap on the exponential backoff for a name server that is reachable but fails registrations. Each attempt sends all
+/// topics.
 const SLOWEST_RETRY: Duration = Duration::from_secs(8);
-/// How long connecting may take: whoever is there answers sooner, and another address may be the right one by then.
+/// Connect timeout. Short, because the name may soon resolve to another address.
 const CONNECT: Duration = Duration::from_secs(2);
 
-/// How a name server stands to the cluster.
+/// Whether the broker should stay registered at a name server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stay {
-    /// It is one of the cluster's.
+    /// The name server is in the configured list.
     Member,
-    /// It is none any more, but clients ask it still: it is kept informed as long as it is there.
+    /// It was removed from the list, but clients may still query it. Registrations continue while it is reachable.
     Lingers,
-    /// It is to be left.
+    /// The broker must unregister from it.
     Leaves,
 }
 
-/// What became of telling a name server.
+/// A status report from a name server's task.
 pub(super) struct Report {
     pub(super) name: String,
-    /// The number of the task that reports.
+    /// Id of the reporting task.
     pub(super) number: u64,
     pub(super) news: News,
 }
 
 pub(super) enum News {
-    /// It knows the broker.
+    /// A registration succeeded.
     Knows {
-        /// Where the broker's master is, if it has one and the name server knows it.
+        /// Addresses of this broker's master, if the name server knows one.
         master: Option<Addresses>,
-        /// That of the topics it was told.
+        /// Generation of the topic table that was registered.
         generation: u64,
     },
-    /// It does not, or not any more.
+    /// The broker is not registered there.
     DoesNot,
-    /// It was left, or went when it was none of the cluster's any more.
+    /// The task ended: it unregistered, or a lingering name server became unreachable.
     Left,
 }
 
-/// One name server.
+/// State of the registration task for one name server.
 pub(super) struct NameServer {
     pub(super) name: String,
-    /// Of all tasks that had, or have, this name server.
+    /// Task id, which distinguishes this task from earlier ones for the same name server.
     pub(super) number: u64,
     /// Whether it belongs to another cluster.
     pub(super) external: bool,
     pub(super) registrations: Arc<Registrations>,
-    /// Notifies when something is to be told. Its number grows with each `registerNameServerPeriod`.
+    /// Signals that a registration is due. The value increases with each `registerNameServerPeriod`.
     pub(super) rounds: watch::Receiver<u64>,
     pub(super) stay: watch::Receiver<Stay>,
     pub(super) reports: mpsc::Sender<Report>,
 }
 
-/// A connection on which the broker was told of.
+/// A connection to the name server and the registration state on it.
 struct Connected {
     client: Client,
-    /// The address it was told with last.
+    /// The broker address last sent on this connection.
     told: Option<String>,
-    /// Whether it has taken a registration.
+    /// Whether any registration has succeeded on this connection.
     knows: bool,
-    /// The last registration that it has taken completely.
+    /// The last registration that completed.
     last: Option<Sent>,
 }
 
-/// What a name server holds.
+/// Summary of a completed registration.
 struct Sent {
     scope: Scope,
     period: u64,
     generation: u64,
     version: DataVersion,
     understands_parts: bool,
-    /// Whether it gets only changes. One that does not understand parts may be set to delete the topics that a registration
-    /// omits, so it gets all of them every time, unless they take several frames anyway.
+    /// Whether only changes are sent. A name server that does not support parts may be configured to delete the topics
+    /// that a registration omits, so it gets all topics every time, unless they need several frames anyway.
     is_incremental: bool,
 }
 
 impl NameServer {
-    /// Keeps the name server informed as long as it is to stay, then leaves it.
+    /// Keeps the broker registered until it must leave, then unregisters.
     pub(super) async fn serve(mut self) {
         let (mut connected, mut stay) = (None, self.stay.clone());
         tokio::select! {
-            // Whoever is to be left hears of nothing else.
+            // Unregistering takes priority over another registration.
             biased;
             _ = stay.wait_for(|stay| *stay == Stay::Leaves) => {}
             () = self.keep_informed(&mut connected) => {}
@@ -135,7 +135,7 @@ impl NameServer {
         }
     }
 
-    /// Connects and tells every round, until it fails.
+    /// Connects and registers in every round, until an error occurs.
     async fn inform(
         &mut self,
         slot: &mut Option<Connected>,
@@ -159,7 +159,8 @@ impl NameServer {
                 continue;
             };
             let broker = &self.registrations.broker;
-            // The name server forgets a broker with its connection, so the old one stays until the new one has registered.
+            // A name server drops a broker when its connection closes, so keep the old connection until the new one has
+            // registered.
             let outdated = match connected.client.is_outdated() {
                 true => Some(std::mem::replace(&mut connected.client, connect_to(&options, peer).await?)),
                 false => None,
@@ -188,7 +189,7 @@ impl NameServer {
     async fn leave(&self, connected: &Connected) {
         let Some(address) = &connected.told else { return };
         let identity = identity(&self.registrations.broker, address);
-        // A name server that cannot be told forgets us with the connection.
+        // If this fails, the name server drops the registration when the connection closes.
         match namesrv::unregister_broker(&connected.client, &identity).await {
             Ok(()) => info!(name_server = self.name, "unregistered"),
             Err(e) => info!(name_server = self.name, "not unregistered: {e}"),
@@ -196,13 +197,14 @@ impl NameServer {
     }
 
     async fn report(&self, news: News) {
-        // Nobody listens when the broker stops.
+        // The receiver is dropped at shutdown.
         let _ = self.reports.send(Report { name: self.name.clone(), number: self.number, news }).await;
     }
 }
 
 impl Connected {
-    /// Returns the name server's response, and the generation of the topics that it has now.
+    /// Registers the broker and unregisters its previous address, if that changed. Returns the name server's response
+    /// and the topic generation that it now has.
     async fn tell(
         &mut self,
         broker: &Broker,
@@ -211,11 +213,11 @@ impl Connected {
         external: bool,
     ) -> Result<(Registered, u64), String> {
         let address = &registration.scope.address;
-        // Noted first: a request that nobody waits for any more may have been carried out.
+        // Record the address first: a cancelled request may still take effect.
         let before = self.told.replace(address.clone());
         let registered = self.register(broker, registration, period).await?;
         if let Some(before) = before.filter(|before| before != address) {
-            // Only now, so that the routes are never without the broker.
+            // Unregister the old address last, so that the broker never drops out of the routes.
             let left = namesrv::unregister_broker(&self.client, &identity(broker, &before)).await;
             left.map_err(|e| e.to_string())?;
             if external {
@@ -227,7 +229,7 @@ impl Connected {
         Ok(registered)
     }
 
-    /// Sends the topics that have changed where that suffices, and otherwise all.
+    /// Sends only the changed topics if possible, otherwise all of them.
     async fn register(
         &mut self,
         broker: &Broker,
@@ -269,12 +271,12 @@ impl Connected {
     }
 }
 
-/// Returns when to try again after a name server was connected to so many times in a row and took no registration.
+/// Returns the retry delay after this many consecutive connections on which no registration succeeded.
 fn retry_after(in_vain: u32) -> Duration {
     SLOWEST_RETRY.min(RETRY.saturating_mul(1 << in_vain.saturating_sub(1).min(10)))
 }
 
-/// Connects to the first of its addresses that can be reached.
+/// Connects to the first reachable address of the name server.
 async fn connect(options: &ClientOptions, resolver: &mut Resolver) -> Result<(Client, SocketAddr), String> {
     let mut why = String::new();
     for peer in resolver.resolve().await.map_err(|e| e.to_string())? {
@@ -291,7 +293,7 @@ async fn connect_to(options: &ClientOptions, peer: SocketAddr) -> Result<Client,
     Client::connect(&peer.to_string(), options).await.map_err(|e| e.to_string())
 }
 
-/// Returns where the master of a slave is, as a name server says.
+/// Extracts the master's addresses from a registration response, if this broker is a slave.
 fn master(broker: &Broker, registered: Registered) -> Option<Addresses> {
     let address = registered.master_addr.filter(|address| !broker.terms.leads() && !address.is_empty())?;
     Some(Addresses { address, ha_address: registered.ha_server_addr.filter(|ha| !ha.is_empty()) })

@@ -1,5 +1,5 @@
-//! Which topics the name servers know by now, and who waits until they know newer ones: who has just made a topic, or had
-//! it made by a first message, asks them for its route next.
+//! Tracks which topic generation each name server has, and defers responses until all have a new topic. A client that
+//! has just created a topic, explicitly or with a first send, requests its route next.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::refusal::Refusal;
 /// keep a sender waiting until it tries again.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// What the name servers were told.
+/// Registration progress at each name server, and the requests that wait for it.
 #[derive(Default)]
 pub struct Known {
     inner: Mutex<Inner>,
@@ -22,24 +22,24 @@ pub struct Known {
 
 #[derive(Default)]
 struct Inner {
-    /// Of those of the live settings, each that has taken its last registration, and the generation of the topics in it.
+    /// Registered topic generation of each configured name server whose last registration succeeded.
     told: BTreeMap<String, u64>,
-    /// By connection and token: the generation that is waited for, and who is to be called.
+    /// Keyed by connection id and request id: the awaited generation and the handle to wake.
     waiting: BTreeMap<(u64, u64), (u64, Ticket)>,
 }
 
 impl Known {
-    /// Returns the name servers that know the broker.
+    /// Returns the name servers at which the broker is registered.
     pub fn name_servers(&self) -> Vec<String> {
         self.inner.lock().told.keys().cloned().collect()
     }
 
-    /// A name server has taken a registration with the topics of this generation.
+    /// Records that a name server accepted a registration with this topic generation.
     pub(super) fn on_told(&self, name_server: &str, generation: u64) {
         self.change(|told| _ = told.insert(name_server.to_owned(), generation));
     }
 
-    /// A name server does not know the broker any more, or is none of the cluster's; nobody waits for it.
+    /// Stops waiting for a name server that lost the registration or was removed from the list.
     pub(super) fn on_lost(&self, name_server: &str) {
         self.change(|told| _ = told.remove(name_server));
     }

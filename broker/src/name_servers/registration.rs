@@ -1,4 +1,4 @@
-//! What the broker says of itself to name servers (103): where it is, at each listener, and which topics it has.
+//! Builds REGISTER_BROKER (103) requests: the broker's address on each listener, and its topics.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -19,23 +19,23 @@ const READ_WRITE: i32 = perm::READ | perm::WRITE;
 pub(super) struct Registration {
     pub(super) scope: Scope,
     ha_address: String,
-    /// Where it is reached by other listeners.
+    /// Addresses of the listeners other than the internal one.
     listeners: Option<String>,
-    /// A master's users who may administer name servers.
+    /// Users who may administer name servers. Sent only by a master.
     administrators: Option<access::Sealed>,
 }
 
-/// What concerns every topic: when it changes, all of them are registered again.
+/// The fields of a registration that affect every topic. When they change, all topics are registered again.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Scope {
-    /// What the broker is in its group: 0 for the master.
+    /// Broker id in the group, 0 for the master.
     id: i64,
-    /// Where inside clients reach the broker; with the cluster, who it is.
+    /// Address for clients inside the cluster. Together with the cluster name, it identifies the broker.
     pub(super) address: String,
     permission: i32,
-    /// Whether topics were ever registered with any permission.
+    /// Whether the broker has ever registered with a non-zero permission.
     opened: bool,
-    /// Where masters are elected.
+    /// Set only in controller mode.
     epoch: Option<i64>,
 }
 
@@ -48,8 +48,8 @@ impl Registration {
             ha_server_addr: Cow::Borrowed(&self.ha_address),
             broker_id: self.scope.id,
             heartbeat_timeout_millis: None,
-            // Without a word name servers take a slave for one of RocketMQ 4 and pass its topics over: one that starts
-            // while a master is away would know none of them.
+            // Without this field, name servers treat a slave as RocketMQ 4 and ignore its topics. A name server that
+            // starts while the master is down would then know none of them.
             enable_acting_master: Some(false),
             compressed: false,
             body_crc32: 0,
@@ -60,7 +60,7 @@ impl Registration {
     }
 }
 
-/// Returns who the broker is to a name server that was told `address`.
+/// Returns the broker's identity at a name server where it registered `address`.
 pub(super) fn identity<'a>(broker: &'a Broker, address: &'a str) -> BrokerIdentity<'a> {
     let config = &broker.config;
     BrokerIdentity {
@@ -71,10 +71,10 @@ pub(super) fn identity<'a>(broker: &'a Broker, address: &'a str) -> BrokerIdenti
     }
 }
 
-/// Makes registrations.
+/// Builds registrations from the broker's current state.
 pub(super) struct Registrations {
     pub(super) broker: Arc<Broker>,
-    /// Whether topics were told with any permission.
+    /// Whether the broker has ever registered with a non-zero permission.
     opened: AtomicBool,
 }
 
@@ -92,8 +92,8 @@ impl Registrations {
         Registration { listeners, administrators, ..plain }
     }
 
-    /// Returns the registration for an external name server, which knows one address per broker; `None` if the broker is
-    /// about to leave it.
+    /// Returns the registration for an external name server, which knows one address per broker; `None` if the broker
+    /// is about to leave it.
     pub(super) fn external(&self, name_server: &str) -> Option<Registration> {
         let live = self.broker.live.load();
         live.external_in_effect().find(|name| *name == name_server)?;
@@ -102,10 +102,11 @@ impl Registrations {
         Some(self.plain(address, live.permission, live.external_permission))
     }
 
-    /// Returns a registration without Gantry's additions, with the bits of the broker's permission that `mask` has.
+    /// Returns a registration without Gantry's extensions. The broker's permission is restricted to `mask`.
     fn plain(&self, address: String, permission: i32, mask: i32) -> Registration {
         let opened = self.opened.fetch_or(permission != 0, Relaxed) || permission != 0;
-        // Name servers leave id 0 to the later epoch. Before the id, so that a deposed master never claims it with that.
+        // Name servers give id 0 to the later epoch. Read the epoch before the id, so that a demoted master never
+        // claims id 0 with the new epoch.
         let epoch = self.broker.failover.is_some().then(|| self.broker.store.epochs().promised as i64);
         Registration {
             scope: Scope {
@@ -122,15 +123,16 @@ impl Registrations {
     }
 }
 
-/// Returns the address to register with, and those of further listeners, if there are any.
+/// Returns the address to register, and the addresses of any other listeners.
 fn addresses(listeners: &ListenerAddresses, own: &str) -> (String, Option<String>) {
     let address = listeners.get(INTERNAL).unwrap_or(own).to_owned();
     let further = listeners.clone().without(INTERNAL);
     (address, (!further.is_empty()).then(|| further.to_string()))
 }
 
-/// Decides what is said of topics. A broker that may not be written or read says so for each of them, and with another
-/// version, for name servers look at nothing else. One that may do neither, and never could, says that it has none.
+/// Applies the broker's permission to the topics of a registration. A restricted permission also changes the data
+/// version, because name servers ignore topics with an unchanged one. A broker that has never been readable or writable
+/// registers no topics.
 pub(super) fn decide_topics(mut snapshot: Snapshot, scope: &Scope) -> Snapshot {
     let (version, permission) = (snapshot.version, scope.permission);
     snapshot.version.state_version = scope.epoch.unwrap_or(version.state_version);
@@ -142,7 +144,7 @@ pub(super) fn decide_topics(mut snapshot: Snapshot, scope: &Scope) -> Snapshot {
     } else {
         snapshot.topics.clear();
     }
-    // The counter belongs to the topics, and the state version to the election of masters.
+    // Only the timestamp is free to change: the counter tracks topic changes and the state version tracks elections.
     let timestamp = version.timestamp - i64::from(READ_WRITE - permission);
     Snapshot { version: DataVersion { timestamp, ..snapshot.version }, ..snapshot }
 }

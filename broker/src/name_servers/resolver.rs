@@ -1,5 +1,4 @@
-//! Where a name server is now: a host name leads to another address when its pod was made anew. What is done there is
-//! not known here.
+//! Resolves a name server's host name periodically, because its address changes when its pod is recreated.
 
 use std::io;
 use std::net::SocketAddr;
@@ -9,14 +8,14 @@ use tokio::net::lookup_host;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until, timeout};
 
-/// How often a name is looked up again while its name server is fine.
+/// Interval between lookups while the name server is healthy.
 pub(super) const AGAIN: Duration = Duration::from_secs(5);
-/// How long a lookup may take. One that takes longer goes on, and no other one is begun meanwhile.
+/// Timeout of a lookup. A slower one continues in the background, and no second one is started meanwhile.
 const LONGEST: Duration = Duration::from_secs(2);
-/// Addresses of one name that are tried.
+/// Maximum addresses tried per name.
 const MOST: usize = 8;
 
-/// Looks up `host:port`, time and again.
+/// Resolves a `host:port` repeatedly.
 pub(super) struct Resolver {
     name: String,
     pending: Option<JoinHandle<io::Result<Vec<SocketAddr>>>>,
@@ -28,7 +27,7 @@ impl Resolver {
         Self { name: name.to_owned(), pending: None, next: Instant::now() }
     }
 
-    /// Returns all addresses of the name, in the system's order. Safe to cancel.
+    /// Returns all addresses of the name, in the system's order. Cancel safe.
     pub(super) async fn resolve(&mut self) -> io::Result<Vec<SocketAddr>> {
         if let Ok(fixed) = self.name.parse() {
             return Ok(vec![fixed]);
@@ -44,8 +43,8 @@ impl Resolver {
         looked_up.map_err(io::Error::other).flatten().map_err(fail)
     }
 
-    /// Resolves when the name does not lead to `address` any more. While nothing answers, nothing has moved. Safe to
-    /// cancel.
+    /// Completes when the name no longer resolves to `address`. A failed lookup does not count as a change. Cancel
+    /// safe.
     pub(super) async fn moved_from(&mut self, address: SocketAddr) {
         loop {
             sleep_until(self.next).await;

@@ -1,5 +1,5 @@
-//! ACK_MESSAGE (200051), BATCH_ACK_MESSAGE (200151) and CHANGE_MESSAGE_INVISIBLETIME (200053). They write nothing; the
-//! next checkpoint does.
+//! ACK_MESSAGE (200051), BATCH_ACK_MESSAGE (200151) and CHANGE_MESSAGE_INVISIBLETIME (200053). They only update memory;
+//! the next checkpoint persists the change.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::broker::Broker;
 use crate::owed::Answer;
 use crate::refusal::Refusal;
 
-/// Messages in one batch of acknowledgements.
+/// Maximum number of messages in a batch acknowledgement.
 const MAX_BATCH: usize = 65_536;
 
 /// Acknowledges a message. Clients repeat that, so it succeeds again while the handle's time runs.
@@ -72,7 +72,8 @@ pub fn change(
     })
 }
 
-/// Answers a change. Java's client reads the fields before it looks at the code, so a refusal has them too.
+/// Builds the response to a change of invisible time. Java's client reads the fields before the code, so an error
+/// response has them too.
 pub fn answer_change(changed: Result<ChangeInvisibleTimeReply, Refusal>) -> Answer {
     let mut reply = Reply::default();
     let fields = changed.map_err(|refusal| reply.refuse(refusal.code, refusal.remark)).unwrap_or_default();

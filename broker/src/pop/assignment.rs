@@ -1,5 +1,5 @@
-//! QUERY_ASSIGNMENT (400): which queues of the whole cluster a consumer reads, and whether it pulls or pops them. Clients
-//! ask any broker, so every broker, Java's too, must come to the same result.
+//! QUERY_ASSIGNMENT (400): assigns queues of the whole cluster to a consumer, in pull or POP mode. Clients query any
+//! broker, so all brokers, including Java ones, must compute the same result.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
@@ -19,7 +19,7 @@ use crate::broker::Broker;
 use crate::owed::{Answer, Held, Ticket, Waits};
 use crate::refusal::Refusal;
 
-/// How long name servers may take; clients wait 3 s.
+/// Total timeout for the name server lookup. Clients wait 3 s.
 const PATIENCE: Duration = Duration::from_secs(2);
 
 /// Answers once a name server has said which queues the topic has.
@@ -64,7 +64,8 @@ impl Waits for Query {
     }
 }
 
-/// Without a list, a client keeps the queues it has. After a refusal it would stop asking brokers for good.
+/// Returns a response without assignments, so that the client keeps its queues. After an error response it would never
+/// query a broker again.
 fn unknown() -> Answer {
     Answer::bytes(b"{}".to_vec())
 }
@@ -106,8 +107,8 @@ fn assign(broker: &Broker, r: &QueryAssignment, queues: &[MessageQueue]) -> Opti
     Some(MessageQueueAssignments { message_queue_assignments: chosen.into_iter().map(assignment).collect() })
 }
 
-/// Chooses a client's queues. One that pops also gets those of the next `neighbours` clients, and with 0 all of them.
-/// `None` if the client or its strategy is unknown.
+/// Chooses a client's queues. In POP mode it also gets those of the next `neighbours` clients, or all queues if that
+/// is 0. Returns `None` if the client or its strategy is unknown.
 fn decide(
     r: &QueryAssignment,
     mode: MessageRequestMode,

@@ -1,8 +1,9 @@
-//! Shares in the log. A checkpoint stands behind every message and retry copy that it speaks of, so any prefix of the log
-//! is consistent, whether a power cut or a failover made it.
+//! Persists POP state in the commit log. A checkpoint is written after every message and retry copy that it refers to,
+//! so any prefix of the log is consistent after a power loss or a failover.
 //!
-//! A checkpoint is a JSON list of [`Row`]s: a *snapshot* lists every share, the others what has changed. It is split over
-//! records in queue 4 of [`PROGRESS_TOPIC`] and counts only if its last record is there. The body of a record:
+//! A checkpoint is a JSON list of [`Row`]s: a *snapshot* lists the state of every queue, other checkpoints list only
+//! changes. It is split over records in queue 4 of [`PROGRESS_TOPIC`] and is valid only if its last record exists. The
+//! body of a record:
 //!
 //! | Bytes | Meaning |
 //! |---|---|
@@ -26,16 +27,16 @@ use crate::writes::append::append_own;
 const QUEUE: u32 = 4;
 const FIRST: u8 = 1;
 const LAST: u8 = 2;
-/// Bytes of JSON in a record, which then fits the smallest segment.
+/// Bytes of JSON per record, chosen so that a record fits the smallest segment.
 const PIECE: usize = 32 << 10;
-/// Changes are followed by a new snapshot when they outweigh the last one by so many bytes,
+/// A new snapshot is written when the deltas exceed the size of the last snapshot by this many bytes.
 const SLACK: usize = 64 << 10;
-/// or when the log has grown by so many: retention must not get there first.
+/// A new snapshot is written when the log has grown by this many bytes, so that retention does not delete the only one.
 const DISTANCE: u64 = 256 << 20;
 
 /// Topic, group, queue.
 pub type Key = (String, String, u32);
-/// What has become of one share.
+/// The change to the POP state of one queue.
 pub type Row = (Key, Change);
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -46,20 +47,20 @@ pub enum Change {
     Gone,
 }
 
-/// Writes the checkpoints of one term.
+/// Writes the checkpoints of one role generation.
 #[derive(Default)]
 pub struct Journal {
     /// Queue offset of the newest complete snapshot.
     base: Option<u64>,
-    /// Where it is in the log; `None` when changes cannot build on it, as after a failed write.
+    /// Physical offset of that snapshot. `None` when deltas cannot build on it, for example after a failed write.
     base_physical: Option<u64>,
-    /// Bytes of changes that may still follow it.
+    /// Bytes of deltas that may be written before the next snapshot.
     room: usize,
 }
 
 impl Journal {
-    /// Reads the shares as of the last checkpoint; there are none when retention has taken their snapshot. Waits for
-    /// the disk.
+    /// Loads the POP state from the last checkpoint. It is empty if retention has deleted the snapshot. Blocks on disk
+    /// I/O.
     pub fn open(store: &Store) -> io::Result<(Journal, BTreeMap<Key, Share>)> {
         let Some(queue) = store.queue(PROGRESS_TOPIC, QUEUE) else { return Ok(Default::default()) };
         let Some(last) = queue.last_entry(true)? else { return Ok(Default::default()) };
@@ -85,7 +86,7 @@ impl Journal {
         Ok((Journal { base: Some(base), ..Journal::default() }, shares))
     }
 
-    /// Says whether the next checkpoint must list every share.
+    /// Returns whether the next checkpoint must be a snapshot.
     pub fn needs_snapshot(&self, store: &Store) -> bool {
         let is_far = |at: u64| at < store.begin() || store.written() > at + DISTANCE;
         self.room == 0 || self.base_physical.is_none_or(is_far)
@@ -122,7 +123,7 @@ impl Journal {
     }
 }
 
-/// Returns the three fields of a record.
+/// Returns the snapshot offset, flags and JSON chunk of a record.
 fn read(store: &Store, entry: &Entry) -> io::Result<(u64, u8, Vec<u8>)> {
     let mut bytes = Vec::new();
     store.read_entries(&[*entry], true, &mut bytes).map_err(io::Error::other)?;

@@ -1,10 +1,10 @@
-//! In which order a pop looks at queues. Pure.
+//! The order in which a pop visits queues. No I/O.
 
-/// Every so many pops look at retries first, so that a backlog cannot starve them.
+/// Every nth pop visits the retry queues first, so that a backlog cannot starve them.
 const RETRIES_FIRST: usize = 5;
 
-/// Orders a topic's queues, given by rising number, and its retry queues. `turn` counts the group's pops, and
-/// `priority_percent` of them go from the highest queue down; the others start one queue further each time.
+/// Orders a topic's queues, given in ascending order, and its retry queues. `turn` counts the group's pops.
+/// `priority_percent` of them go from the highest queue down; the others rotate round-robin.
 pub fn decide_order<T>(
     mut queues: Vec<T>,
     mut retries: Vec<T>,
@@ -15,7 +15,7 @@ pub fn decide_order<T>(
     if by_priority(turn + 1) > by_priority(turn) {
         return queues.into_iter().rev().chain(retries).collect();
     }
-    // Each kind of turn has its own count, or some queue would always start a turn that is not its own.
+    // Count each kind of turn separately, or some queues would never come first.
     let turn = turn - by_priority(turn);
     rotate(&mut queues, turn - turn / RETRIES_FIRST);
     rotate(&mut retries, turn / RETRIES_FIRST);

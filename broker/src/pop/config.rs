@@ -1,4 +1,4 @@
-//! The settings of POP; their comments are the manual.
+//! The settings of POP as typed values. Defaults, ranges and descriptions are in [`settings::broker`].
 
 use daemon::config::Reader;
 use protocol::bodies::assignment::MessageRequestMode;

@@ -1,5 +1,6 @@
-//! Whether a group pulls or pops a topic, for consumers that let the broker assign queues: SET_MESSAGE_REQUEST_MODE (401),
-//! GET_ALL_MESSAGE_REQUEST_MODE (402) and their table. As in Java, a mode outlives its topic and its group.
+//! Request mode (pull or POP) per group and topic, for consumers that let the broker assign queues:
+//! SET_MESSAGE_REQUEST_MODE (401), GET_ALL_MESSAGE_REQUEST_MODE (402) and their table. As in Java, a mode outlives its
+//! topic and its group.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -18,7 +19,7 @@ use crate::tables::offsets::key;
 use crate::tables::persist::{Journal, LoadError};
 use crate::tables::{groups, topics};
 
-/// Even with the longest names, all modes must fit the answer that lists them.
+/// Maximum number of request modes, chosen so that all modes fit one response, even with the longest names.
 const MAX_MODES: usize = 16_000;
 
 /// Sets a mode and tells slaves. Durable on return.
@@ -26,7 +27,7 @@ pub fn set(broker: &Broker, mode: SetMessageRequestMode) -> Result<(), Refusal> 
     if mode.topic.starts_with(RETRY_PREFIX) {
         return Err(Refusal::new(ResponseCode::NO_PERMISSION, "retry topic is not allowed to set mode"));
     }
-    // Neither need exist here: consumers ask any broker, so tools tell every one.
+    // The topic and the group need not exist here: consumers query any broker, so tools configure all of them.
     let named = topics::check_name(&mode.topic).and_then(|()| groups::check_name(&mode.consumer_group));
     named.map_err(|why| Refusal::new(ResponseCode::INVALID_PARAMETER, why))?;
     let is_new = broker.request_modes.get(&mode.topic, &mode.consumer_group).is_none();
@@ -50,18 +51,18 @@ pub struct RequestModes {
 }
 
 impl RequestModes {
-    /// Reads the table from a folder.
+    /// Loads the table from a directory.
     pub fn load(folder: &Path) -> Result<RequestModes, LoadError> {
         let (journal, table) = Journal::open(&folder.join("request-modes.jsonl"))?;
         Ok(RequestModes { table: RwLock::new(table), journal: Mutex::new(journal) })
     }
 
-    /// Returns one.
+    /// Returns the mode set for a topic and group.
     pub fn get(&self, topic: &str, group: &str) -> Option<SetMessageRequestMode> {
         self.table.read().get(&key(topic, group)).cloned()
     }
 
-    /// Returns all.
+    /// Returns all modes, by topic and group.
     pub fn all(&self) -> MessageRequestModes {
         let mut all = MessageRequestModes::default();
         for mode in self.table.read().values() {
@@ -71,7 +72,7 @@ impl RequestModes {
         all
     }
 
-    /// Sets one. Durable on return.
+    /// Stores a mode. Durable on return.
     pub fn put(&self, mode: SetMessageRequestMode) -> io::Result<()> {
         let (mut journal, key) = (self.journal.lock(), key(&mode.topic, &mode.consumer_group));
         if self.table.read().get(&key) != Some(&mode) {
@@ -81,7 +82,7 @@ impl RequestModes {
         Ok(())
     }
 
-    /// Takes over a master's table. Durable on return.
+    /// Replaces the table with the master's. Durable on return.
     pub fn replace(&self, all: MessageRequestModes) -> io::Result<()> {
         let modes = all.message_request_mode_map.into_values().flat_map(BTreeMap::into_values);
         let table = modes.map(|mode| (key(&mode.topic, &mode.consumer_group), mode)).collect();

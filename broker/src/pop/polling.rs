@@ -1,7 +1,7 @@
 //! Long polling of pops and notifications, and POLLING_INFO (200055).
 //!
-//! Requests that ask for the same thing stand in a line, oldest first. Only the head watches the queues, so a send wakes
-//! one pop per line however many wait. When the head leaves, it calls the next one.
+//! Requests with the same parameters share a FIFO wait list. Only its head watches the queues, so a send wakes one pop
+//! per list however many are suspended. When the head leaves, it wakes the next request.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use crate::owed::{Answer, Held, Ticket, Waits};
 use crate::refusal::Refusal;
 use crate::tables::offsets;
 
-/// No request is held longer; a member that forwards one waits 90 s.
+/// Upper bound for the poll time. A member that forwards a request waits 90 s.
 const MAX_POLL_MS: i64 = 60_000;
 
 /// Pops, waiting if there is nothing.
@@ -175,20 +175,21 @@ impl Polling {
     }
 }
 
-/// One request.
+/// A suspended pop or notification.
 struct Poll {
     ask: Ask,
     spot: Spot,
     patience: Duration,
-    /// [`Pass::open`] at the last look.
+    /// [`Pass::open`] at the last poll.
     open: Vec<Arc<Queue>>,
-    /// While it is the head: its ticket, and the queues that will call it.
+    /// Set while it is the head: its wake handle and the queues it watches.
     watch: Option<(Ticket, Vec<Arc<Queue>>)>,
     is_turned_away: bool,
 }
 
 impl Poll {
-    /// A notification cannot get past what its filter rejects, so it leaves a long stretch of that to a pop.
+    /// Returns whether to respond. A notification cannot advance past filtered messages, so after a long run of them it
+    /// reports a message and lets a pop skip them.
     fn is_satisfied(&self, pass: &Pass) -> bool {
         pass.haul.messages > 0 || (!self.ask.takes && pass.is_cut_short)
     }

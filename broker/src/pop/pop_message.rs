@@ -1,5 +1,5 @@
-//! POP_MESSAGE (200050), and PEEK_MESSAGE (200052) and NOTIFICATION (200054), which look the same way and take nothing:
-//! checks, and one pass over the queues. How they wait is in [`super::polling`].
+//! POP_MESSAGE (200050), and the read-only PEEK_MESSAGE (200052) and NOTIFICATION (200054): validation and one pass
+//! over the queues. Long polling is in [`super::polling`].
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -26,20 +26,20 @@ use crate::owed::Answer;
 use crate::reads::selector::{self, Selector};
 use crate::refusal::{FAQ, Refusal};
 
-/// Bytes of an attempt id, which is kept with each share.
+/// Maximum length of an attempt id, in bytes. It is stored in the POP state of each queue.
 const MAX_ATTEMPT_ID: usize = 256;
-/// Bytes of records in an answer, unless it has only one; with their handles they fit a frame.
+/// Maximum bytes of records in a response, unless it has only one. Leaves room for their handles in a frame.
 const MAX_BYTES: usize = 8 << 20;
 
-/// What a request asks for.
+/// A validated pop, peek or notification request.
 pub struct Ask {
     pub(super) topic: String,
     pub(super) group: String,
-    /// `None` for any.
+    /// `None` means any queue.
     pub(super) queue_id: Option<u32>,
     pub(super) selector: Selector,
     pub(super) orderly: bool,
-    /// False if it only looks.
+    /// False for a peek or a notification, which change no state.
     pub(super) takes: bool,
     most: usize,
     invisible_ms: i64,
@@ -47,12 +47,12 @@ pub struct Ask {
     attempt_id: Option<String>,
 }
 
-/// What came of a pass over the queues.
+/// The result of one pass over the queues.
 #[derive(Default)]
 pub struct Pass {
-    /// The messages.
+    /// The messages found.
     pub haul: Haul,
-    /// The queues in which a new message would be for this request.
+    /// The queues from which this request could take a new message.
     pub(super) open: Vec<Arc<Queue>>,
     /// Whether the filter had to stop before the end of a queue.
     pub(super) is_cut_short: bool,
@@ -127,7 +127,7 @@ impl Ask {
             let mut state = subscription.lock();
             let Some(slot) = state.slots.get_mut(&id) else { continue };
             if !pass.is_full {
-                // One queue that cannot be read must not cost the messages of the others.
+                // An unreadable queue must not block the messages of the others.
                 failure = self.visit(broker, &shares, &group, slot, &taker, &mut pass).err().or(failure);
             }
             pass.haul.fields.rest_num += slot.queue.bounds().1.saturating_sub(slot.share.next()) as i64;
@@ -168,7 +168,8 @@ impl Ask {
         Ok(group)
     }
 
-    /// Returns the group's shares of a topic, one for each queue. Looking does not subscribe a group.
+    /// Returns the group's subscription to a topic, with state for every queue. A peek or a notification gets a
+    /// temporary one if none exists.
     fn subscription(
         &self,
         broker: &Broker,
@@ -188,7 +189,7 @@ impl Ask {
         Ok(subscription)
     }
 
-    /// Returns the queues to look at, in order.
+    /// Returns the queues to visit, in order.
     fn places(
         &self,
         broker: &Broker,
@@ -219,7 +220,7 @@ impl Ask {
         Ok(decide_order(queues, retries, own.lock().turn, priority::percent(topic, group)))
     }
 
-    /// Adds what one queue has. The share changes only once the records are read.
+    /// Adds the messages of one queue. They are marked in flight only after their records are read.
     fn visit(
         &self,
         broker: &Broker,
@@ -266,7 +267,8 @@ impl Ask {
     }
 }
 
-/// `%RETRY%a_b_c` is the retry topic of group `a_b` on topic `c`, of `a` on `b_c`, and of `a_b_c` when it pulls.
+/// Returns whether a record is a POP retry of this group. Topic names are ambiguous: `%RETRY%a_b_c` is the retry topic
+/// of group `a_b` on topic `c`, of `a` on `b_c`, and of `a_b_c` when it pulls.
 fn is_retry_of(record: &Record<'_>, group: &str) -> bool {
     let get = |name| properties::get(record.properties, name);
     match get(names::ORIGIN_GROUP) {

@@ -1,12 +1,13 @@
-//! Priorities are queues: a message of priority n goes to queue n, and pops of a priority topic read the highest first.
+//! Message priorities: a message of priority n goes to queue n, and pops of a priority topic read the highest queue
+//! first.
 
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::bodies::topic_config::TopicConfig;
 use protocol::message::{NewRecord, SYS_TRANSACTION};
 use protocol::properties::{self, Reserved, names};
 
-/// Returns the queue for a message with a priority. As in Java, the topic's type is not looked at, and a message that is
-/// also transactional, delayed or ordered has none.
+/// Returns the queue for a message with a priority. As in Java, the topic's type is ignored, and transactional, delayed
+/// and ordered messages have no priority.
 pub fn decide_queue(record: &NewRecord<'_>, reserved: &Reserved<'_>, write_queues: i32) -> Option<u32> {
     let is_ordered = properties::get(record.properties, names::SHARDING_KEY).is_some();
     let is_half = reserved.transaction || record.sys_flag & SYS_TRANSACTION != 0;

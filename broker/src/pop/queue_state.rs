@@ -1,5 +1,5 @@
-//! A share is a consumer offset that knows its gaps: how far one group has popped one queue, and which messages are still
-//! in flight. Every offset below `next` that has no lease is done. Pure.
+//! The POP state of one group in one queue: how far it has popped, and which messages are still in flight. Every offset
+//! below `next` that is not in flight is done. No I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,76 +13,76 @@ pub struct Share {
     leases: BTreeMap<u64, Lease>,
     /// Expired messages that are delivered again from this queue, not from a retry topic.
     returned: BTreeSet<u64>,
-    /// Of the orderly pop that got the last batch.
+    /// Attempt id of the orderly pop that got the last batch.
     attempt_id: Option<String>,
-    /// `next` at the last [`Share::take_delta`], and the offsets below it that have changed since.
+    /// `next` at the last [`QueueState::take_delta`], and the offsets below it that have changed since.
     saved_next: u64,
     touched: BTreeSet<u64>,
 }
 
-/// A message in flight: handed out and not acknowledged.
+/// A message that was delivered and is not acknowledged yet.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Lease {
-    /// The pop time in the one handle that is valid, ms since 1970.
+    /// Pop time in the only valid receipt handle, in ms since the Unix epoch.
     #[serde(rename = "p")]
     pub popped_ms: i64,
     /// When it becomes visible again; never at `popped_ms`, so the next handle differs.
     #[serde(rename = "u")]
     pub until_ms: i64,
-    /// From when `until_ms` was counted, if not from `popped_ms`.
+    /// Start of the invisible time, if it differs from `popped_ms`.
     #[serde(rename = "f", skip_serializing_if = "is_default")]
     pub from_ms: Option<i64>,
-    /// Earlier deliveries from this place in the queue.
+    /// Number of earlier deliveries of this queue offset.
     #[serde(rename = "a", skip_serializing_if = "is_default")]
     pub attempts: i32,
     /// Whether an orderly pop got it.
     #[serde(rename = "o", skip_serializing_if = "is_default")]
     pub orderly: bool,
-    /// Whether its consumer has changed the invisible time,
+    /// Whether its consumer has changed the invisible time.
     #[serde(rename = "c", skip_serializing_if = "is_default")]
     pub changed: bool,
-    /// and asked that this delivery not count as an attempt.
+    /// Whether its consumer requested that this delivery not count as an attempt.
     #[serde(rename = "s", skip_serializing_if = "is_default")]
     pub suspended: bool,
-    /// Acknowledged ahead of an earlier message of an orderly batch: it is done when that one is, and comes again behind
-    /// that one otherwise, as in Java. Never set on the first lease.
+    /// Acknowledged before an earlier message of an orderly batch. As in Java, it is done when that message is, and is
+    /// otherwise redelivered after it. Never set on the first in-flight message.
     #[serde(rename = "k", skip_serializing_if = "is_default")]
     pub acked: bool,
 }
 
-/// A pop, as far as a share cares.
+/// The parameters of a pop that affect the POP state.
 #[derive(Debug, Clone, Copy)]
 pub struct Taker<'a> {
     /// The pop time.
     pub now_ms: i64,
     /// How long its messages stay invisible.
     pub invisible_ms: i64,
-    /// Whether it waits until nothing of the queue is invisible.
+    /// Whether the pop is blocked while any message of the queue is invisible.
     pub orderly: bool,
-    /// An orderly pop that repeats this gets the same messages again, so a lost answer blocks nobody.
+    /// An orderly pop that repeats this id gets the same messages again, so a lost response does not block the queue.
     pub attempt_id: Option<&'a str>,
 }
 
-/// What a pop may take.
+/// The messages that a pop may take.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Offer {
-    /// First these, which were handed out before,
+    /// Offsets to redeliver. They come first.
     pub again: Vec<u64>,
-    /// then up to so many from [`Share::next`] on.
+    /// Maximum number of new messages, starting at [`QueueState::next`].
     pub fresh: usize,
 }
 
-/// Why a handle is not valid.
+/// Why a receipt handle is not valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Void {
     /// The message was acknowledged, or has moved to the retry topic.
     Done,
-    /// It is in flight under another handle, or will be: a reset or a crash has undone this delivery.
+    /// The message is in flight under another handle, or a reset or a crash has undone this delivery.
     Superseded,
 }
 
-/// What has changed in a share, or all of it.
+/// An incremental change to a POP state, or a snapshot of it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Delta {
@@ -95,7 +95,7 @@ pub struct Delta {
 }
 
 impl Lease {
-    /// Returns the attempts that the next delivery has behind it.
+    /// Returns the number of earlier attempts that the next delivery will report.
     pub fn attempts_after(&self) -> i32 {
         self.attempts.saturating_add((!self.suspended).into())
     }
@@ -112,7 +112,7 @@ impl Share {
         Share { leases, ..Share::new(next) }
     }
 
-    /// Returns the first offset that was never handed out.
+    /// Returns the first offset that was never delivered.
     pub fn next(&self) -> u64 {
         self.next
     }
@@ -134,7 +134,7 @@ impl Share {
         held.map(|(offset, lease)| (*offset, *lease))
     }
 
-    /// Says whether a pop repeats the one whose batch is in flight.
+    /// Returns whether a pop is a retry of the one whose batch is in flight.
     pub fn is_repeated_by(&self, taker: &Taker<'_>) -> bool {
         let is_same = taker.attempt_id.is_some() && taker.attempt_id == self.attempt_id.as_deref();
         taker.orderly && is_same && !self.leases.is_empty()
@@ -154,8 +154,8 @@ impl Share {
         Offer { fresh: most - again.len(), again }
     }
 
-    /// Hands out what was taken of an offer, and goes on at `next`: what a filter has passed over is done. Returns the
-    /// earlier attempts of each message.
+    /// Marks `offsets` as in flight and advances to `next`. Messages that a filter skipped count as done. Returns the
+    /// number of earlier attempts of each message.
     pub fn hand_out(&mut self, taker: &Taker<'_>, offsets: &[u64], next: u64) -> Vec<i32> {
         let is_repeated = self.is_repeated_by(taker);
         self.next = self.next.max(next);
@@ -176,7 +176,7 @@ impl Share {
         offsets.iter().map(lease).collect()
     }
 
-    /// Acknowledges the delivery with this pop time, and returns its lease.
+    /// Acknowledges the delivery with this pop time and returns its in-flight entry.
     pub fn ack(&mut self, offset: u64, popped_ms: i64) -> Result<Lease, Void> {
         let lease = self.find(offset, popped_ms)?;
         if lease.orderly && offset > self.committed() {
@@ -187,8 +187,8 @@ impl Share {
         Ok(lease)
     }
 
-    /// Keeps a message invisible for so long from now on, and returns its new lease. That voids the old handle, except
-    /// in an orderly batch, as in Java.
+    /// Sets the invisible time, counted from `now_ms`, and returns the updated entry. As in Java, this invalidates the
+    /// old handle, except in an orderly batch.
     pub fn change(
         &mut self,
         offset: u64,
@@ -206,7 +206,7 @@ impl Share {
         Ok(lease)
     }
 
-    /// Restarts the invisible time of leases that began in the future, under a wrong clock. Their handles stay valid.
+    /// Restarts invisible times that began in the future because of a wrong clock. The handles stay valid.
     pub fn correct_times(&mut self, now_ms: i64) {
         for (offset, lease) in &mut self.leases {
             let from_ms = lease.from_ms.unwrap_or(lease.popped_ms);
@@ -225,7 +225,7 @@ impl Share {
         }
     }
 
-    /// Offers an expired message again in its place.
+    /// Makes an expired message available again from this queue.
     pub fn give_back(&mut self, offset: u64) {
         if self.leases.get(&offset).is_some_and(|lease| !lease.acked) {
             self.returned.insert(offset);
@@ -245,12 +245,12 @@ impl Share {
         passed.len()
     }
 
-    /// Returns what has changed since this or [`Share::take_whole`] was last called.
+    /// Returns what has changed since this or [`QueueState::take_snapshot`] was last called.
     pub fn take_delta(&mut self) -> Option<Delta> {
         (self.next != self.saved_next || !self.touched.is_empty()).then(|| self.take_from(self.saved_next))
     }
 
-    /// Returns the delta that makes this share of an empty one.
+    /// Returns a delta that rebuilds this state from an empty one.
     pub fn take_whole(&mut self) -> Delta {
         self.touched.clear();
         self.take_from(0)
@@ -263,7 +263,8 @@ impl Share {
         self.touched.clear();
     }
 
-    /// The message in front of them is delivered again, so they follow it, in this batch or a later one.
+    /// Requeues messages that were acknowledged out of order, because an earlier message is redelivered and they must
+    /// follow it.
     fn undo_early_acks(&mut self) {
         let early = self.leases.iter().filter(|(_, lease)| lease.acked);
         for (offset, lease) in Vec::from_iter(early.map(|(offset, lease)| (*offset, *lease))) {

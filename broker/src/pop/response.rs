@@ -1,4 +1,5 @@
-//! The answer to a pop, put together queue by queue: records, and the fields from which clients make handles. Pure.
+//! Builds a pop response queue by queue: the records, and the header fields from which clients build receipt handles.
+//! No I/O.
 
 use protocol::codes::ResponseCode;
 use protocol::message::{self, NewRecord, Record};
@@ -9,7 +10,7 @@ use remoting::Reply;
 
 use super::share::Taker;
 
-/// What a pop has got.
+/// A pop response under construction.
 #[derive(Debug, Default)]
 pub struct Haul {
     pub fields: PopMessageReply,
@@ -31,7 +32,7 @@ impl Haul {
         Haul { fields, ..Haul::default() }
     }
 
-    /// Adds messages of one queue, each with its earlier attempts there. `topic` is the one that was asked for.
+    /// Adds messages of one queue, each with its number of earlier deliveries. `topic` is the requested topic.
     pub(super) fn add(&mut self, broker_name: &str, topic: &str, found: &[Found<'_>], attempts: &[i32]) {
         let Some((first, _)) = found.first() else { return };
         let handle = Handle {
@@ -60,10 +61,11 @@ impl Haul {
         }
     }
 
-    /// A retry leaves under the topic that was asked for, so it must bring its handle along.
+    /// Adds one message. A retry is returned under the requested topic, so it must carry its own handle.
     fn push(&mut self, topic: &str, (record, bytes): &Found<'_>, attempts: i32, handle: Handle<'_>) {
         self.messages += 1;
-        // Clients prefer a handle in the record, and one that came in with a batch would acknowledge another message.
+        // Clients prefer a receipt handle in the record, and one that a producer sent in a batch would acknowledge
+        // another message.
         let needs_handle = record.topic != topic || properties::reserved(record.properties).pop_handle;
         if !needs_handle && attempts == 0 {
             return self.body.extend_from_slice(bytes);
@@ -84,7 +86,7 @@ impl Haul {
         );
     }
 
-    /// Makes the answer; `otherwise` is its code if there are no messages.
+    /// Builds the reply. `empty_code` is its code if there are no messages.
     pub(super) fn into_reply(self, otherwise: ResponseCode) -> Reply {
         let mut reply = Reply::default();
         if self.messages == 0 {
@@ -96,7 +98,7 @@ impl Haul {
     }
 }
 
-/// Returns the same message after so many more attempts.
+/// Returns a copy of the message with its reconsume count increased by `attempts`.
 pub fn after_attempts<'a>(record: &Record<'a>, attempts: i32) -> NewRecord<'a> {
     NewRecord {
         flag: record.flag,

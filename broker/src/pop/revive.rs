@@ -1,5 +1,6 @@
-//! What happens to a message whose invisible time is over. It is copied to the group's retry topic, or to its dead letters,
-//! and only then counts as done. A message of an orderly pop, or one that cannot be copied, is offered again in its place.
+//! Revives messages whose invisible time has expired. A message is copied to the group's retry or dead-letter topic and
+//! only then counts as done. One from an orderly pop, or one that cannot be copied, is redelivered from its original
+//! queue.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
@@ -21,15 +22,16 @@ use crate::broker::Broker;
 use crate::later::retry;
 use crate::writes::append;
 
-/// Messages of one queue that are copied in a round,
+/// Maximum number of messages copied per queue and round.
 const MAX_MESSAGES: usize = 256;
-/// and their bytes.
+/// Maximum bytes copied per queue and round.
 const MAX_BYTES: usize = 1 << 20;
-/// Retries beyond the group's `retryMaxTimes`: clients and proxies get the chance to give up first.
+/// Retries beyond the group's `retryMaxTimes`, so that clients and proxies can dead-letter a message first.
 const GRACE_RETRIES: i32 = 2;
-/// In a crowded share, a message that its consumer has put off for longer than this waits as a timer.
+/// When a queue is above half its in-flight limit, a message that its consumer postponed for longer than this becomes a
+/// timer message.
 const LONG_MS: i64 = 60_000;
-/// How often all leases are checked for times from a wrong clock; also whenever the clock jumps.
+/// Interval between checks of all in-flight messages for future timestamps. A clock jump also triggers one.
 const CHECK_TIMES_MS: i64 = 10_000;
 
 /// Revives what is due. Returns true if more is. Waits for the disk.
@@ -49,7 +51,7 @@ pub fn round(broker: &Broker, shares: &Shares, now_ms: i64) -> bool {
             is_behind |= slot.due_ms <= now_ms;
         }
         if moved > 0 {
-            // Until a checkpoint says so, a crash would copy them again.
+            // Without a checkpoint, a crash would copy them again.
             shares.save_early(broker, &subscription);
             broker.pop.polling.wake(subscription.origin(), &subscription.group);
         }
@@ -61,7 +63,7 @@ pub fn round(broker: &Broker, shares: &Shares, now_ms: i64) -> bool {
     is_behind
 }
 
-/// Returns the retry topics that go with a group or a topic: those that nobody else uses under the same name.
+/// Returns the POP retry topics to delete with a group or a topic, except those whose name another group also uses.
 pub fn retry_topics(broker: &Broker, goes: impl Fn(&str, &str) -> bool) -> Vec<String> {
     let is_its = |name: &&str| {
         owners(broker, name).map(|(group, topic)| goes(group, topic)).eq([true])
@@ -76,7 +78,7 @@ pub fn owners<'n>(broker: &Broker, name: &'n str) -> impl Iterator<Item = (&'n s
         .filter(|(group, topic)| broker.groups.get(group).is_some() && broker.topics.get(topic).is_some())
 }
 
-/// Says whether a pop retry topic has the name of another group's ordinary retry topic.
+/// Returns whether a POP retry topic has the name of another group's ordinary retry topic.
 fn is_for_pulls(broker: &Broker, topic: &str) -> bool {
     topic.strip_prefix(RETRY_PREFIX).is_some_and(|group| broker.groups.get(group).is_some())
 }
@@ -89,7 +91,7 @@ struct Reviver<'a> {
 }
 
 impl Reviver<'_> {
-    /// Returns how many messages were copied or given back.
+    /// Revives the messages of one queue, whose POP state is in `slot`. Returns how many were copied or requeued.
     fn revive(&self, slot: &mut Slot) -> usize {
         let (counters, now_ms) = (&self.broker.pop.counters, self.now_ms);
         let is_crowded = slot.share.in_flight() > self.broker.config.pop.in_flight_per_queue / 2;

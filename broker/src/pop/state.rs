@@ -1,4 +1,4 @@
-//! All shares of one term: read from the log when it begins, and written there as they change.
+//! All POP state of one role generation: loaded from the log at its start and checkpointed as it changes.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -14,32 +14,32 @@ use super::subscription::{Slot, Subscription, start_at};
 use crate::broker::Broker;
 use crate::tables::offsets;
 
-/// The shares of a master.
+/// The POP state of a master.
 pub struct Shares {
     pub(super) term: Term,
-    /// Under `topic@group`.
+    /// Keyed by `topic@group`.
     subscriptions: RwLock<BTreeMap<String, Arc<Subscription>>>,
     journal: Mutex<Journal>,
     in_flight: AtomicUsize,
-    /// The period in which [`super::revive::round`] last checked the times of all leases.
+    /// The period in which [`super::revive::round`] last checked the timestamps of all in-flight messages.
     pub(super) times_checked: AtomicI64,
 }
 
-/// Where a group is in a queue that it pops.
+/// A group's position in a queue that it pops.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Position {
-    /// The first offset that was never handed out.
+    /// The first offset that was never delivered.
     pub next: u64,
     /// Messages before it that are not acknowledged.
     pub in_flight: u64,
 }
 
-/// Which shares are meant.
+/// Selects a part of the POP state.
 #[derive(Debug, Clone, Copy)]
 pub enum Scope<'a> {
-    /// All of a topic.
+    /// All groups of a topic.
     Topic(&'a str),
-    /// All of a group.
+    /// All topics of a group.
     Group(&'a str),
     /// Some queues under `topic@group`.
     Queues(&'a str, &'a offsets::Queues),
@@ -60,7 +60,8 @@ impl Scope<'_> {
 }
 
 impl Shares {
-    /// Reads them. Without a checkpoint groups start at their consumer offsets, which skips nothing.
+    /// Loads the state from the last checkpoint. Without one, groups start at their consumer offsets, which skips no
+    /// message.
     pub(super) fn load(broker: &Broker, term: Term) -> Shares {
         let (journal, saved) = Journal::open(&broker.store).unwrap_or_else(|e| {
             warn!("the checkpoint of popped messages cannot be read, groups go on at their consumer offsets: {e}");
@@ -87,7 +88,7 @@ impl Shares {
         shares
     }
 
-    /// Moves consumer offsets on and writes a checkpoint of what has changed. May wait for the disk.
+    /// Advances consumer offsets and writes a checkpoint of the changes. May block on disk I/O.
     pub fn save(&self, broker: &Broker) -> io::Result<()> {
         let (mut journal, safe) = (self.journal.lock(), safe_offset(broker));
         if self.is_empty() || self.term != broker.store.term() {
@@ -95,7 +96,7 @@ impl Shares {
         }
         self.all().iter().for_each(|subscription| subscription.publish(broker, safe));
         self.write(broker, &mut journal, self.all())?;
-        // Nobody else holds these, so their locks are free.
+        // A subscription without other references cannot be locked, so this does not block.
         self.subscriptions.write().retain(|_, one| Arc::strong_count(one) > 1 || !one.lock().is_empty());
         Ok(())
     }
@@ -107,13 +108,14 @@ impl Shares {
         subscription.reconciled(broker).slots.iter().map(|(id, slot)| (*id, position(slot))).collect()
     }
 
-    /// Saves one subscription ahead of time. If that fails, the next [`Shares::save`] makes up for it or reports it.
+    /// Checkpoints one subscription immediately. After a failure, the next [`PopState::save`] retries or reports it.
     pub(super) fn save_early(&self, broker: &Broker, subscription: &Arc<Subscription>) {
         let _ = self.write(broker, &mut self.journal.lock(), vec![subscription.clone()]);
     }
 
-    /// See [`super::Pop::forgetting`]. A pop may make a share of the old offset in between, but while the journal is locked
-    /// that reaches neither the log nor the table, and afterwards it disagrees with the table and is dropped.
+    /// See [`super::Pop::reset_with`]. A concurrent pop may recreate state from the old offset. While the journal is
+    /// locked that state reaches neither the log nor the offset table; afterwards it disagrees with the table and is
+    /// dropped.
     pub(super) fn forgetting<T>(
         &self,
         broker: &Broker,
@@ -169,7 +171,7 @@ impl Shares {
         self.subscriptions.read().is_empty()
     }
 
-    /// Returns the messages in flight, with those that were acknowledged since the last [`Shares::recount`].
+    /// Returns the messages in flight, with those that were acknowledged since the last [`PopState::recount`].
     pub(super) fn in_flight(&self) -> usize {
         self.in_flight.load(Relaxed)
     }
@@ -178,7 +180,8 @@ impl Shares {
         self.in_flight.fetch_add(messages, Relaxed);
     }
 
-    /// Corrects the count, and returns the highest that pops can have seen. What they add meanwhile is kept.
+    /// Corrects the in-flight count, preserving concurrent increments. Returns the previous value, the highest that
+    /// pops can have seen.
     pub(super) fn recount(&self) -> usize {
         let before = self.in_flight();
         let counted: usize = self.all().iter().map(|one| one.lock().in_flight()).sum();
@@ -186,7 +189,7 @@ impl Shares {
     }
 }
 
-/// Returns the physical offset up to which the log survives a power cut, and a failover where sends do.
+/// Returns the physical offset up to which the log survives a power loss, and also a failover if sends wait for slaves.
 fn safe_offset(broker: &Broker) -> u64 {
     let own = broker.store.flushed_offset().min(broker.store.confirmed());
     match broker.live.load().required_acks() {

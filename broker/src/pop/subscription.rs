@@ -1,8 +1,8 @@
-//! The shares that one group has of one topic, and how they agree with the table of consumer offsets.
+//! The POP state of one group in one topic, and its synchronization with the consumer offset table.
 //!
-//! The table follows the shares, but only as far as the log is safe: its file and its copies on slaves can be ahead of the
-//! log, and an offset that had passed a message whose retry copy is then lost would lose the message. When anybody else
-//! moves an offset, the table wins and the share starts again from there.
+//! The table follows the POP state only as far as the log is durable. Its file and its copies on slaves can be ahead of
+//! the log, and an offset past a message whose retry copy is then lost would lose that message. When anything else
+//! changes an offset, the table wins and the POP state restarts from there.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -19,7 +19,8 @@ use crate::clock::blocking;
 use crate::reads::in_memory;
 use crate::tables::offsets::{self, Queues};
 
-/// Whoever holds the lock for longer is probably waiting for the disk.
+/// How long to wait for the lock before yielding the worker thread. A task that holds it for longer than this is
+/// probably blocked on disk I/O.
 const SHORT_WAIT: Duration = Duration::from_millis(1);
 
 /// One group on one topic, which may be a retry topic.
@@ -31,21 +32,21 @@ pub struct Subscription {
 
 #[derive(Default)]
 pub struct State {
-    /// By queue.
+    /// Keyed by queue id.
     pub slots: BTreeMap<u32, Slot>,
-    /// Counts pops that got something.
+    /// Number of pops that returned messages. Determines the queue that the next pop starts at.
     pub turn: usize,
-    /// Queues whose share was dropped since the last checkpoint.
+    /// Queues whose state was dropped since the last checkpoint.
     gone: BTreeSet<u32>,
 }
 
-/// A share, and what ties it to the broker.
+/// A queue with its POP state and consumer offset bookkeeping.
 pub struct Slot {
     pub queue: Arc<Queue>,
     pub share: Share,
     /// There is nothing to revive before this time.
     pub due_ms: i64,
-    /// What the table says, unless somebody else has changed it.
+    /// The value last written to or read from the offset table.
     published: Option<i64>,
     /// The next value for the table, and the physical offset that must be safe first.
     pending: Option<(i64, u64)>,
@@ -59,12 +60,12 @@ impl Slot {
 }
 
 impl State {
-    /// Drops shares; the next checkpoint says so.
+    /// Drops the state of matching queues. The next checkpoint records the removal.
     pub fn drop_where(&mut self, is_gone: impl Fn(u32, &Slot) -> bool) {
         self.gone.extend(self.slots.extract_if(.., |id, slot| is_gone(*id, slot)).map(|(id, _)| id));
     }
 
-    /// Says whether it has no share, here or in the log.
+    /// Returns whether it has no state, in memory or in the log.
     pub fn is_empty(&self) -> bool {
         self.slots.is_empty() && self.gone.is_empty()
     }
@@ -83,7 +84,7 @@ impl Subscription {
         self.state.try_lock_for(SHORT_WAIT).unwrap_or_else(|| blocking(|| self.state.lock()))
     }
 
-    /// Locks it, and drops the shares of deleted queues and those whose offset somebody else has moved.
+    /// Locks the state and drops queues that were deleted or whose consumer offset was changed externally.
     pub fn reconciled(&self, broker: &Broker) -> MutexGuard<'_, State> {
         let mut state = self.lock();
         let table = broker.offsets.of(&self.group, &self.topic);
@@ -93,12 +94,13 @@ impl Subscription {
         state
     }
 
-    /// Returns the topic that consumers ask for.
+    /// Returns the topic that consumers request: for a retry topic, the original one.
     pub fn origin(&self) -> &str {
         protocol::pop::origin(&self.topic, &self.group).unwrap_or(&self.topic)
     }
 
-    /// Gives each of so many queues a share. Returns true if the group is new to the topic and was started near its end.
+    /// Creates missing state for the first `queues` queues. Returns true if the group is new to the topic and starts
+    /// near its end.
     pub fn fill(&self, broker: &Broker, queues: u32, from_first: bool) -> io::Result<bool> {
         let mut state = self.reconciled(broker);
         // Queues that are added later are read from their start, or the messages before the next pop would be skipped.
@@ -120,7 +122,7 @@ impl Subscription {
         Ok(near_end)
     }
 
-    /// Moves the table on, given the physical offset up to which the log is safe.
+    /// Advances the consumer offsets, given the physical offset up to which the log is durable.
     pub fn publish(&self, broker: &Broker, safe: u64) {
         let (mut state, mut moved) = (self.reconciled(broker), Queues::new());
         for (id, slot) in &mut state.slots {
@@ -139,7 +141,7 @@ impl Subscription {
         }
     }
 
-    /// Returns its part of a checkpoint.
+    /// Returns this subscription's checkpoint rows and marks them as saved.
     pub fn take_rows(&self, broker: &Broker, is_snapshot: bool) -> Vec<Row> {
         let mut state = self.reconciled(broker);
         let key = |id| (self.topic.clone(), self.group.clone(), id);

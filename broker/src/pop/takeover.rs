@@ -1,6 +1,6 @@
-//! Pops at a [takeover](crate::takeover). Java moves the consumer offset when it hands messages out, and notes each pop and
-//! each acknowledgement as a timer for its revive topic (P§8.10). What has no acknowledgement becomes a lease, and its
-//! consumer's handle stays valid.
+//! Imports POP state at a [takeover](crate::takeover). Java advances the consumer offset on delivery and records each
+//! pop and acknowledgement as a timer message for its revive topic (see "POP" in docs/protocol.md). Unacknowledged
+//! messages become in-flight messages, and their handles stay valid.
 
 use std::collections::{BTreeMap, HashSet};
 use std::io;
@@ -18,15 +18,15 @@ use crate::reads::cursor::{each_record, with_record};
 use crate::takeover::delivered::Delivered;
 use crate::takeover::position::Position;
 
-/// The group whose offsets say how far Java has worked through its revive topic.
+/// The group whose offsets track Java's progress in its revive topic.
 const REVIVE_GROUP: &str = "CID_RMQ_SYS_REVIVE_GROUP";
 
-/// Says whether Java keeps its notes about pops in this topic.
+/// Returns whether this is one of Java's revive topics.
 pub fn is_revive_topic(topic: &str) -> bool {
     topic.starts_with("rmq_sys_REVIVE_LOG_")
 }
 
-/// The body of a note: a pop (tag `ck`), or the acknowledgement of one message (`ack`) or several (`bAck`).
+/// The body of a revive record: a pop (tag `ck`), or the acknowledgement of one message (`ack`) or several (`bAck`).
 #[derive(Deserialize)]
 struct Note {
     #[serde(rename = "t")]
@@ -43,10 +43,10 @@ struct Note {
     invisible_ms: i64,
     #[serde(rename = "n", default)]
     count: u8,
-    /// Of each message from `start`; without them the messages follow each other.
+    /// Distance of each message from `start`. If empty, the messages are consecutive.
     #[serde(rename = "d", default)]
     distances: Vec<u64>,
-    /// A bit for each message that was acknowledged before the note was written.
+    /// A bit for each message that was acknowledged before the record was written.
     #[serde(rename = "bm", default)]
     done: i32,
     #[serde(rename = "ao", default)]
@@ -64,20 +64,20 @@ struct Delivery {
     start: u64,
 }
 
-/// The notes about one group and queue.
+/// The pops and acknowledgements of one group in one queue.
 #[derive(Default)]
 struct Notes {
-    /// With the time at which each becomes visible again.
+    /// Popped messages, each with the time at which it becomes visible again.
     popped: BTreeMap<Delivery, i64>,
     acked: HashSet<Delivery>,
 }
 
-/// The notes that Java had not worked through.
+/// The revive records that Java had not processed.
 #[derive(Default)]
 pub struct ReviveLog(BTreeMap<Key, Notes>);
 
 impl ReviveLog {
-    /// Takes in a note, in any order and any number of times.
+    /// Adds a revive record. Order and duplicates do not matter.
     pub fn add(&mut self, record: &Record<'_>) -> io::Result<()> {
         let Some(tag @ ("ck" | "ack" | "bAck")) = properties::get(record.properties, names::TAGS) else {
             return Ok(());
@@ -106,13 +106,12 @@ impl ReviveLog {
         Ok(())
     }
 
-    /// Adds the notes that have reached the revive topic, and writes the first checkpoint. Returns how many messages are
-    /// in flight.
+    /// Adds the records in the revive topic and writes the first checkpoint. Returns the number of messages in flight.
     pub fn adopt(mut self, broker: &Broker, position: &Position) -> io::Result<usize> {
         let store = &broker.store;
         for (topic, _) in store.topics().iter().filter(|(topic, _)| is_revive_topic(topic)) {
             for queue in broker.queues_of(topic) {
-                // Java commits the offset of the last note that is done.
+                // Java commits the offset of the last processed record.
                 let from = position.offset(REVIVE_GROUP, topic, queue.id).map_or(0, |done| done + 1);
                 each_record(store, &queue, from..queue.next(), |record| self.add(record))?;
             }
@@ -138,15 +137,15 @@ impl ReviveLog {
 }
 
 impl Notes {
-    /// Returns the first offset that was never handed out: the consumer offset, moved over the pops that followed it
-    /// without a gap. Earlier pops do not count, because the offset may have been reset since.
+    /// Returns the first offset that was never delivered: the consumer offset, advanced over the contiguous pops made
+    /// after it was queried. Earlier pops are ignored, because the offset may have been reset since.
     fn next(&self, told: Option<u64>, asked_ms: i64) -> Option<u64> {
         let from = told.or(self.popped.keys().next().map(|first| first.start))?;
         let since = self.popped.keys().filter(|one| one.popped_ms >= asked_ms);
         Some(since.fold(from, |next, one| if one.start <= next { next.max(one.offset + 1) } else { next }))
     }
 
-    /// Returns what is not acknowledged, by offset and then by age.
+    /// Returns the unacknowledged messages, ordered by offset and then by pop time.
     fn leases(&self) -> impl Iterator<Item = (u64, Lease)> {
         let open = self.popped.iter().filter(|(one, _)| !self.acked.contains(one));
         open.map(|(one, until_ms)| {
@@ -155,7 +154,7 @@ impl Notes {
     }
 }
 
-/// Says whether Java has copied an expired message to the retry topic already, or retention has taken it.
+/// Returns whether Java has already copied an expired message to the retry topic, or retention has deleted it.
 fn is_revived(
     store: &Store,
     delivered: &mut Delivered<'_>,
@@ -179,7 +178,7 @@ mod tests {
 
     #[test]
     fn the_offset_passes_only_messages_that_were_popped_behind_it() {
-        // Offset, pop time, where the pop began. A filter passed over 6; nothing says what became of 8.
+        // Offset, pop time, start of the pop. A filter skipped 6; there is no record of 8.
         let pops = [(3, 10, 3), (4, 10, 3), (5, 20, 5), (7, 20, 5), (9, 30, 9)];
         let popped =
             pops.map(|(offset, popped_ms, start)| (Delivery { offset, popped_ms, start }, 99)).into();

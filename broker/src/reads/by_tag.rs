@@ -1,5 +1,5 @@
-//! Finds the newest messages of a topic with a tag. Queue entries already hold the tag's hash, so there is no index of
-//! tags for sends to pay for: a query scans the entries of its time range instead.
+//! Finds the newest messages of a topic with a given tag. Queue entries already hold the tag's hash, so a query scans
+//! the entries of its time range and sends need not maintain a tag index.
 
 use std::cmp::Reverse;
 use std::ops::RangeInclusive;
@@ -16,15 +16,15 @@ const MAX_SCANNED: u64 = 4_000_000;
 /// Entries in one read.
 const STEP: u64 = 4_096;
 
-/// A query.
+/// A query for messages by tag.
 pub struct ByTag<'a> {
     /// The topic.
     pub topic: &'a str,
     /// The tag.
     pub tag: &'a str,
-    /// Store times, ms since 1970.
+    /// Range of store times, in ms since the Unix epoch.
     pub times: RangeInclusive<i64>,
-    /// Most records wanted.
+    /// Maximum number of records to return.
     pub max: usize,
 }
 
@@ -81,7 +81,7 @@ impl ByTag<'_> {
         Ok(begin == first)
     }
 
-    /// Different tags can have the same hash.
+    /// Compares the tag itself, because different tags can have the same hash.
     fn has_tag(&self, bytes: &[u8]) -> bool {
         let Decoded::Record(record) = message::decode(bytes, bytes.len()) else { return false };
         properties::get(record.properties, properties::names::TAGS) == Some(self.tag)

@@ -1,5 +1,5 @@
-//! A place in a queue of a system topic, for whoever works through one without a client: reads what there is, then waits
-//! until more is appended, woken as a parked pull is.
+//! Cursors for internal tasks that consume a system topic. A cursor reads the available records, then waits for an
+//! append like a suspended pull.
 
 use std::io;
 use std::ops::Range;
@@ -12,10 +12,10 @@ use tokio::sync::Notify;
 use crate::broker::Broker;
 use crate::owed::Ticket;
 
-/// Records looked up at once.
+/// Number of index entries per read.
 const BLOCK: usize = 64;
 
-/// A place in a queue.
+/// A read position in a queue.
 pub struct Cursor {
     topic: &'static str,
     queue_id: u32,
@@ -23,7 +23,7 @@ pub struct Cursor {
 }
 
 impl Cursor {
-    /// Begins at an offset, or at the end when there is less.
+    /// Creates a cursor at an offset. Reads clamp it to the queue's bounds.
     pub fn new(topic: &'static str, queue_id: u32, next: u64) -> Cursor {
         Cursor { topic, queue_id, next }
     }
@@ -33,18 +33,18 @@ impl Cursor {
         self.next
     }
 
-    /// Gives every record that is there to `each`, in order. May wait for the disk.
+    /// Calls `each` for every available entry, in order. May block on disk I/O.
     ///
     /// # Errors
-    /// Those of `each`, and those of the disk; the next call begins with the record that failed.
+    /// `each` or a read fails. The next call resumes at the failed entry.
     pub fn read(&mut self, store: &Store, mut each: impl FnMut(&Entry) -> io::Result<()>) -> io::Result<()> {
         let Some(queue) = store.queue(self.topic, self.queue_id) else {
             self.next = 0;
             return Ok(());
         };
-        // Also what is not confirmed: whatever follows from it stands behind it in the log, and is cut with it.
+        // Includes unconfirmed records: anything derived from one comes later in the log and is truncated with it.
         let (min, max) = (queue.bounds().0, queue.next());
-        // Behind the end after a power cut that took the log's last bytes: they come again.
+        // The cursor is past the end if a power loss dropped the log's tail. Those offsets will be reused.
         self.next = self.next.clamp(min, max);
         let mut entries = Vec::with_capacity(BLOCK);
         while self.next < max {
@@ -61,7 +61,7 @@ impl Cursor {
         Ok(())
     }
 
-    /// What was to come next is not there: retention took it, or the log is given up.
+    /// Handles a missing entry. That is expected if retention deleted it or the queue was removed.
     fn on_gone(&self, queue: &Queue) -> io::Result<()> {
         match queue.bounds().0 > self.next || queue.is_removed() {
             true => Ok(()),
@@ -90,14 +90,14 @@ pub async fn more_in_any(broker: &Broker, cursors: &[Cursor]) {
             }
             parked.push(place);
         }
-        // Or a queue may have gone.
+        // If a queue was removed, register again instead of waiting.
         if parked.iter().all(|place| !place.queue.is_removed()) {
             bell.notified().await;
         }
     }
 }
 
-/// Leaves its place when it is dropped.
+/// A waiter on a queue. Unregisters on drop.
 struct Parked<'a> {
     broker: &'a Broker,
     queue: Arc<Queue>,
@@ -110,7 +110,7 @@ impl Drop for Parked<'_> {
     }
 }
 
-/// Gives `each` the records that a queue has in a range of offsets, in order. May wait for the disk.
+/// Calls `each` for the records of a queue in a range of offsets, in order. May block on disk I/O.
 pub fn each_record(
     store: &Store,
     queue: &Queue,
@@ -135,7 +135,7 @@ pub fn each_record(
     Ok(())
 }
 
-/// Looks at the record at an offset, if there is one. May wait for the disk.
+/// Calls `f` with the record at an offset, if there is one. May block on disk I/O.
 pub fn with_record<T>(
     store: &Store,
     queue: &Queue,

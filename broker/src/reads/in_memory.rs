@@ -1,10 +1,11 @@
-//! Which messages count as being in memory: those behind the last so many bytes of the log. Consumers behind them are
-//! far behind (P§6.3), and groups that never committed do not begin before them.
+//! The size of the log's tail that is assumed to be in memory. Consumers that read older messages count as far behind
+//! (see "Reading from slaves" in docs/protocol.md), and groups without a committed offset do not start there.
 
 use crate::broker::Broker;
 use crate::reads::memory;
 
-/// What a slave takes off the share, as Java does: a consumer it sends back is not sent here again at once.
+/// Percentage points that a slave subtracts from the ratio, as in Java, so that a consumer it redirects to the master
+/// is not sent straight back.
 const SLAVE_LESS: u8 = 10;
 
 /// Returns how many bytes of the log's end count as being in memory.

@@ -1,5 +1,4 @@
-//! Who waits for messages: per queue the pulls that found nothing. An append wakes those whose filter lets the message
-//! through; nothing sweeps.
+//! Suspended pulls, by queue. An append wakes those whose filter matches the message; there is no periodic scan.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -10,14 +9,14 @@ use store::Queue;
 use crate::owed::Ticket;
 use crate::reads::tags::TagFilter;
 
-/// All parked pulls.
+/// All suspended pulls of a broker.
 pub struct Waiting {
     queues: Mutex<HashMap<u64, BTreeMap<Key, Waiter>>>,
     parked: AtomicUsize,
     most: usize,
 }
 
-/// Connection and token.
+/// The connection id, and the id of the request within that connection.
 type Key = (u64, u64);
 
 struct Waiter {
@@ -28,13 +27,13 @@ struct Waiter {
 }
 
 impl Waiting {
-    /// Makes an empty table that holds `most` pulls.
+    /// Creates an empty table for up to `limit` pulls.
     pub fn new(most: usize) -> Waiting {
         Waiting { queues: Mutex::default(), parked: AtomicUsize::new(0), most }
     }
 
-    /// Parks a pull. The caller must look at the queue again afterwards: a message may have come in between. Returns
-    /// false when too many are parked.
+    /// Registers a suspended pull, or returns false at the limit. The caller must then check the queue again: a message
+    /// may have arrived in between.
     pub fn park(&self, queue: &Queue, ticket: Ticket, filter: TagFilter) -> bool {
         if self.parked.fetch_add(1, Ordering::Relaxed) >= self.most {
             self.parked.fetch_sub(1, Ordering::Relaxed);
@@ -44,13 +43,13 @@ impl Waiting {
         true
     }
 
-    /// Parks one of the broker's own tasks, as [`Waiting::park`] does a pull. There are few, and none is refused.
+    /// Registers an internal task of the broker. There are few, so the limit does not apply.
     pub fn park_task(&self, queue: &Queue, ticket: Ticket) {
         self.parked.fetch_add(1, Ordering::Relaxed);
         self.insert(queue, Waiter { filter: TagFilter::All, ticket, counts: true });
     }
 
-    /// Parks a request that waits for several queues and has limits of its own, as a pop does.
+    /// Registers a request that has its own limits and may watch several queues, such as a pop.
     pub fn watch(&self, queue: &Queue, ticket: Ticket, filter: TagFilter) {
         self.insert(queue, Waiter { filter, ticket, counts: false });
     }
@@ -68,7 +67,7 @@ impl Waiting {
         self.take(queue, |waiters| waiters.remove(&key).into_iter().collect());
     }
 
-    /// A message with these tags was appended to a queue.
+    /// Wakes the waiters whose filter matches a message appended to a queue.
     pub fn wake(&self, queue: &Queue, tags_code: i64) {
         if queue.waiters.load(Ordering::SeqCst) == 0 {
             return;
@@ -76,7 +75,7 @@ impl Waiting {
         self.wake_those(queue, |w| w.filter.matches(tags_code));
     }
 
-    /// A queue is no more: whoever waits for it has to hear so.
+    /// Wakes all waiters of a queue, for example when it is deleted.
     pub fn wake_all(&self, queue: &Queue) {
         self.wake_those(queue, |_| true);
     }
@@ -87,7 +86,7 @@ impl Waiting {
         woken.iter().for_each(|waiter| waiter.ticket.call());
     }
 
-    /// `from` removes waiters of a queue and returns them.
+    /// Removes and returns the waiters of a queue that `from` extracts, and updates the counters.
     fn take(
         &self,
         queue: &Queue,
@@ -104,7 +103,7 @@ impl Waiting {
         taken
     }
 
-    /// Returns how many pulls are parked.
+    /// Returns the number of suspended pulls.
     pub fn parked(&self) -> usize {
         self.parked.load(Ordering::Relaxed)
     }

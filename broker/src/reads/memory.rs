@@ -1,4 +1,4 @@
-//! How much memory there is: the machine's, or what a container may take of it. The JVM counts like this too.
+//! Detects available memory as the JVM does: the machine's RAM or the container's limit, whichever is lower.
 
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
@@ -19,8 +19,8 @@ fn machine() -> u64 {
     info.totalram as u64 * info.mem_unit as u64
 }
 
-/// Returns where the limits of a process stand, of its own control group and of all above it; `own` is the text of
-/// `/proc/self/cgroup`. In a container the path may be the host's, and then only the root's is there.
+/// Returns the memory limit files of the process's cgroup and its ancestors. `own` is the content of
+/// `/proc/self/cgroup`. In a container the path may be the host's, and then only the root's file exists.
 fn limit_files(own: &str) -> Vec<PathBuf> {
     let mut files = Vec::new();
     for line in own.lines() {
@@ -42,7 +42,7 @@ fn limit_files(own: &str) -> Vec<PathBuf> {
     files
 }
 
-/// Reads a limit; `None` where there is none. Version 1 writes that as a number no machine has.
+/// Parses a limit, or returns `None` if unlimited. cgroup v1 reports unlimited as a very large number.
 fn limit(text: &str) -> Option<u64> {
     text.trim().parse().ok()
 }

@@ -1,18 +1,18 @@
-//! Pulls of one connection that go on in a queue whose topic was deleted and made again. Their offsets are those of the
-//! old queue, and a client that hears nothing of it would wait behind the new messages, or skip the first of them.
+//! Detects pulls of a connection that continue after their topic was deleted and recreated. Their offsets belong to the
+//! old queue, so without a correction the client would wait past the new messages or skip the first ones.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
 use store::Queue;
 
-/// Queues remembered; a client pulls each of its own.
+/// Maximum number of tracked queues per connection.
 const MAX_REMEMBERED: usize = 16_384;
 
-/// Which queues a connection pulls from.
+/// Tracks the queues that a connection pulls from.
 #[derive(Default)]
 pub struct Remade {
-    /// By the queue's number within the process.
+    /// By the queue's process-wide uid.
     pulled: HashMap<u64, Pulled>,
 }
 
@@ -23,8 +23,9 @@ struct Pulled {
 }
 
 impl Remade {
-    /// Notes a pull. Says whether it is the group's first from this queue, and the last one was from another queue of
-    /// the same name. `was_deleted` says whether the topic ever was; else the two are one, filled anew.
+    /// Records a pull. Returns whether it is the group's first from this queue and the previous one was from an older
+    /// queue of the same name. `was_deleted` returns whether the topic was ever deleted; if not, the queue was only
+    /// rebuilt and offsets remain valid.
     pub fn goes_on(&mut self, queue: &Queue, group: &str, was_deleted: impl FnOnce() -> bool) -> bool {
         if self.pulled.get(&queue.uid).is_some_and(|pulled| pulled.groups.iter().any(|g| g == group)) {
             return false;
@@ -38,7 +39,7 @@ impl Remade {
         goes_on
     }
 
-    /// Forgets that a group pulled from earlier queues of this name; says whether it did.
+    /// Removes the group from earlier queues of this name. Returns whether there were any.
     fn forget_old(&mut self, queue: &Queue, group: &str) -> bool {
         let mut found = false;
         self.pulled.retain(|uid, pulled| {

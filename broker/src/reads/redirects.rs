@@ -1,16 +1,16 @@
-//! Pulls of one connection that a slave sent to its master. One that comes back at once did not get there, because the
-//! client's route knows no master say, and is served like any other from then on: client and slave would toss it to and
-//! fro as fast as they can.
+//! Tracks the pulls of a connection that a slave redirected to its master. A pull that returns immediately did not
+//! reach the master, for example because the client's route has none. The slave then serves it itself, to avoid a busy
+//! redirect loop.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-/// A pull that comes back within this time did not get to the master; clients hold pulls as long.
+/// A pull that returns within this time did not reach the master. Equals the clients' long polling time.
 const COMES_BACK: Duration = Duration::from_secs(15);
-/// Pulls remembered; a client has one per queue and group.
+/// Maximum number of tracked pulls. A client has one per queue and group.
 const MAX_REMEMBERED: usize = 16_384;
 
-/// Queue, by its number, and consumer group.
+/// Queue uid and consumer group.
 type Key = (u64, String);
 
 /// Pulls that were sent to the master.
@@ -20,7 +20,7 @@ pub struct Redirects {
 }
 
 impl Redirects {
-    /// Says whether a pull may be sent to the master.
+    /// Returns whether a pull may be redirected to the master.
     pub fn allow(&self, queue: u64, group: &str, offset: i64, now: Instant) -> bool {
         if self.sent.is_empty() {
             return true;
@@ -29,7 +29,7 @@ impl Redirects {
         last.is_none_or(|(at, when)| *at != offset || now.saturating_duration_since(*when) >= COMES_BACK)
     }
 
-    /// A pull was sent to the master.
+    /// Records that a pull was redirected to the master.
     pub fn on_redirect(&mut self, queue: u64, group: &str, offset: i64, now: Instant) {
         if self.sent.len() >= MAX_REMEMBERED {
             self.sent.clear();

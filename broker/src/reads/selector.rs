@@ -1,4 +1,4 @@
-//! What a consumer asks for: tags, or an SQL92 expression over properties. Expressions are compiled once.
+//! Message selectors of consumers: tags, or an SQL92 expression over properties. Compiled expressions are cached.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,23 +12,24 @@ use super::tags::TagFilter;
 use crate::broker::Broker;
 use crate::refusal::Refusal;
 
-/// Expressions that are kept.
+/// Maximum number of cached expressions.
 const MOST: usize = 1_000;
 
-/// Which messages a consumer gets.
+/// A consumer's message filter.
 #[derive(Debug, Clone)]
 pub struct Selector {
-    /// Those with such tags, as the index tells,
+    /// Filter on the tag hash in the queue index.
     pub tags: TagFilter,
-    /// and of these the ones with such properties.
+    /// Filter on properties, applied to messages that pass `tags`.
     pub expression: Option<Arc<Program>>,
 }
 
 /// The expressions that consumers use.
 #[derive(Default)]
+/// Cache of compiled SQL92 expressions.
 pub struct Expressions {
     compiled: Mutex<HashMap<Box<str>, Arc<Program>>>,
-    /// Requests that were refused for theirs since the start.
+    /// Requests rejected since startup because of their expression.
     pub refused: AtomicU64,
 }
 
@@ -44,7 +45,7 @@ impl Expressions {
         })?);
         let mut kept = self.compiled.lock();
         if kept.len() >= MOST {
-            // Those in use are back with the next pull.
+            // Expressions in use are recompiled on their next pull.
             kept.clear();
         }
         kept.insert(text.into(), program.clone());

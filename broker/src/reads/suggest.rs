@@ -1,14 +1,15 @@
-//! Which member of its group a consumer is to pull from next (P§6.3). Pure.
+//! Chooses the member of a broker group that a consumer should pull from next (see "Reading from slaves" in
+//! docs/protocol.md). No I/O.
 //!
-//! A master sends consumers that are far behind to a slave, so that they read cold messages there. A slave sends
-//! everybody else back as long as there is a master: it may lag, and only the master knows where a queue ends.
+//! A master sends consumers that are far behind to a slave, which serves their cold reads. A slave sends all others
+//! back while there is a master, because it may lag and only the master knows where a queue ends.
 
 use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 
 /// Broker id of every master.
 const MASTER: i64 = 0;
 
-/// Who answers a pull.
+/// The role of the member that serves a pull.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Answering {
     /// The master; `slave_read` is its `slaveReadEnable`.
@@ -20,31 +21,32 @@ pub enum Answering {
     Slave {
         /// Its broker id.
         id: i64,
-        /// Whether there is a master to go to.
+        /// Whether there is a master to redirect to.
         master_is_alive: bool,
     },
 }
 
 impl Answering {
-    /// Returns the broker id of the member to ask next. `far_behind`: what the consumer is at is no longer in memory.
+    /// Returns the broker id for the next pull. `far_behind` means that the consumer's position is outside the cached
+    /// part of the log.
     pub fn suggest(self, group: &SubscriptionGroupConfig, far_behind: bool) -> i64 {
         match self {
             Answering::Master { slave_read: false } => MASTER,
             _ if far_behind => group.which_broker_when_consume_slowly,
             Answering::Master { slave_read: true } => group.broker_id,
             Answering::Slave { master_is_alive: true, .. } => MASTER,
-            // Java names the master all the same; clients then try a dead one until their route says so.
+            // Java suggests the master even then, and clients try a dead broker until their route is updated.
             Answering::Slave { id, .. } if group.broker_id == MASTER => id,
             Answering::Slave { .. } => group.broker_id,
         }
     }
 
-    /// Says whether a pull that found nothing is sent to the master at once, with the offset it asked for.
+    /// Returns whether an empty pull is redirected to the master immediately, with its offset unchanged.
     pub fn redirects(self) -> bool {
         matches!(self, Answering::Slave { master_is_alive: true, .. })
     }
 
-    /// Says whether an offset behind the end is left alone, because the master may have more.
+    /// Returns whether an offset past the end is left uncorrected, because the master may have more messages.
     pub fn may_lack_messages(self) -> bool {
         matches!(self, Answering::Slave { .. })
     }

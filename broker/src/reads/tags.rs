@@ -1,11 +1,11 @@
-//! Filtering by tag (P§8.5): by hash only; clients compare the text.
+//! Tag filters. The broker compares only hashes; clients compare the tag itself.
 
 use protocol::properties::tags_code;
 
-/// Which messages a consumer wants.
+/// A consumer's filter on tag hashes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TagFilter {
-    /// Every one.
+    /// Every message.
     All,
     /// Those whose tags have one of these codes, sorted.
     Codes(Vec<i64>),
@@ -25,7 +25,7 @@ impl TagFilter {
         (!codes.is_empty()).then_some(TagFilter::Codes(codes))
     }
 
-    /// Says whether a message may be wanted.
+    /// Returns whether a tag hash matches. Hash collisions cause false positives.
     pub fn matches(&self, tags_code: i64) -> bool {
         match self {
             TagFilter::All => true,

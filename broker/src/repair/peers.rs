@@ -4,7 +4,7 @@ use client::{Client, Connections, namesrv};
 
 use crate::broker::Broker;
 
-/// Returns connections to those that are known and accept one.
+/// Connects to every known replica that is reachable.
 pub(super) async fn connect(broker: &Broker, connections: &Connections) -> Vec<Client> {
     let mut clients = Vec::new();
     for address in addresses(broker, connections).await {
@@ -14,6 +14,7 @@ pub(super) async fn connect(broker: &Broker, connections: &Connections) -> Vec<C
 }
 
 async fn addresses(broker: &Broker, connections: &Connections) -> Vec<String> {
+    // In controller mode, the group state last received from the controller lists the replicas.
     let assignment = broker.failover.as_ref().and_then(|failover| failover.assignment());
     let mut addresses: Vec<_> = assignment.iter().flat_map(|known| known.peers.values().cloned()).collect();
     if addresses.is_empty() {
@@ -26,7 +27,7 @@ async fn addresses(broker: &Broker, connections: &Connections) -> Vec<String> {
     addresses
 }
 
-/// Returns the members that the first name server knows which knows any.
+/// Returns the group's member addresses from the first name server that knows the group.
 async fn registered(broker: &Broker, connections: &Connections) -> Vec<String> {
     for name_server in broker.live.load().name_servers.clone() {
         let Ok(client) = connections.to(&name_server).await else { continue };

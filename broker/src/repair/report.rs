@@ -1,4 +1,4 @@
-//! What is damaged on this broker's disk, or was lately, in the words of [`crate::attention`].
+//! Tracks current and recently repaired damage in the store and describes it for [`crate::metrics::warnings`].
 
 use std::io;
 use std::ops::Range;
@@ -18,16 +18,17 @@ use crate::settings::config::Config;
 use crate::tables::persist::{self, Damage};
 
 const TABLES: [&str; 6] = ["topics", "groups", "offsets", "offsets-taken", "request-modes", "users"];
-/// How long a repair is reported.
+/// How long the warning about a completed repair lasts.
 const REPAIR_SHOWN: Duration = Duration::from_secs(3600);
-/// Replicas delete an expired segment up to one look of retention apart, which is no fault.
+/// Grace period before missing segments are reported. Replicas delete an expired segment up to one retention check
+/// apart.
 const INCOMPLETE_AFTER: Duration = Duration::from_secs(15);
-/// Runs of unreadable messages that are named.
+/// Maximum ranges of unreadable messages listed in the warning.
 const MOST_NAMED: usize = 8;
-/// Runs of unreadable messages that are named in the log.
+/// Maximum ranges of unreadable messages listed in the broker's log output.
 const MAX_LOGGED: usize = 1000;
 
-/// The state of damage and repair.
+/// Damage and repair state of this broker's store.
 pub struct Repairs {
     /// Whether other replicas may have a copy.
     pub(super) has_replicas: bool,
@@ -37,7 +38,8 @@ pub struct Repairs {
 
 #[derive(Default)]
 struct State {
-    /// Each has a file `<table>.damaged`, until it is copied from another replica or a person removes that file.
+    /// Damaged tables. Each has a `<table>.damaged` file until it is copied from another replica or an administrator
+    /// removes the file.
     tables: Vec<String>,
     /// The damaged ranges and the first hole that `log_damaged` describes.
     described: (Vec<Range<u64>>, Option<u64>),
@@ -47,11 +49,11 @@ struct State {
 }
 
 impl Repairs {
-    /// Checks the files of the tables in a directory, before they are loaded. Of a damaged one the intact lines are kept,
-    /// unless this is the only replica and a line is damaged: then loading fails, and a person decides.
+    /// Checks the table files in a directory before they are loaded, and salvages the intact lines of damaged ones.
+    /// Exception: a damaged line on the only replica is left for an administrator, so loading fails.
     ///
     /// # Errors
-    /// The disk failed.
+    /// Disk I/O failed.
     pub fn open(config: &Config, store: &Store, directory: &Path) -> io::Result<Repairs> {
         RealDisk.create_dir_all(directory)?;
         let has_replicas = config.live.elected
@@ -59,7 +61,8 @@ impl Repairs {
             || config.live.required_acks() > 1
             || store.queue(METADATA_TOPIC, 0).is_some();
         let repairs = Repairs { has_replicas, directory: directory.to_owned(), state: Mutex::default() };
-        // Every release has created this file before its first message. The others may have gone with it, and their ends too.
+        // Every release creates this file before its first message. If it is missing, the other tables may have been
+        // lost with it, including their recorded lengths.
         let lacks_topics = !directory.join("topics.jsonl").exists() && !store.is_empty_log();
         for table in TABLES {
             let path = directory.join(table).with_extension("jsonl");
@@ -81,15 +84,15 @@ impl Repairs {
         self.state.lock().tables.clone()
     }
 
-    /// Says whether a table may lack entries that another replica has.
+    /// Returns whether a table may lack entries that another replica has.
     pub fn awaits_copy_of(&self, table: &str) -> bool {
         self.has_replicas && self.state.lock().tables.iter().any(|damaged| damaged == table)
     }
 
-    /// The damaged tables hold what another replica has. Durable on return.
+    /// Marks the damaged tables as restored from another replica. Durable on return.
     ///
     /// # Errors
-    /// The disk failed.
+    /// Disk I/O failed.
     pub fn on_tables_copied(&self, broker: &Broker) -> io::Result<()> {
         let tables = self.damaged_tables();
         if !tables.is_empty() {
@@ -105,7 +108,7 @@ impl Repairs {
         Ok(())
     }
 
-    /// Returns what is known without looking at the disk.
+    /// Returns the warnings that need no disk I/O.
     pub fn current(&self) -> Vec<String> {
         let state = self.state.lock();
         let tables = state.tables.iter().map(|table| {
@@ -120,7 +123,7 @@ impl Repairs {
         state.log_damaged.clone().into_iter().chain(tables).chain(repaired).collect()
     }
 
-    /// Returns what changes slowly. Waits for the disk.
+    /// Returns the warnings that change slowly. Blocks on disk I/O.
     pub fn lasting(&self, broker: &Broker) -> Vec<String> {
         self.look_at_tables();
         let lost = broker.store.lost_copies().last().map(|path| {
@@ -142,7 +145,7 @@ impl Repairs {
         self.state.lock().repaired = Some(now);
     }
 
-    /// Describes what an attempt to repair has left. Waits for the disk.
+    /// Updates and logs the description of log damage that could not be repaired. Blocks on disk I/O.
     pub(super) fn look_at_log(&self, store: &Store) {
         let found = (store.damaged_without_copy(), store.first_hole());
         if self.state.lock().described == found {

@@ -1,9 +1,9 @@
-//! A member of a group whose master is elected (`enableControllerMode`). Here: what the rest of the broker knows of that.
+//! Controller mode (`enableControllerMode`), in which controllers elect the master of the broker group.
 //!
-//! - [`decide`]: from the controllers' word to a duty, pure
-//! - `controllers`: finds their leader; `report`: what is said to it, and what follows from its answers
-//! - `monitor`: keeps the [`Standing`] up to date
-//! - `promotion`: how an epoch begins; `handover`: how a master ends one on purpose; `retirement`: how a member stops
+//! - `failover`: the state shared with the rest of the broker; `monitor`: keeps its [`ReplicaState`] up to date
+//! - `controllers`: finds the controller leader; `report`: sends it heartbeats and applies its responses
+//! - [`decide`]: maps the controllers' response to a target role, without I/O
+//! - `promotion`: starts a master's epoch; `handover`: planned switchover; `retirement`: graceful shutdown
 
 mod controllers;
 pub mod decide;
@@ -190,13 +190,13 @@ impl Failover {
     }
 }
 
-/// Gets the store ready for the mode that the broker is set to, before anything is served. May wait for the disk.
+/// Prepares the store for the configured replication mode before anything is served. May block on disk I/O.
 ///
 /// # Errors
-/// The disk failed, or a store that has had elected masters is to run in a fixed mode.
+/// Disk I/O failed, or a store that has had elected masters is configured for a fixed mode.
 pub fn prepare(broker: &Broker) -> io::Result<()> {
     if broker.failover.is_some() {
-        // The end of this log may be cut again; a master tells what stays.
+        // The log's tail may still be truncated, so confirm nothing until a master does.
         confirm(broker, 0);
         broker.store.set_keep(Keep::From(0));
         return note_flush_mode(broker, broker.live.load().flush);
@@ -216,7 +216,7 @@ pub(crate) fn note_flush_mode(broker: &Broker, mode: FlushMode) -> io::Result<()
     broker.store.note_use(&store::disk::real::boot_id()?, mode == FlushMode::Sync).map(drop)
 }
 
-/// Starts what keeps a member in touch with the controllers; it ends when the tasks are dropped.
+/// Starts the tasks that communicate with the controllers. They stop when the returned set is dropped.
 pub fn start(broker: &Arc<Broker>) -> JoinSet<()> {
     let mut tasks = JoinSet::new();
     if let Some(failover) = &broker.failover {
@@ -234,7 +234,7 @@ pub(super) fn confirm(broker: &Broker, to: u64) {
     });
 }
 
-/// Returns who wrote a store's log.
+/// Returns the bounds and epoch history of a store's log.
 pub fn history(store: &Store) -> History {
     History { begin: store.begin(), end: store.written(), epochs: store.epochs().epochs }
 }

@@ -1,5 +1,5 @@
-//! Who may join a master: slaves of its own group. A foreign one is told so, with both identities, and so is this
-//! broker's operator, once. Whoever reaches the port may say any name: what is repeated and logged of that is bounded.
+//! Admits only slaves of the master's own group. A rejection names both identities, is returned to the slave and is
+//! logged once. The names come from untrusted peers, so their length and the number of log lines are bounded.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -10,22 +10,22 @@ use tracing::warn;
 
 use crate::member::identity::{Identity, member};
 
-/// Refused slaves that are told of, each once; more than this are somebody's game.
+/// Maximum distinct rejections that are logged, so that a peer cannot flood the log.
 const MAX_TOLD: usize = 64;
-/// Characters of a name that are repeated.
+/// Maximum characters of a peer-supplied name in a message.
 const MAX_NAME: usize = 127;
 
-/// The slaves that were refused.
+/// Checks joining slaves and remembers which rejections were logged.
 #[derive(Default)]
 pub struct Joins {
     told: Mutex<BTreeSet<String>>,
 }
 
 impl Joins {
-    /// Checks a slave that introduces itself.
+    /// Checks the identity that a joining slave presents.
     ///
     /// # Errors
-    /// Why it may not follow this master, in words for its operator.
+    /// The reason for the rejection, with the remedy.
     pub fn check(
         &self,
         master: &Identity,
@@ -67,7 +67,7 @@ fn may_follow(master: &Identity, slave: &ExchangeHaInfo<'_>) -> Result<(), Strin
     Ok(())
 }
 
-/// A name as somebody else gave it, fit for a line of a log.
+/// Escapes and truncates a peer-supplied name for logging.
 fn in_words(name: Option<&str>) -> String {
     let shown = name.unwrap_or("?").escape_debug().take(MAX_NAME);
     shown.collect()

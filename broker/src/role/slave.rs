@@ -1,11 +1,12 @@
-//! A slave's life: it finds its master, joins it, follows its log, and takes over its tables, until it is stopped.
+//! The slave role: finds the master, joins it, replicates its log and syncs its tables until it is stopped.
 //!
-//! - [`link`]: what the rest of the broker knows of it
-//! - `address`: where the master is; `join`: whether it may be followed; `rejoin`: cutting back to an elected one;
-//!   `followed_log`: the log as the stream fills it; `backfill`: older segments that only the master has
-//! - `keep_up`: what is asked of a master while it is followed; `sync_tables`, `push_offsets`, [`taken`], [`applied`]:
-//!   its tables; `java`: what only a Java master is asked
-//! - `voice`: what people are told of all that
+//! - [`link`]: link state shared with the rest of the broker
+//! - `address`: picks the master's address; `join`: checks identities and logs; `rejoin`: truncates the log to match an
+//!   elected master
+//! - `followed_log`: appends the replication stream; `backfill`: copies older segments that only the master has
+//! - `poll_master`: periodic requests to the master; `java`: extra requests to a Java master
+//! - `sync_tables`, `push_offsets`, [`local_offsets`], [`applied`]: table and offset synchronization
+//! - `logging`: logs state changes of the link
 
 mod address;
 pub mod applied;
@@ -43,30 +44,31 @@ use join::{JoinError, Joined, join};
 use keep_up::keep_up;
 use voice::Voice;
 
-/// How long connecting to a master's log may take.
+/// Timeout for connecting to the master's replication port.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
-/// A master that went away is tried again after this, and after twice as long each time,
+/// Initial delay of the exponential backoff for an unavailable master.
 const FIRST_RETRY: Duration = Duration::from_millis(100);
-/// but no more seldom than this.
+/// Maximum delay of that backoff.
 const LAST_RETRY: Duration = Duration::from_secs(1);
-/// An elected master is tried first after this: it takes over while its slaves come, and writes wait for them.
+/// Initial backoff in controller mode. Short, because a new master is still being promoted when its slaves first
+/// connect, and writes wait for them.
 const FIRST_ELECTED_RETRY: Duration = Duration::from_millis(5);
-/// What a human must put right is tried again after this.
+/// Retry delay for errors that an administrator must fix.
 const TROUBLE_RETRY: Duration = Duration::from_secs(5);
-/// One in so many attempts in vain asks the name servers again, because the master may be elsewhere now.
+/// Number of failed attempts between name server queries, in case the master has moved.
 const ASK_EVERY: u32 = 5;
 
-/// Why the slave does not follow, or no longer.
+/// Reason why an attempt to replicate ended.
 enum Ended {
-    /// Nobody has told where the master is.
+    /// The master's address is unknown.
     Nowhere,
-    /// It is not there.
+    /// The master is unreachable.
     Away(String),
-    /// It was followed, and went away.
+    /// An established replication stream broke.
     Lost(String),
-    /// A human must do something; `kind` stays the same as long as the reason does.
+    /// An administrator must intervene. `kind` identifies the cause, so that it is logged once.
     Trouble { kind: &'static str, why: String },
-    /// It is elsewhere now, or is to be followed with TLS.
+    /// The master's address changed, or the link must be upgraded to TLS.
     Moved,
 }
 
@@ -80,7 +82,7 @@ impl From<JoinError> for Ended {
     }
 }
 
-/// Lives a slave's life until `stop` becomes true.
+/// Runs the slave role until `stop` becomes true.
 pub async fn run(broker: &Broker, link: &SlaveLink, mut stop: watch::Receiver<bool>) {
     let mut life = Life {
         broker,
@@ -97,15 +99,15 @@ pub async fn run(broker: &Broker, link: &SlaveLink, mut stop: watch::Receiver<bo
     link.change(|state| state.connected = false);
 }
 
-/// Returns where the master is, as far as is known now.
+/// Returns the master's address as currently known.
 fn target_of(broker: &Broker, link: &SlaveLink) -> Option<Target> {
     if let Some(master) =
         broker.failover.as_ref().and_then(|failover| failover.assignment()?.group.master.clone())
     {
         return Some(Target { address: master.address, ha_address: None, known_from: "the controllers" });
     }
-    // A disk that went back in time has forgotten its promises, and could serve a master that was replaced. So the name
-    // servers' word counts only when controllers do not answer.
+    // A disk that was rolled back has lost its promised epoch and could replicate from a replaced master. So trust the
+    // name servers only after the controllers have failed to respond.
     if broker.failover.as_ref().is_some_and(|failover| !failover.has_asked()) {
         return None;
     }
@@ -127,12 +129,14 @@ fn follower_config(broker: &Broker, joined: &Joined) -> FollowerConfig {
     }
 }
 
-/// Notes when this process has everything that the master had at the join, and so all that its earlier processes reported.
+/// Marks this process as caught up once it has everything that the master had at the join, which includes all that
+/// earlier incarnations reported.
 async fn note_caught_up(broker: &Broker, joined: &Joined) -> Infallible {
-    // Only the controllers' word excludes a master that was replaced.
+    // Only an assignment from the controllers rules out a replaced master.
     if let Some(failover) = broker.failover.as_ref().filter(|_| broker.terms.mandate().life > 0) {
         broker.store.reaches(joined.end).await;
-        // Under synchronous flush a power loss raises no doubt, so it must not take any of that away.
+        // With synchronous flush, a power loss does not count as an unclean shutdown, so the data must be on disk
+        // first.
         if broker.live.load().flush == FlushMode::Sync {
             broker.store.request_flush(joined.end);
             if broker.store.flushed().wait_for(|flushed| *flushed >= joined.end).await.is_err() {
@@ -144,7 +148,7 @@ async fn note_caught_up(broker: &Broker, joined: &Joined) -> Infallible {
     std::future::pending().await
 }
 
-/// Resolves when the master is elsewhere.
+/// Resolves when the master's address differs from `target`.
 async fn moved(
     broker: &Broker,
     link: &SlaveLink,
@@ -163,6 +167,7 @@ async fn moved(
     }
 }
 
+/// The master of one attempt to replicate, and the state that requests to it need.
 struct Life<'a> {
     broker: &'a Broker,
     link: &'a SlaveLink,
@@ -183,14 +188,14 @@ impl Life<'_> {
                 None => Ended::Nowhere,
                 Some(target) => self.follow_once(target).await,
             };
-            // Whether the master takes TLS is learnt from a new connection.
+            // Use new connections, to detect whether the master accepts TLS.
             self.connections = Connections::new(self.broker.client_options());
             let lost = matches!(ended, Ended::Away(_) | Ended::Lost(_));
             self.link.change(|state| (state.connected, state.lost) = (false, lost));
             let wait = self.on_ended(&ended, target.as_ref());
             tokio::select! {
                 () = tokio::time::sleep(wait) => {}
-                // What this attempt changed itself is passed over.
+                // Ignores changes made by this attempt itself.
                 () = moved(self.broker, self.link, &mut changes, target.as_ref()) => {}
             }
         }
@@ -207,7 +212,7 @@ impl Life<'_> {
             Ok(Err(e)) => return Ended::Away(format!("connect to {}: {e}", joined.ha_address)),
             Err(_) => return Ended::Away(format!("connect to {}: no answer", joined.ha_address)),
         };
-        // `tls.enable` is not about the log: only the members' certificate can improve this link.
+        // `tls.enable` does not apply to replication: only a member certificate can upgrade this link.
         let kind = if stream.kind() == Kind::Member { Kind::Member } else { Kind::Client };
         self.on_joined(target, &joined);
         let received = self.received();
@@ -243,7 +248,7 @@ impl Life<'_> {
         self.link.following().on_master_end(joined.end);
         self.link.change(|state| (state.connected, state.lost) = (true, false));
         if joined.history.is_some() {
-            // Its id in routes may have changed with this term.
+            // The broker id in routes may have changed with this role generation.
             self.broker.changed.notify_one();
         }
         self.voice.on_joined(target, joined, self.broker.store.written());
@@ -311,7 +316,7 @@ impl Life<'_> {
         }
     }
 
-    /// A registration tells who is the master, if anybody is.
+    /// Triggers a registration, whose response names the current master.
     fn ask_name_servers(&self) {
         self.broker.changed.notify_one();
     }

@@ -1,5 +1,5 @@
-//! How one term follows another, and what runs for a term: the log goes out to slaves, or comes in from a master. The port
-//! for slaves is open from the first term in which the broker leads.
+//! Performs role transitions and runs each role's tasks, including replication to slaves or from the master. The
+//! replication port stays open once the broker has been the master.
 
 use std::io;
 use std::net::SocketAddr;
@@ -27,11 +27,11 @@ use crate::settings::live::FlushMode;
 use crate::tables::fit;
 use crate::transactions::checks;
 
-/// What the disk does not take is tried again after this.
+/// Retry delay for a transition that failed with a disk error.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// Carries out a broker's duty, and every other that is ordered, until `stop` becomes true. A master gives slaves the last
-/// of its log first.
+/// Runs the current role and each one requested later, until `stop` becomes true. A master first replicates the rest of
+/// its log.
 pub async fn run(broker: Arc<Broker>, port: Option<TcpListener>, mut stop: watch::Receiver<bool>) {
     let mut port = port.map(Arc::new);
     let mut orders = broker.terms.orders();
@@ -41,7 +41,7 @@ pub async fn run(broker: Arc<Broker>, port: Option<TcpListener>, mut stop: watch
         let until_next = async {
             let next = next_order(&broker, &mut orders, &mut stop).await;
             if let Role::Leading(leader) = broker.terms.role() {
-                // Who is deposed has no slaves any more.
+                // A demoted master has no slaves left to drain to.
                 let is_deposed = next.is_some() && broker.failover.is_some();
                 broker.terms.lead_no_more();
                 if is_deposed { end_writes(&broker) } else { give_up(&broker, leader).await }
@@ -67,15 +67,15 @@ pub async fn run(broker: Arc<Broker>, port: Option<TcpListener>, mut stop: watch
             port = open_port(&broker).await.map(Arc::new);
         }
         info!(duty = ?order.duty, epoch = order.mandate.epoch, "role changed");
-        // A deposed master gives up its place in routes when it has joined its successor: a client that looked in between
-        // would be without a master for 30 s.
+        // A demoted master stays in the routes until it has joined its successor. A client that refreshed its routes in
+        // between would have no master for 30 s.
         if broker.failover.is_none() || !matches!(order.duty, Duty::Follow { .. }) {
             broker.changed.notify_one();
         }
     }
 }
 
-/// Opens the port for slaves. A master without one serves clients all the same.
+/// Opens the replication port. If that fails, the master still serves clients.
 async fn open_port(broker: &Broker) -> Option<TcpListener> {
     let addr = SocketAddr::new(broker.config.bind_address, broker.config.ha.listen_port);
     addresses::listen(addr)
@@ -86,7 +86,7 @@ async fn open_port(broker: &Broker) -> Option<TcpListener> {
         .ok()
 }
 
-/// Returns the next order for something else than what is done already; `None` when the broker stops.
+/// Waits for a request that differs from the role in effect. Returns `None` when the broker stops.
 async fn next_order(
     broker: &Broker,
     orders: &mut watch::Receiver<Order>,
@@ -105,7 +105,7 @@ async fn next_order(
     }
 }
 
-/// Does what belongs to the role until the term ends.
+/// Runs the current role's tasks until the role generation ends.
 async fn stream(
     broker: &Arc<Broker>,
     term: Term,
@@ -139,12 +139,13 @@ async fn stream(
     }
 }
 
-/// Closes what slaves connect: they look for their master elsewhere at once.
+/// Accepts and immediately closes replication connections, so that slaves look for their master elsewhere without
+/// delay.
 async fn turn_away(port: Option<&Arc<TcpListener>>, mut ended: watch::Receiver<bool>) {
     let turn_away = async {
         let Some(port) = port else { return std::future::pending().await };
         loop {
-            // Out of descriptors, mostly: go on when some are free again.
+            // Usually the process is out of file descriptors. Wait for some to be freed.
             if port.accept().await.is_err() {
                 sleep(Duration::from_millis(100)).await;
             }
@@ -156,7 +157,8 @@ async fn turn_away(port: Option<&Arc<TcpListener>>, mut ended: watch::Receiver<b
     }
 }
 
-/// Ends what a master does for clients. Slaves in sync get all of it, and so its answers still leave.
+/// Stops writes and waits until the in-sync slaves have the whole log, so that pending writes can still be
+/// acknowledged.
 async fn give_up(broker: &Broker, leader: &Leader) {
     broker.tell_offsets();
     end_writes(broker);
@@ -189,16 +191,16 @@ fn end_writes(broker: &Broker) {
             broker.terms.link().applied.set_current(false);
         }
     });
-    // Whatever was checked before and is not stored yet is refused.
+    // Makes appends fail that were validated earlier but are not stored yet.
     broker.store.end_term();
 }
 
-/// Makes the tables fit the duty, and begins its term.
+/// Prepares the tables for the requested role and starts its generation.
 fn take_up(broker: &Arc<Broker>, order: Order) -> io::Result<()> {
     match order.duty {
         Duty::Lead => {
             apply::prepare_to_lead(broker)?;
-            // Slaves are missing from now on, not from when the last term ended.
+            // Count slaves as missing from now, not from the end of the last generation.
             broker.terms.leader().begin_anew();
             promotion::begin_epoch(broker, order.mandate.epoch)?;
             broker.metadata.begin_term(&broker.store);

@@ -1,6 +1,6 @@
-//! Where a feature is. Once in a while it writes that into the log, as a record of a topic of its own; what it has made
-//! since is found by what the records behind that one name. So whoever leads next, after a start, a power cut or a
-//! change of roles, goes on exactly behind what is in its own log.
+//! Checkpoints for delay levels, timers and transactions. Each feature periodically writes its progress to the log as a
+//! record of a system topic. Later deliveries are found through the references in the records after it. So after a
+//! restart, a power loss or a role change, a master resumes exactly where its own log ends.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -15,19 +15,19 @@ use crate::broker::Broker;
 use crate::clock::now_ms;
 use crate::writes::append::append_own;
 
-/// Index entries looked at together.
+/// Number of index entries per read.
 const BLOCK: usize = 512;
 
-/// How far a feature has come, all of it.
+/// The complete progress of a feature, as stored in its checkpoint records.
 pub trait Progress: Default + Serialize + DeserializeOwned {
-    /// Its queue of the topic. A number is never used for something else.
+    /// The feature's queue in the checkpoint topic. Never reuse a number.
     const QUEUE: u32;
 }
 
-/// How far the queues of delay levels are made.
+/// Delivery progress of the delay level queues.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Delayed {
-    /// Next offset of each queue; 0 for one that is not there.
+    /// Next offset of each queue. A missing entry means 0.
     pub next: BTreeMap<u32, u64>,
 }
 
@@ -35,20 +35,20 @@ impl Progress for Delayed {
     const QUEUE: u32 = 0;
 }
 
-/// What the last progress record says.
+/// A checkpoint record read from the log.
 #[derive(Debug, Default)]
 pub struct Noted<T> {
-    /// How far the feature was then.
+    /// The progress at the time of the checkpoint.
     pub progress: T,
-    /// Where the record begins in the log,
+    /// Physical offset of the record.
     pub at: u64,
-    /// and where it ends.
+    /// Physical offset of the record's end.
     pub end: u64,
 }
 
 impl<T> Noted<T> {
-    /// Limits an offset that the record names to what stood before the record. A member that got its log while the queue was
-    /// empty counts from 0 again.
+    /// Clamps a checkpointed offset to the entries that precede the checkpoint. A member that replicated its log while
+    /// the queue was empty numbers entries from 0 again.
     pub fn limit(&self, queue: &Queue, next: u64) -> io::Result<u64> {
         Ok(partition_point(queue, |entry| entry.physical < self.at)?.min(next))
     }
@@ -61,8 +61,8 @@ impl Noted<Delayed> {
     }
 }
 
-/// Reads the last progress record; `None` when there never was one. Waits for the device. When retention has taken it, what
-/// it spoke of is gone too, and to begin at the beginning is right.
+/// Reads the last checkpoint, or returns `None` if none was ever written. If retention has deleted it, the records it
+/// covered are deleted too, so the default progress is returned. Blocks on disk I/O.
 pub fn last<T: Progress>(store: &Store) -> io::Result<Option<Noted<T>>> {
     let Some(queue) = store.queue(PROGRESS_TOPIC, T::QUEUE).filter(|queue| queue.next() > 0) else {
         return Ok(None);
@@ -71,7 +71,8 @@ pub fn last<T: Progress>(store: &Store) -> io::Result<Option<Noted<T>>> {
     read(store, &entry).map(Some)
 }
 
-/// Returns what the last progress record says that ends up to a physical offset; without one, that nothing is done.
+/// Returns the progress of the last checkpoint that ends at or before a physical offset, or the default if there is
+/// none.
 pub fn last_up_to<T: Progress>(store: &Store, end: u64) -> io::Result<T> {
     let Some(queue) = store.queue(PROGRESS_TOPIC, T::QUEUE) else { return Ok(T::default()) };
     let is_within = |entry: &Entry| entry.physical + u64::from(entry.size) <= end;
@@ -89,16 +90,16 @@ fn read<T: Progress>(store: &Store, entry: &Entry) -> io::Result<Noted<T>> {
     Ok(Noted { progress, at: entry.physical, end: entry.physical + u64::from(entry.size) })
 }
 
-/// Says whether there ever was a progress record.
+/// Returns whether a checkpoint was ever written.
 pub fn is_begun<T: Progress>(store: &Store) -> bool {
     store.queue(PROGRESS_TOPIC, T::QUEUE).is_some_and(|queue| queue.next() > 0)
 }
 
-/// Sees to it that there is a progress record, `first` if there never was one. Has to be called before anything of the feature
-/// is parked: so none of it has the physical offset 0, which names nobody, and retention knows of it.
+/// Writes `first` as the initial checkpoint if none was ever written. Call it before storing any pending record of the
+/// feature. It informs retention, and ensures that no pending record has physical offset 0, which means "no reference".
 ///
 /// # Errors
-/// Those of `first`; and the log takes nothing now.
+/// `first` or the append fails.
 pub fn begin<T: Progress>(
     broker: &Broker,
     term: Term,
@@ -108,7 +109,7 @@ pub fn begin<T: Progress>(
     if is_begun() {
         return Ok(());
     }
-    // A second one behind what the first let in would take it for not made yet.
+    // A second initial checkpoint could follow deliveries and mark them as not delivered.
     let _one = broker.first_progress.lock();
     if is_begun() { Ok(()) } else { write(broker, term, &first()?) }
 }
@@ -133,7 +134,7 @@ pub fn write<T: Progress>(broker: &Broker, term: Term, progress: &T) -> io::Resu
     })
 }
 
-/// Returns the physical offsets that are named by records from a place on, sorted.
+/// Returns the physical offsets referenced by the records at or after `from`, sorted.
 pub fn named_since(store: &Store, from: u64) -> io::Result<Vec<u64>> {
     let mut named = Vec::new();
     store.records_from(from, &mut |record| {
@@ -145,7 +146,7 @@ pub fn named_since(store: &Store, from: u64) -> io::Result<Vec<u64>> {
     Ok(named)
 }
 
-/// Returns the offset behind the last entry of a queue, from `next` on, that is among the named ones.
+/// Returns the offset after the last referenced entry of a queue, searching from `next`.
 pub fn behind_last_named(queue: &Queue, mut next: u64, named: &[u64]) -> io::Result<u64> {
     let Some(last) = named.last() else { return Ok(next) };
     let mut at = next;
@@ -168,7 +169,7 @@ pub fn behind_last_named(queue: &Queue, mut next: u64, named: &[u64]) -> io::Res
     }
 }
 
-/// Returns the offset behind the entries at the front of a queue that are `is_before`.
+/// Returns the offset of the first entry for which `is_before` is false, by binary search.
 pub fn partition_point(queue: &Queue, is_before: impl Fn(&Entry) -> bool) -> io::Result<u64> {
     let (mut low, mut high, mut one) = (queue.bounds().0, queue.next(), Vec::with_capacity(1));
     while low < high {

@@ -1,4 +1,5 @@
-//! Delayed messages as the rest of the broker sees them: how one comes to wait, how many do, and what runs for a term.
+//! The broker's entry point to delay levels: preparation of sends, backlog counts, and the delivery task of a role
+//! generation.
 
 use std::future::pending;
 use std::io;
@@ -21,13 +22,14 @@ use crate::broker::Broker;
 use crate::clock::{blocking, now_ms};
 use crate::reads::cursor::more_in_any;
 
-/// What failed is tried again after this.
+/// Delay before a failed operation is retried.
 pub(super) const RETRY: Duration = Duration::from_secs(1);
-/// While anything waits, it is looked at least so often how much the log has grown and what the clock says.
+/// Maximum sleep while messages are pending, so that log growth and clock jumps are noticed.
 const LONGEST_SLEEP: Duration = Duration::from_secs(1);
 
 /// All delayed messages.
 #[derive(Default)]
+/// State and counters of delayed message delivery.
 pub struct Delays {
     /// There while this broker leads.
     maker: Mutex<Option<Maker>>,
@@ -75,8 +77,8 @@ impl Delays {
         Ok(())
     }
 
-    /// This broker leads no more: on return nothing is made here any more. Before [`store::Store::end_term`], so that it is
-    /// written down how far it came.
+    /// Stops delivery and writes a final checkpoint when the broker stops being the master. Call it before
+    /// [`store::Store::end_role_generation`], which would reject that write.
     pub fn end_term(&self, broker: &Broker) {
         if let Some(mut maker) = self.maker.lock().take() {
             maker.end(broker);
@@ -110,11 +112,11 @@ async fn make(broker: &Broker, term: Term) {
     }
 }
 
-/// Resolves at a time of the wall clock, or after [`LONGEST_SLEEP`]; never without one.
+/// Sleeps until a wall-clock time, but at most [`MAX_SLEEP`]. Never completes for `None`.
 pub(super) async fn until(at_ms: Option<i64>) {
     match at_ms.map(|at| u64::try_from(at - now_ms()).unwrap_or(0)) {
         None => pending().await,
-        // Others have the thread, and the log, in between.
+        // Let other tasks use the thread and the log between batches.
         Some(0) => yield_now().await,
         Some(ms) => sleep(Duration::from_millis(ms).min(LONGEST_SLEEP)).await,
     }

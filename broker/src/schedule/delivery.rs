@@ -1,5 +1,5 @@
-//! Makes delayed messages when they are due: from each queue of a delay level in its order, a batch at a time, with
-//! sends in between. One lasts for a term.
+//! Delivers delayed messages when they are due. Each level's queue is delivered in order, in batches that interleave
+//! with sends. A scheduler lasts for one role generation.
 
 use std::io;
 use std::sync::Arc;
@@ -18,48 +18,50 @@ use crate::broker::Broker;
 use crate::reads::cursor::Cursor;
 use crate::writes::append::append;
 
-/// Messages made together at most,
+/// Maximum number of messages delivered in one batch.
 pub(super) const MAX_BATCH: u64 = 1_000;
-/// and their bytes, one message apart.
+/// Maximum bytes in a batch, unless it has only one message.
 pub(super) const MAX_BATCH_BYTES: u64 = 1 << 20;
-/// How long after a change it is written down how far it is, ms,
+/// Minimum interval between checkpoints of changed progress, in ms.
 pub(super) const NOTE_AFTER: u64 = 1_000;
-/// and after how many bytes of log while anything waits, so that the next start reads no more than that.
+/// Log growth that forces a checkpoint while messages are pending. Bounds the log read during recovery.
 const NOTE_EVERY: u64 = 256 << 20;
-/// How late a Java master delivers at most, ms: rather twice than never.
+/// Assumed maximum lateness of a Java master, in ms. Errs towards duplicates rather than loss.
 pub(super) const JAVA_LATE: i64 = 10_000;
 
-/// One delay level.
+/// The queue and delivery position of one delay level.
 struct Line {
     queue: Arc<Queue>,
     delay_ms: i64,
     next: u64,
-    /// When the message at `next` is due, ms since 1970; `None` when there is none, or it was not looked at yet.
+    /// When the message at `next` is due, in ms since the Unix epoch. `None` if there is none or it has not been read
+    /// yet.
     due: Option<i64>,
-    /// A queue offset and a time: the messages before it were stored by then, whatever a wrong clock wrote into them.
+    /// A queue offset and an upper bound on the store time of the messages before it. Corrects timestamps from a wrong
+    /// clock.
     stored_by: (u64, i64),
 }
 
-/// Makes the messages of all levels.
+/// Delivers the messages of all delay levels.
 pub struct Maker {
     term: Term,
     lines: Vec<Line>,
     batch: Batch,
-    /// What the last progress record says, when it was written and where the log ended then.
+    /// The last checkpoint, when it was written, and the end of the log at that time.
     noted: Delayed,
     noted_at: i64,
     noted_end: u64,
     /// The time of the last round.
     last_ms: i64,
-    /// The log takes nothing, and that was told.
+    /// Whether a failure was logged and delivery has not recovered since.
     is_stuck: bool,
 }
 
-/// When there is more to do.
+/// When a scheduler must run next.
 pub struct Next {
-    /// Ms since 1970; `None` when nothing waits.
+    /// In ms since the Unix epoch. `None` if nothing is pending.
     pub at: Option<i64>,
-    /// Queues in which nothing waits: earlier, when something comes to one of them.
+    /// Queues without pending messages. An append to one of them triggers an earlier run.
     pub idle: Vec<Cursor>,
 }
 
@@ -76,7 +78,7 @@ impl Maker {
             broker.delays.before_parking(broker, term)?;
         }
         let noted = progress::last::<Delayed>(store)?.unwrap_or_default();
-        // Levels that are no more may still have messages.
+        // Levels that were removed from the configuration may still have messages.
         let count = old.last().map_or(0, |queue| queue.id + 1).max(levels.last());
         let line = |queue: Arc<Queue>| {
             let next = noted.next(&queue)?;
@@ -89,12 +91,12 @@ impl Maker {
         for line in &mut lines {
             first = [first, line.first(store)?.map(|entry| entry.physical)].into_iter().flatten().min();
         }
-        // What was made since is named behind the note, and behind whatever may still wait.
+        // Deliveries that the checkpoint does not cover come after both the checkpoint and the first pending record.
         if let Some(first) = first {
             let named = progress::named_since(store, first.max(noted.at))?;
             for line in &mut lines {
                 line.next = progress::behind_last_named(&line.queue, line.next, &named)?;
-                // That was of a message that may be made already.
+                // The cached due time may belong to a message that is already delivered.
                 line.due = None;
             }
         }
@@ -112,12 +114,12 @@ impl Maker {
         })
     }
 
-    /// Makes what is due, a batch of each level; returns when there is more to do, or `None` when the term is over. Waits for
-    /// the device.
+    /// Delivers one batch of due messages per level. Returns when to run next, or `None` if the role generation has
+    /// ended. Blocks on disk I/O.
     pub fn make(&mut self, broker: &Broker, now_ms: i64) -> Option<Next> {
         let (mut at, mut failure) = (None, None);
         let clock_ms = broker.store.now_ms();
-        // Also ahead: a bound from a clock that was behind would make every message due.
+        // Forward jumps count too: a bound from a clock that was behind would make every message due.
         let has_jumped = crate::clock::has_jumped(std::mem::replace(&mut self.last_ms, clock_ms), clock_ms);
         for line in &mut self.lines {
             if has_jumped {
@@ -150,7 +152,7 @@ impl Maker {
         Some(Next { at: [at, later].into_iter().flatten().min(), idle })
     }
 
-    /// Tells once that messages wait for the disk, and once that they do no more.
+    /// Logs once when delivery starts failing and once when it recovers.
     fn tell(&mut self, failure: Option<io::Error>) {
         match (&failure, self.is_stuck) {
             (Some(e), false) => warn!("delayed messages are late, trying on: {e}"),
@@ -160,7 +162,7 @@ impl Maker {
         self.is_stuck = failure.is_some();
     }
 
-    /// Returns how far it is.
+    /// Returns the next offset of each level.
     pub fn progress(&self) -> Delayed {
         let next = self.lines.iter().filter(|line| line.next > 0).map(|line| (line.queue.id, line.next));
         Delayed { next: next.collect() }
@@ -173,7 +175,7 @@ impl Maker {
         Ok(())
     }
 
-    /// Writes down how far it came, so that the next one reads nothing but that.
+    /// Writes a final checkpoint, so that the next master need not scan the log.
     pub fn end(&mut self, broker: &Broker) {
         let progress = self.progress();
         if progress != self.noted
@@ -185,14 +187,14 @@ impl Maker {
 }
 
 impl Line {
-    /// Returns the entry that comes next.
+    /// Reads the next entry and updates `due`.
     fn first(&mut self, store: &Store) -> io::Result<Option<store::Entry>> {
         let mut first = Vec::with_capacity(1);
         self.queue.entries(self.next, 1, true, &mut first)?;
         let first = first.pop();
         self.due = None;
         if let Some(entry) = &first {
-            // Further on only when somebody took away what retention leaves.
+            // Skips ahead only if records were deleted despite the retention hold.
             self.next = entry.queue_offset;
             let stored_ms = store.store_time(entry).map_err(io::Error::other)?;
             if self.next >= self.stored_by.0 && stored_ms > store.now_ms() {
@@ -209,7 +211,7 @@ impl Line {
         self.delay_ms + if offset < end { stored_ms.min(latest_ms) } else { stored_ms }
     }
 
-    /// Makes a batch if something is due; returns when the message behind it is.
+    /// Delivers one batch if messages are due. Returns when the next message is due.
     fn make(&mut self, broker: &Broker, batch: &mut Batch, now_ms: i64) -> io::Result<Option<i64>> {
         let store = &broker.store;
         if self.due.is_none() {
@@ -239,7 +241,7 @@ impl Line {
         appended.map(|()| self.due)
     }
 
-    /// Appends what becomes of parked records, and goes on behind those that are done with.
+    /// Appends the deliveries of due pending records, and advances past those that were delivered or dropped.
     fn append(
         &mut self,
         broker: &Broker,
@@ -248,7 +250,7 @@ impl Line {
         now_ms: i64,
     ) -> io::Result<()> {
         batch.clear();
-        // Where each is, and its number in the batch unless nothing is made of it.
+        // The queue offset of each record, and its index in the batch unless it is dropped.
         let (mut done, mut late_ms) = (Vec::new(), 0);
         while let Decoded::Record(record) = message::decode(records, records.len())
             && let due = self.due_at(record.queue_offset as u64, record.store_timestamp)
@@ -285,7 +287,7 @@ pub fn first_progress(broker: &Broker) -> io::Result<Delayed> {
     Ok(Delayed { next: broker.queues_of(SCHEDULE_TOPIC).into_iter().map(next).collect::<io::Result<_>>()? })
 }
 
-/// Returns where the oldest parked message is, if a Gantry master parked it.
+/// Returns the physical offset of the oldest pending record, if a Gantry master wrote it.
 pub fn first_of_ours(broker: &Broker) -> io::Result<Option<u64>> {
     let mut firsts = Vec::new();
     broker.queues_of(SCHEDULE_TOPIC).iter().try_for_each(|queue| queue.entries(0, 1, true, &mut firsts))?;
@@ -296,8 +298,8 @@ pub fn first_of_ours(broker: &Broker) -> io::Result<Option<u64>> {
     Ok(is_ours.then_some(first))
 }
 
-/// Returns how far a Java master came whose log this is, if it is one: what was due by then it has delivered, without a note
-/// in the log. Empty without parked messages.
+/// Estimates the progress of the Java master that wrote this log. Java does not record deliveries in the log, so
+/// everything that was due shortly before the log's end counts as delivered. Empty without pending records.
 fn left_by_java(broker: &Broker) -> io::Result<Delayed> {
     let (store, levels) = (&broker.store, &broker.config.delay_levels);
     let end = store.last_store_time() - JAVA_LATE;
@@ -324,7 +326,7 @@ mod tests {
     use crate::test_broker;
     use crate::writes::append;
 
-    /// Later than any level lasts.
+    /// A time at which every level is due.
     const FAR: i64 = 1 << 50;
 
     fn open(dir: &Path) -> Arc<Broker> {
@@ -349,7 +351,7 @@ mod tests {
         assert_eq!(append(broker, &mut batch, Instant::now()).stored, 1);
     }
 
-    /// The bodies of all messages of a level, or of the topic they are for.
+    /// Returns the bodies of all messages in a queue.
     fn bodies(broker: &Broker, topic: &str, queue: u32) -> Vec<String> {
         let Some(queue) = broker.store.queue(topic, queue) else { return Vec::new() };
         let mut entries = Vec::new();
@@ -390,7 +392,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let broker = open(dir.path());
         let mut maker = Maker::go_on(&broker, broker.store.term()).unwrap();
-        // The second is made so soon after the first that it is not written down.
+        // The second delivery follows the first too soon to be checkpointed.
         for (body, after) in [("first", 1_100), ("second", 1_200)] {
             park(&broker, 1, body);
             maker.make(&broker, now_ms() + after).unwrap();
@@ -413,7 +415,7 @@ mod tests {
             for number in 0..3 {
                 park(&first, 1 + number % 2, &format!("{round}-{number}"));
             }
-            // The last two levels of a round stay; every other time it is written down how far it is.
+            // Level 2 stays pending. Every other round writes a checkpoint.
             maker.make(&first, now_ms() + if round == 2 { 0 } else { 1_500 }).unwrap();
             if round % 2 == 1 {
                 maker.end(&first);
@@ -454,7 +456,7 @@ mod tests {
         assert_eq!(broker.delays.dropped.load(Ordering::Relaxed), 1);
     }
 
-    /// Stores a message that waits as another broker did, without a progress record before it.
+    /// Stores a pending record as a Java master does, without a preceding checkpoint.
     fn parked_elsewhere(broker: &Broker, level: u32, body: &str, at_ms: i64) {
         let parked = park::by_level("T", 0, "", level, &broker.config.delay_levels);
         let queue = broker.store.queue_or_create(SCHEDULE_TOPIC, parked.queue_id).unwrap();
@@ -483,7 +485,7 @@ mod tests {
     fn what_a_java_master_delivered_is_not_delivered_again() {
         let dir = tempfile::tempdir().unwrap();
         let broker = open(dir.path());
-        // 30 s before they were due: no record says which of them were delivered.
+        // Level 4 is 30 s. No record shows which of these were delivered.
         parked_elsewhere(&broker, 4, "delivered", 1_000);
         parked_elsewhere(&broker, 4, "waits", 60_000);
         for _ in 0..2 {
@@ -507,7 +509,7 @@ mod tests {
             let mut maker = Maker::go_on(&broker, broker.store.term()).unwrap();
             let make_at = |maker: &mut Maker, now_ms| {
                 CLOCK_MS.set(now_ms);
-                // One call makes one batch.
+                // One call delivers one batch.
                 (0..2).for_each(|_| _ = maker.make(&broker, now_ms).unwrap());
                 bodies(&broker, "T", 0).len()
             };

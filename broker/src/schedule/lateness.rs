@@ -1,32 +1,32 @@
-//! How late delayed messages came lately. Pure but for its lock.
+//! Tracks the recent maximum lateness of scheduled messages.
 
 use parking_lot::Mutex;
 
 const MINUTE_MS: i64 = 60_000;
 
-/// The latest delivery of this minute and of the one before: whoever looks once a minute misses none.
+/// The maximum lateness in the current and the previous minute, so that a scrape every minute misses no peak.
 #[derive(Debug, Default)]
 pub struct Lateness(Mutex<Minutes>);
 
 #[derive(Debug, Default)]
 struct Minutes {
-    /// Since 1970.
+    /// Minutes since the Unix epoch.
     number: i64,
-    /// The longest time in this minute, ms,
+    /// Maximum lateness in the current minute, in ms.
     this: i64,
-    /// and in the one before.
+    /// Maximum lateness in the previous minute, in ms.
     before: i64,
 }
 
 impl Lateness {
-    /// Notes that a message is made, or still is not, so long after it was due.
+    /// Records that a message was delivered, or is still pending, `late_ms` after it was due.
     pub fn note(&self, now_ms: i64, late_ms: i64) {
         let mut minutes = self.0.lock();
         minutes.go_on(now_ms);
         minutes.this = minutes.this.max(late_ms);
     }
 
-    /// Returns how late the latest was, ms; 0 when none was due.
+    /// Returns the recent maximum lateness in ms, or 0 if no message was due.
     pub fn longest_ms(&self, now_ms: i64) -> i64 {
         let mut minutes = self.0.lock();
         minutes.go_on(now_ms);
@@ -38,7 +38,7 @@ impl Minutes {
     fn go_on(&mut self, now_ms: i64) {
         let number = now_ms.div_euclid(MINUTE_MS);
         match number - self.number {
-            // Who notes something has looked at the clock a moment ago.
+            // The caller may have read the clock just before the minute changed.
             -1 | 0 => {}
             1 => *self = Minutes { number, this: 0, before: self.this },
             _ => *self = Minutes { number, this: 0, before: 0 },

@@ -1,10 +1,10 @@
-//! `messageDelayLevel`: how long each delay level is. Clients name levels, not times.
+//! The `messageDelayLevel` setting: the delay of each level. Clients specify levels, not durations.
 
 use std::fmt;
 
 use protocol::bodies::subscription_group::CustomizedRetryPolicy;
 
-/// Levels there can be; each has a queue of its own.
+/// Maximum number of levels. Each has its own queue.
 const MOST: usize = 64;
 /// Units and their milliseconds.
 const UNITS: [(char, i64); 4] = [('s', 1_000), ('m', 60_000), ('h', 3_600_000), ('d', 86_400_000)];
@@ -15,13 +15,13 @@ pub struct DelayLevels(Vec<i64>);
 
 impl Default for DelayLevels {
     fn default() -> Self {
-        // A group's retries wait as long, unless told otherwise.
+        // The same delays as a group's default retry policy.
         DelayLevels(CustomizedRetryPolicy::default().next)
     }
 }
 
 impl DelayLevels {
-    /// What [`DelayLevels::parse`] takes, for whoever typed something else.
+    /// Describes the syntax of [`DelayLevels::parse`] for error messages.
     pub const ALLOWED: &str = "1 to 64 delays separated by spaces, such as 1s 10m 2h 1d";
 
     /// Reads delays separated by spaces, each a number and a unit.
@@ -41,7 +41,7 @@ impl DelayLevels {
         self.0.len() as u32
     }
 
-    /// Returns the delay of a level in ms; one beyond the last has that of the last.
+    /// Returns the delay of a level in ms. Levels beyond the last use the last delay.
     pub fn delay_ms(&self, level: u32) -> i64 {
         let at = (level.max(1) as usize).min(self.0.len()) - 1;
         self.0[at]

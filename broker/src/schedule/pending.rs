@@ -1,20 +1,20 @@
-//! What is stored instead of a message that must wait, in Java's form: the topic and the queue it is for become
-//! properties. Pure.
+//! The format of pending records, as in Java: the target topic and queue of a scheduled message are stored as
+//! properties. No I/O.
 
 use protocol::message::Record;
 use protocol::properties::{self, names};
 
 use super::levels::DelayLevels;
 
-/// The `TIMER_MARK` of a record that is made of no other.
+/// The `TIMER_MARK` of a record that is not derived from another.
 pub(super) const ORIGINAL: &str = "0";
 
-/// Where a message waits.
+/// The queue and properties of a pending record.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Parked {
-    /// Its queue meanwhile, of `SCHEDULE_TOPIC_XXXX`.
+    /// Queue of `SCHEDULE_TOPIC_XXXX`.
     pub queue_id: u32,
-    /// Its properties, from which it is made again.
+    /// The message's properties, plus its target and delay level.
     pub properties: String,
 }
 
@@ -29,7 +29,7 @@ pub fn by_level(topic: &str, queue_id: u32, properties: &str, level: u32, levels
     Parked { queue_id: level - 1, properties: parked }
 }
 
-/// Returns the properties of a message that waits no more, or never did.
+/// Returns the properties without those that scheduling uses.
 pub fn without_delay(properties: &str) -> String {
     let ours = [names::DELAY, names::REAL_TOPIC, names::REAL_QUEUE_ID, names::TIMER_MARK];
     let mut kept = String::with_capacity(properties.len() + 64);
@@ -39,22 +39,22 @@ pub fn without_delay(properties: &str) -> String {
     kept
 }
 
-/// Says whether a Gantry master parked a record. Only then does the log tell whether it was delivered.
+/// Returns whether a Gantry master wrote a pending record. Only then does the log show whether it was delivered.
 pub(super) fn is_ours(record: &Record<'_>) -> bool {
     properties::get(record.properties, names::TIMER_MARK).is_some()
 }
 
-/// Returns the topic and the queue that a parked message is for; `None` when it does not say.
+/// Returns the target topic and queue of a pending record, or `None` if it lacks them.
 pub fn target<'r>(record: &Record<'r>) -> Option<(&'r str, u32)> {
     let topic = properties::get(record.properties, names::REAL_TOPIC).filter(|topic| !topic.is_empty())?;
     let queue_id = properties::get(record.properties, names::REAL_QUEUE_ID)?;
     Some((topic, queue_id.parse().ok()?))
 }
 
-/// Returns the delay level that a message asks for, if any. As in Java a level counts before a time.
+/// Returns the delay level that a message requests, if any. As in Java, a level takes precedence over a delivery time.
 ///
 /// # Errors
-/// What its sender is told when it cannot be kept.
+/// The level is not a number. The error is the remark for the producer.
 pub fn wanted_level(properties: &str) -> Result<Option<u32>, String> {
     let level = properties::get(properties, names::DELAY).unwrap_or("0");
     match level.trim().parse::<i32>() {

@@ -1,5 +1,5 @@
-//! What retention must leave: the log from the first message on that still waits, on masters and on slaves. Found in the
-//! log itself, so that a slave knows it too.
+//! Protects the log from retention, starting at the first pending record. The position is derived from the log, so this
+//! also works on slaves.
 
 use std::io;
 
@@ -12,23 +12,24 @@ use super::{maker, timers};
 use crate::broker::Broker;
 use crate::transactions::verdicts::Settled;
 
-/// Tells the store what must stay. Waits for the device.
+/// Updates the store's retention hold. Blocks on disk I/O.
 pub fn look(broker: &Broker) {
     match first_waiting(broker) {
         Ok(Some(at)) => broker.store.hold_from(at),
         Ok(None) => {}
         Err(e) => {
-            // After a start nothing is held yet.
+            // Hold everything: no hold exists yet after startup.
             broker.store.hold_from(0);
             warn!("not known which messages still wait, nothing more of the log goes: {e}");
         }
     }
 }
 
-/// Returns where the first message is that waits, or where the log ends when none does; `None` while it is not certain.
+/// Returns the physical offset of the first pending record, or the end of the log if there is none. `None` while a
+/// checkpoint is not durable.
 fn first_waiting(broker: &Broker) -> io::Result<Option<u64>> {
     let store = &broker.store;
-    // First: what is parked from now on is behind it.
+    // Read first, so that records appended from here on come after it.
     let end = store.written();
     let (delayed, settled) = (progress::last::<Delayed>(store)?, progress::last::<Settled>(store)?);
     // Power loss could take what was made, and then what it was made from is needed again.

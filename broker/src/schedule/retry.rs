@@ -1,31 +1,32 @@
-//! What becomes of a message that a consumer failed on: another try later, or the dead letters. Pure.
+//! Decides whether a message that a consumer failed to process is retried or dead-lettered, and builds its properties.
+//! No I/O.
 
 use protocol::message::Record;
 use protocol::properties::{self, names};
 
 use super::park;
 
-/// What is known of the failure.
+/// The inputs of a retry decision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Failure {
-    /// Tries before this one, as the message says.
+    /// Number of earlier retries, from the message.
     pub reconsumed: i32,
-    /// Tries a message gets: the client's own limit, else its group's.
+    /// Maximum number of retries: the client's limit, or else the group's.
     pub most: i32,
-    /// The delay level the client asks for: 0 lets the broker choose, a negative one gives up.
+    /// The delay level that the client requests. 0 lets the broker choose; a negative one dead-letters the message.
     pub wanted: i32,
 }
 
-/// What is done.
+/// How to handle a failed message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
-    /// It comes again after this delay level.
+    /// Redeliver after this delay level.
     Again(u32),
-    /// It goes to the dead letters.
+    /// Move to the dead-letter topic.
     GiveUp,
 }
 
-/// Decides as Java does for a message that a consumer sends back: the first two levels are left to delayed messages.
+/// Decides as Java does for a message that a consumer sends back. Default retries start at level 3.
 pub fn decide(failure: Failure) -> Verdict {
     if failure.wanted < 0 || failure.reconsumed >= failure.most {
         return Verdict::GiveUp;
@@ -36,7 +37,7 @@ pub fn decide(failure: Failure) -> Verdict {
     }
 }
 
-/// Returns the properties of a message that is tried again: they name the topic and the id it first had.
+/// Returns the properties of a retry, which include the original topic and message id.
 pub fn tried_again(record: &Record<'_>) -> String {
     let mut text = record.properties.to_owned();
     let has = |name| properties::get(record.properties, name).is_some_and(|value| !value.is_empty());
@@ -49,8 +50,8 @@ pub fn tried_again(record: &Record<'_>) -> String {
     text
 }
 
-/// Returns the properties of a dead letter, from those of a message that was tried again: it waits for nothing, and says
-/// what it was.
+/// Returns the properties of a dead letter, given those of a retry: removes delays and adds the original topic and
+/// message id.
 pub fn given_up(tried: &str) -> String {
     let mut text = park::without_delay(tried);
     for time in [names::TIMER_DELAY_SEC, names::TIMER_DELAY_MS, names::TIMER_DELIVER_MS] {
@@ -59,7 +60,7 @@ pub fn given_up(tried: &str) -> String {
     if let Some(topic) = properties::get(tried, names::RETRY_TOPIC) {
         properties::push(&mut text, names::DLQ_ORIGIN_TOPIC, topic);
     }
-    // What users see as a message's id; only without one the place it had.
+    // Prefer the unique key, which users see as the message id, over the offset id.
     let id = properties::get(tried, names::UNIQ_KEY).or(properties::get(tried, names::ORIGIN_MESSAGE_ID));
     if let Some(id) = id {
         properties::push(&mut text, names::DLQ_ORIGIN_MESSAGE_ID, id);

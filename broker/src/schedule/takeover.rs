@@ -1,4 +1,5 @@
-//! Delay levels at a [takeover](crate::takeover): each goes on behind what the Java master has delivered.
+//! Imports delay level progress at a [takeover](crate::takeover): each level resumes after the last message that the
+//! Java master delivered.
 
 use std::io;
 
@@ -10,7 +11,7 @@ use crate::reads::cursor::with_record;
 use crate::takeover::delivered::Delivered;
 use crate::takeover::position::Position;
 
-/// Writes the progress record; returns how many messages wait.
+/// Writes the checkpoint and returns the number of pending messages.
 pub fn adopt(broker: &Broker, position: &Position) -> io::Result<u64> {
     let (store, mut progress, mut waiting) = (&broker.store, Delayed::default(), 0);
     let mut delivered = Delivered::new(store);

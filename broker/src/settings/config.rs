@@ -1,4 +1,4 @@
-//! The settings of a broker; their comments are the manual. Names are the reference implementation's where it has one.
+//! The settings of a broker as typed values. Defaults, ranges and descriptions are in [`settings::broker`].
 
 mod text;
 
@@ -17,14 +17,14 @@ use crate::later::levels::DelayLevels;
 use crate::pop::config::PopConfig;
 use crate::settings::live::{LiveSettings, is_address};
 
-/// Settings of the Java broker that promise what this one does not do: who turns them on relies on it, so they are refused
-/// and not merely unknown.
+/// Java broker settings for guarantees that Gantry does not provide. Users who enable one rely on it, so it is rejected
+/// instead of being reported as unknown.
 const PROMISES_NOT_KEPT: [(&str, &str); 1] = [(
     "enableDLegerCommitLog",
     "false: there is no DLedger; for failover, set enableControllerMode and controllerAddr",
 )];
 
-/// How often an elected master and its slaves say something at least. Reads from slaves lag by as much.
+/// Heartbeat interval of the replication stream in controller mode. Reads from slaves lag by up to this much.
 pub const ELECTED_HEARTBEAT: Duration = Duration::from_millis(100);
 
 /// All settings. What `live` holds can be changed while the broker runs (25), the rest needs a restart.
@@ -245,10 +245,10 @@ pub struct ConnectionLimits {
 }
 
 impl Config {
-    /// Reads the settings; of several with one key the last counts.
+    /// Parses the settings. For duplicate keys, the last value counts.
     ///
     /// # Errors
-    /// Every setting that cannot be used, each with what would be allowed; the process should not start.
+    /// Every invalid setting, each with its allowed values. The process should not start.
     pub fn from_properties(pairs: &[(String, String)]) -> Result<Self, ConfigErrors> {
         let mut read = Reader::new(pairs);
         let hour_ms = 3_600_000;
@@ -380,7 +380,7 @@ impl Config {
         Ok(config)
     }
 
-    /// Returns the bytes a record has at most.
+    /// Returns the maximum size of a record in bytes.
     pub fn max_record_bytes(&self) -> usize {
         self.max_message_size + (64 << 10)
     }
@@ -401,7 +401,7 @@ impl Config {
         }
     }
 
-    /// Returns the settings of a master's side of the stream.
+    /// Returns the settings for the master side of replication.
     pub fn leader(&self) -> LeaderConfig {
         LeaderConfig {
             max_transfer_bytes: self.ha.transfer_bytes,
@@ -415,7 +415,7 @@ impl Config {
         }
     }
 
-    /// Returns the bounds of connections.
+    /// Returns the connection limits for the server.
     pub fn limits(&self) -> Limits {
         Limits {
             max_connections: self.limits.max_connections,
@@ -426,7 +426,7 @@ impl Config {
             write_timeout: self.limits.write,
             max_buffered_bytes: self.limits.buffered as usize,
             max_unanswered_bytes: self.limits.unanswered as usize,
-            // The sends of one read share a write, a flush and a trip to the slaves.
+            // The sends of one read share a write, a flush and a replication round trip.
             read_buffer: 256 * 1024,
         }
     }

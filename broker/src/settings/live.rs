@@ -1,6 +1,6 @@
-//! The settings that change while the broker runs: what holds now, and how a change is checked. Who sent the change, a
-//! request (25), the live file or the admin port, is not known here. Changes end with the process: the lasting place of
-//! a setting is the configuration or the live file, or the manifest that they are made from.
+//! Current values of the settings that can change at runtime, and validation of changes. Changes come from
+//! UPDATE_BROKER_CONFIG (25), the live settings file or the admin port. This module does not persist them: that is the
+//! job of the configuration file, the live settings file or the manifest.
 
 mod settings;
 
@@ -21,24 +21,24 @@ pub use settings::{BrokerRole, FlushMode, LiveSettings, MAX_IN_SYNC_REPLICAS};
 
 use crate::settings::config::Config;
 
-/// Why a change was refused; nothing has changed then.
+/// Reason why a change was rejected. No setting was modified.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeError {
-    /// The setting exists, but holds from the next start.
+    /// The setting exists but cannot be changed at runtime.
     #[error("{key}={value}: needs a restart; while the broker runs these can be changed: {}", live_keys())]
     NeedsRestart {
-        /// Its key.
+        /// Key of the setting.
         key: String,
-        /// What was wanted.
+        /// The requested value.
         value: String,
     },
     /// There is no such setting.
     #[error("{what}; while the broker runs these can be changed: {}", live_keys())]
     Unknown {
-        /// Its key, with one that was perhaps meant.
+        /// Names the key and, if there is one, a similar known key.
         what: String,
     },
-    /// A value cannot be used.
+    /// A value is invalid.
     #[error(transparent)]
     Value(#[from] ConfigErrors),
 }
@@ -50,11 +50,11 @@ fn live_keys() -> String {
 /// One setting that was changed.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Change {
-    /// Its key.
+    /// Key of the setting.
     pub key: &'static str,
-    /// What held before.
+    /// The previous value.
     pub before: String,
-    /// What holds now.
+    /// The new value.
     pub now: String,
 }
 
@@ -64,22 +64,22 @@ impl fmt::Display for Change {
     }
 }
 
-/// The live settings as they are now.
+/// Shared handle to the current live settings.
 pub struct Live {
     now: ArcSwap<LiveSettings>,
-    /// That of `now`, for whoever looks at it with every message.
+    /// Copy of the current `brokerPermission`, because every message checks it.
     permission: AtomicI32,
-    /// Until when messages are taken though `permission` says no, ms since 1970.
+    /// End of the write grace period, in ms since the Unix epoch. Until then, writes are accepted despite `permission`.
     grace_until: AtomicI64,
     write_grace: Duration,
-    /// Held while a change is made: one after the other.
+    /// Version of the settings. Its lock also serializes changes.
     version: Mutex<DataVersion>,
-    /// Told of every change when it holds everywhere.
+    /// Notified after a change has been applied to every component.
     changed: watch::Sender<()>,
 }
 
 impl Live {
-    /// Begins with the settings of the start; `write_grace` is `writeGraceMillis`.
+    /// Creates a handle with the startup settings. `write_grace` is `writeGraceMillis`.
     pub fn new(settings: LiveSettings, write_grace: Duration, now_ms: i64) -> Live {
         let version = DataVersion { counter: 0, state_version: 0, timestamp: now_ms };
         Live {
@@ -92,46 +92,46 @@ impl Live {
         }
     }
 
-    /// Notifies of every change, once it holds for everybody.
+    /// Subscribes to changes. Each is signalled after it has been applied to every component.
     pub fn changes(&self) -> watch::Receiver<()> {
         self.changed.subscribe()
     }
 
-    /// Returns what holds now. Cheap, but not free: once per batch, not per message.
+    /// Returns the current settings. Has a small cost, so call it once per batch, not per message.
     pub fn load(&self) -> Guard<Arc<LiveSettings>> {
         self.now.load()
     }
 
-    /// Says whether the broker takes messages. Free while it has the permission; the clock is asked only without.
+    /// Returns whether the broker accepts messages. Lock-free; reads the clock only without write permission.
     ///
-    /// One that is to be read only takes them for `writeGraceMillis` more: producers that still have a route to it need
-    /// not fail.
+    /// A broker that becomes read-only accepts messages for another `writeGraceMillis`, so that producers with a stale
+    /// route do not fail.
     pub fn may_write(&self, now_ms: impl FnOnce() -> i64) -> bool {
         perm::is_writeable(self.permission.load(Ordering::Relaxed))
             || now_ms() < self.grace_until.load(Ordering::Relaxed)
     }
 
-    /// Returns the permission as it is in effect on a master: one that still takes messages has that of writing.
+    /// Returns a master's effective permission, which includes write permission during the grace period.
     pub fn permission_in_effect(&self, now_ms: i64) -> i32 {
         let told = self.permission.load(Ordering::Relaxed);
         if self.may_write(|| now_ms) { told | perm::WRITE } else { told }
     }
 
-    /// Says whether the broker gives messages. Free.
+    /// Returns whether the broker serves reads. Lock-free.
     pub fn may_read(&self) -> bool {
         perm::is_readable(self.permission.load(Ordering::Relaxed))
     }
 
-    /// Returns the version of the settings: it grows with every change.
+    /// Returns the version of the settings, which increases with every change.
     pub fn version(&self) -> DataVersion {
         *self.version.lock()
     }
 
-    /// Changes settings, all that are wanted or none; `config` are those of the start. `apply` tells whoever keeps a copy of its
-    /// own. Returns what is different now.
+    /// Atomically applies updates and returns the changes. `config` holds the startup settings. `apply` pushes the new
+    /// settings to components that keep their own copy.
     ///
     /// # Errors
-    /// [`ChangeError`] for the first setting that cannot be changed or used.
+    /// [`ChangeError`] for the first setting that is invalid or cannot be changed at runtime.
     pub fn change(
         &self,
         config: &Config,
@@ -149,10 +149,10 @@ impl Live {
         Ok(self.swap(&mut version, &before, after, now_ms, apply))
     }
 
-    /// Takes over settings as a whole; see [`Live::change`].
+    /// Replaces all live settings; see [`Live::change`].
     ///
     /// # Errors
-    /// [`ChangeError::NeedsRestart`] when they make a slave of a master, or the other way round.
+    /// [`ChangeError::NeedsRestart`] if this would turn a master into a slave or the reverse.
     pub fn replace(
         &self,
         after: LiveSettings,
@@ -185,10 +185,10 @@ impl Live {
             return changes;
         }
         *version = version.next(0, now_ms);
-        // Whoever counts the copies of messages asks for more of them before anybody is promised more, and for fewer
-        // only after that: at no time does an answer leave with fewer than were promised.
+        // Order matters: replication must require more replicas before the new setting is published, and fewer only
+        // after. Otherwise a write could be acknowledged with too few replicas.
         let after = Arc::new(after);
-        // Likewise a store notes that power loss may take its end before anything is reported unflushed.
+        // Likewise, the store must record that a power loss can drop its tail before any unflushed data is reported.
         let may_lose_end = after.elected && after.flush == FlushMode::Async;
         if after.required_acks() > before.required_acks() || may_lose_end {
             apply(&after);
@@ -227,7 +227,7 @@ fn check_keys(config: &Config, now: &LiveSettings, wanted: &[(String, String)]) 
         if config.to_properties().iter().any(|(known, _)| known == key) {
             return Err(needs_restart());
         }
-        // Reading it with the others finds the key that was meant.
+        // Parse the key to get a suggestion for a misspelling.
         let alone = Config::from_properties(&[(key.clone(), value.clone())])?;
         let what = alone.unknown.first().map_or_else(|| format!("unknown setting {key}"), |u| u.to_string());
         return Err(ChangeError::Unknown { what });

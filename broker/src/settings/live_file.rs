@@ -1,8 +1,8 @@
-//! Live settings as they come from outside, by file or by request: a text with a revision, laid over the settings of the
-//! start. What becomes of a text is decided here, from what was taken over last; who applies it is not known.
+//! Validates and stores live settings that are submitted by file or admin request: a properties text with a revision,
+//! layered over the startup settings.
 //!
-//! A text has all live settings: what it does not name is as at the start. A broker never goes back to a lower revision,
-//! also not after a restart, because the last text is kept in its store.
+//! A text is complete: settings that it omits revert to their startup values. A broker never accepts a lower revision,
+//! even after a restart, because the last text is saved in its store.
 
 use std::io;
 use std::net::IpAddr;
@@ -16,26 +16,27 @@ use crate::settings::config::Config;
 use crate::settings::live::LiveSettings;
 
 const REVISION: &str = "configRevision";
-/// Stands for the pod's own address, which whoever writes the text does not know.
+/// Placeholder for the pod's IP address, which the author of the text does not know.
 const POD_IP: &str = "{podIP}";
 
-/// What a broker was started with, apart from live settings.
+/// The startup settings, over which live settings are layered.
 #[derive(Debug, Clone)]
 pub struct Basis {
-    /// All that was given, later ones win.
+    /// The raw properties. Later entries take precedence.
     pub given: Vec<(String, String)>,
-    /// The same, read; role and live settings may not be the last word.
+    /// The parsed properties. The role and live settings are provisional.
     pub config: Config,
 }
 
 impl Basis {
-    /// Reads what a broker is started with whose role comes with its live settings: until then its id tells.
+    /// Parses the startup settings of a broker whose role arrives with its live settings. Until then, its id determines
+    /// the role.
     ///
     /// # Errors
-    /// Every setting that cannot be used; the process should not start.
+    /// Every invalid setting. The process should not start.
     pub fn without_live(given: Vec<(String, String)>) -> Result<Basis, ConfigErrors> {
         let mut provisional = given.clone();
-        // First, so that whatever was given wins.
+        // Insert first, so that an explicit `brokerRole` takes precedence.
         if Reader::new(&given).text("brokerId", "0") != "0" {
             provisional.insert(0, ("brokerRole".to_owned(), "SLAVE".to_owned()));
         }
@@ -43,29 +44,29 @@ impl Basis {
     }
 }
 
-/// Live settings that were taken over.
+/// An accepted revision of the live settings.
 #[derive(Debug, Clone, PartialEq)]
 pub struct LiveFile {
-    /// Which ones: more than those before. 0 when whoever writes them does not count.
+    /// Value of `configRevision`, which never decreases. 0 if the text has none.
     pub revision: u64,
-    /// The text itself.
+    /// The text as submitted.
     pub text: String,
-    /// All settings of the broker, these among them.
+    /// All broker settings, with these live settings applied.
     pub config: Config,
 }
 
-/// What becomes of a text.
+/// Result of validating a submitted text.
 #[derive(Debug, PartialEq)]
 pub enum Decision {
-    /// It holds from now on.
+    /// The text is to be applied.
     New(Box<LiveFile>),
-    /// It is what holds already, or older.
+    /// The text is the current one, or has a lower revision.
     Ignored,
-    /// It cannot be used; what holds stays.
+    /// The text is invalid for this reason. The current settings stay in effect.
     Refused(String),
 }
 
-/// Decides what becomes of a text. `own_store` is the id of the store that the broker runs with, if it does.
+/// Validates a submitted text against the last accepted one. `store_id` is the id of the open store, if any.
 pub fn decide(basis: &Basis, last: Option<&LiveFile>, own_store: Option<&str>, text: &str) -> Decision {
     if last.is_some_and(|last| last.text == text) {
         return Decision::Ignored;
@@ -110,7 +111,7 @@ fn read(basis: &Basis, own_store: Option<&str>, parsed: Parsed, text: &str) -> R
     }
     for (_, value) in &mut pairs {
         if let Some(ip) = basis.config.pod_ip.filter(|_| value.contains(POD_IP)) {
-            // A port follows it.
+            // Bracket IPv6 addresses, because a port follows.
             *value = value.replace(POD_IP, &uri_host(ip));
         }
     }
@@ -135,7 +136,7 @@ fn is_of_the_start(basis: &Basis, key: &str) -> bool {
     !LiveSettings::KEYS.contains(&key) && basis.config.to_properties().iter().any(|(known, _)| known == key)
 }
 
-/// Names each setting with what is allowed; where it is to be corrected, whoever sent it knows.
+/// Lists each invalid setting with its allowed values. Omits where to correct them, which only the sender knows.
 fn in_words(errors: &ConfigErrors) -> String {
     let problem = |p: &config::Problem| match &p.value {
         Some(value) => format!("{}={value}: allowed is {}", p.key, p.allowed),
@@ -144,15 +145,15 @@ fn in_words(errors: &ConfigErrors) -> String {
     errors.0.iter().map(problem).collect::<Vec<_>>().join("; ")
 }
 
-/// Returns the keys that nobody knows; a newer sender may have them.
+/// Returns the unknown keys in a text, which may come from a newer operator.
 pub fn unknown<'f>(basis: &'f Basis, file: &'f LiveFile) -> impl Iterator<Item = &'f UnknownKey> {
     file.config.unknown.iter().filter(|unknown| !basis.config.unknown.contains(unknown))
 }
 
-/// Returns the text that was kept, if any was.
+/// Returns the text saved in the store directory, if any.
 ///
 /// # Errors
-/// The disk failed.
+/// Disk I/O failed.
 pub fn find(store_dir: &Path) -> io::Result<Option<String>> {
     match std::fs::read_to_string(path(store_dir)) {
         Ok(text) => Ok(Some(text)),
@@ -161,10 +162,11 @@ pub fn find(store_dir: &Path) -> io::Result<Option<String>> {
     }
 }
 
-/// Keeps a text beside the messages. Durable on return; after an error it is this one or the one before.
+/// Saves a text in the store directory. Durable on return. After an error, the file holds either the old or the new
+/// text.
 ///
 /// # Errors
-/// The disk failed.
+/// Disk I/O failed.
 pub fn keep(store_dir: &Path, text: &str) -> io::Result<()> {
     disk::replace(&RealDisk, &path(store_dir), text.as_bytes())
 }

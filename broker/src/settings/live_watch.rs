@@ -1,5 +1,5 @@
-//! Looks at the live file once a second and offers what is new in it. By its content: in a mounted ConfigMap neither
-//! times nor inodes tell anything.
+//! Polls the live settings file once a second and submits it when it changes. Compares contents, because timestamps and
+//! inodes are unreliable in a mounted ConfigMap.
 
 use std::io;
 use std::path::PathBuf;
@@ -11,27 +11,27 @@ use tracing::warn;
 
 use crate::member::Member;
 
-/// How often the file is looked at.
+/// Interval between reads of the file.
 pub const POLL: Duration = Duration::from_secs(1);
-/// Bytes of the file at most.
+/// Maximum size of the file in bytes.
 const MAX_FILE: u64 = daemon::admin::MAX_CONFIG as u64;
 
-/// A live file.
+/// Watcher of a live settings file.
 pub struct LiveWatch {
     file: PathBuf,
-    /// What was offered last.
+    /// The text that was submitted last.
     seen: Option<String>,
-    /// Why it could not be read the last time.
+    /// The last read error, so that it is logged once.
     unreadable: Option<String>,
 }
 
 impl LiveWatch {
-    /// Makes one that has not looked yet.
+    /// Creates a watcher that has not read the file yet.
     pub fn new(file: PathBuf) -> LiveWatch {
         LiveWatch { file, seen: None, unreadable: None }
     }
 
-    /// Looks for ever.
+    /// Polls the file until the future is dropped.
     pub async fn run(mut self, member: Arc<Member>) {
         loop {
             tokio::time::sleep(POLL).await;
@@ -39,7 +39,7 @@ impl LiveWatch {
         }
     }
 
-    /// Offers what the file has, if that is new.
+    /// Reads the file and submits its text if it changed.
     pub async fn look(&mut self, member: &Arc<Member>) {
         let text = match self.read().await {
             Ok(text) => text.filter(|text| self.seen.as_ref() != Some(text)),
@@ -57,12 +57,12 @@ impl LiveWatch {
         self.seen = text.clone().or(self.seen.take());
         let work = move || {
             if let Some(text) = text {
-                // Told where it is decided.
+                // The member logs a rejection itself.
                 let _ = member.offer(&text, &from);
             }
             member.keep_on();
         };
-        // Only a panic ends it early, and that was reported.
+        // Fails only on a panic, which is already reported.
         let _ = tokio::task::spawn_blocking(work).await;
     }
 

@@ -1,5 +1,6 @@
-//! Who is connected: producers and consumers by group, from their heartbeats (P§8.3). A closed connection takes its
-//! clients with it at once, silence does after a while; every change of a consumer group is told to its members.
+//! Connected producers and consumers by group, built from their heartbeats. A client is removed when its connection
+//! closes or its heartbeats stop. Consumers are notified of every change in their group. See "Heartbeats" in
+//! docs/protocol.md.
 
 mod proxied;
 
@@ -20,11 +21,11 @@ use protocol::header::{Header, Serialization, language_name};
 use protocol::requests::ConsumerGroup as ConsumerGroupHeader;
 use remoting::{Mailbox, Peer};
 
-/// All clients.
+/// Registry of connected producers and consumers.
 #[derive(Default)]
 pub struct Clients {
     inner: Mutex<Inner>,
-    /// Locked before `inner`, where both are.
+    /// Lock order: this one before `inner`.
     proxied: Mutex<proxied::Proxied>,
 }
 
@@ -36,7 +37,7 @@ struct Inner {
     of_connection: HashMap<u64, (HashSet<String>, HashSet<String>)>,
 }
 
-/// A consumer group as its members described it last.
+/// A consumer group as described by the latest heartbeat of any member.
 struct Consumers {
     consume_type: ConsumeType,
     message_model: MessageModel,
@@ -45,21 +46,21 @@ struct Consumers {
     members: HashMap<u64, Member>,
 }
 
-/// What became of a question to a group.
+/// Result of sending a request to a producer group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Asked {
-    /// A member gets it.
+    /// The request was queued for a member.
     Heard,
-    /// All members have too much to read already.
+    /// The send queues of all members are full.
     Busy,
-    /// There are none.
+    /// The group has no connected members.
     Nobody,
-    /// None has the right to hear this one.
+    /// No member is authorized to receive the request.
     Forbidden,
 }
 
 struct Member {
-    /// Its own connection, or its proxy's.
+    /// Id of the client's connection, or of its proxy's.
     peer: u64,
     client_id: String,
     addr: String,
@@ -81,8 +82,8 @@ impl Member {
 }
 
 impl Clients {
-    /// Takes over a heartbeat. `notify` says which consumer groups tell their members of changes. Returns whether a
-    /// subscription changed, or is not known and must be sent in full.
+    /// Applies a heartbeat. `notify` returns whether a consumer group's members are notified of changes. Returns
+    /// whether a subscription changed, or is unknown and must be sent in full.
     pub fn heartbeat(
         &self,
         peer: &Peer,
@@ -119,7 +120,7 @@ impl Clients {
         changed
     }
 
-    /// A client leaves a group of its own accord.
+    /// Removes a client from the given groups at its own request.
     pub fn unregister(
         &self,
         peer: &Peer,
@@ -147,13 +148,13 @@ impl Clients {
         }
     }
 
-    /// A connection is gone.
+    /// Removes the clients of a closed connection.
     pub fn closed(&self, connection: u64, notify: impl Fn(&str) -> bool) {
         self.on_proxy_closed(connection);
         self.inner.lock().remove(connection, notify);
     }
 
-    /// Lets go of clients that have been silent for too long, and asks their connections to close.
+    /// Removes clients whose last heartbeat is older than `after`, and closes their connections.
     pub fn expire(&self, now: Instant, after: Duration, notify: impl Fn(&str) -> bool) {
         let inner = self.inner.lock();
         let silent = |m: &Member| now.duration_since(m.seen) > after;
@@ -170,12 +171,12 @@ impl Clients {
         }
     }
 
-    /// Says whether a client is in a consumer group, directly or through a proxy.
+    /// Returns whether a client is in a consumer group, directly or through a proxy.
     pub fn has_consumer(&self, group: &str, client: &str) -> bool {
         self.with_all(|all| all.iter().any(|table| table.member(group, client).is_some()))
     }
 
-    /// Returns the ids of the clients that share a group's queues. Those behind proxies hold none.
+    /// Returns the ids of the clients among which a group's queues are rebalanced. Excludes clients behind proxies.
     pub fn consumer_ids(&self, group: &str) -> Vec<String> {
         let inner = self.inner.lock();
         let mut ids: Vec<_> = inner
@@ -187,8 +188,8 @@ impl Clients {
         ids
     }
 
-    /// Returns a group's subscription to a topic; `None` when nobody of the group is connected, `Some(None)` when
-    /// the group does not subscribe to the topic.
+    /// Returns a group's subscription to a topic: `None` if no member is connected, `Some(None)` if the group does not
+    /// subscribe to the topic.
     pub fn subscription(&self, group: &str, topic: &str) -> Option<Option<SubscriptionData>> {
         self.inner.lock().consumers.get(group).map(|c| c.subscriptions.get(topic).cloned())
     }
@@ -198,7 +199,7 @@ impl Clients {
         self.inner.lock().consumers.get(group).map(|c| c.message_model)
     }
 
-    /// Returns everything about a consumer group; `None` when nobody of it is connected.
+    /// Returns the connections and subscriptions of a consumer group, or `None` if no member is connected.
     pub fn consumer_connection(&self, group: &str) -> Option<ConsumerConnection> {
         self.with_all(|all| {
             let [direct, proxied] = all.map(|table| table.consumers.get(group));
@@ -245,8 +246,8 @@ impl Clients {
         ProducerTableInfo { data: groups.collect() }
     }
 
-    /// Sends a request to a member of a producer group, to each in its turn, or to the next one that has room for it.
-    /// Only members whose connection `may` hear it count.
+    /// Sends a request to one member of a producer group. Members are chosen round-robin by `turn`, skipping those with
+    /// a full send queue. Only connections that pass `is_allowed` are considered.
     pub fn ask_producer(
         &self,
         group: &str,
@@ -305,7 +306,7 @@ impl Clients {
 }
 
 impl Inner {
-    /// Returns (group changed, subscription not known).
+    /// Registers a consumer. Returns whether the group changed, and whether the subscription is unknown.
     fn consumer(
         &mut self,
         connection: u64,
@@ -375,7 +376,7 @@ impl Inner {
         }
     }
 
-    /// NOTIFY_CONSUMER_IDS_CHANGED to every member, so that they rebalance at once.
+    /// Sends NOTIFY_CONSUMER_IDS_CHANGED to every member, so that they rebalance immediately.
     fn tell_members(&self, group: &str) {
         let Some(c) = self.consumers.get(group) else { return };
         let header = ConsumerGroupHeader { consumer_group: group.into() };
@@ -391,7 +392,7 @@ impl Inner {
 }
 
 impl Consumers {
-    /// Takes over the subscriptions a member sent. Returns whether anything changed.
+    /// Applies the subscriptions that a member sent. Returns whether anything changed.
     fn update(&mut self, sent: &[SubscriptionData]) -> bool {
         let mut changed = false;
         for new in sent {

@@ -1,4 +1,4 @@
-//! The subscription groups of this broker: what a consumer group may do and how it is retried.
+//! The table of subscription groups, which holds each consumer group's permissions and retry settings.
 
 use std::collections::{BTreeMap, HashMap};
 use std::io;
@@ -12,7 +12,7 @@ use protocol::names;
 
 use crate::tables::persist::{Journal, LoadError};
 
-/// All groups.
+/// Persistent table of subscription groups.
 pub struct Groups {
     table: RwLock<HashMap<String, Arc<SubscriptionGroupConfig>>>,
     version: Mutex<DataVersion>,
@@ -20,7 +20,7 @@ pub struct Groups {
 }
 
 impl Groups {
-    /// Reads the table from a folder; the groups every broker knows are added.
+    /// Loads the table from a directory and adds the system groups.
     pub fn load(folder: &Path, now_ms: i64) -> Result<Groups, LoadError> {
         let (journal, stored) = Journal::open::<SubscriptionGroupConfig>(&folder.join("groups.jsonl"))?;
         let mut table: HashMap<_, _> = stored.into_iter().map(|(k, v)| (k, Arc::new(v))).collect();
@@ -36,7 +36,7 @@ impl Groups {
         self.table.read().get(group).cloned()
     }
 
-    /// Makes or changes a group. Durable on return. Says whether anything is different now.
+    /// Creates or updates a group and returns whether it changed. Durable on return.
     pub fn put(&self, group: SubscriptionGroupConfig, now_ms: i64) -> io::Result<bool> {
         let mut journal = self.journal.lock();
         if self.get(&group.group_name).is_some_and(|old| *old == group) {
@@ -45,7 +45,7 @@ impl Groups {
         self.insert(&mut journal, group, now_ms).map(|_| true)
     }
 
-    /// Makes or changes several groups with one write. Durable on return; none is changed on an error.
+    /// Creates or updates several groups in one write. Durable on return. On error, none is changed.
     pub fn put_all(&self, groups: Vec<SubscriptionGroupConfig>, now_ms: i64) -> io::Result<()> {
         if groups.is_empty() {
             return Ok(());
@@ -58,8 +58,8 @@ impl Groups {
         Ok(())
     }
 
-    /// As [`Self::put_all`] for the groups that differ from the stored ones, which it returns. Of several with one name the last
-    /// counts.
+    /// Stores, in one write, the groups that differ from the current ones, and returns them. For duplicate names, the
+    /// last counts.
     pub fn put_changed<'a>(
         &self,
         groups: impl Iterator<Item = &'a SubscriptionGroupConfig>,
@@ -85,7 +85,7 @@ impl Groups {
         Ok(group)
     }
 
-    /// Makes a group with the defaults unless it exists; returns the one that exists then, and whether it was made.
+    /// Returns a group, creating it with the defaults if necessary, and whether it was created.
     pub fn get_or_create(
         &self,
         group: &str,
@@ -110,7 +110,7 @@ impl Groups {
         Ok(true)
     }
 
-    /// Takes over the version of the master whose groups these are.
+    /// Sets the data version to the master's after a table sync.
     pub fn set_version(&self, version: DataVersion) {
         *self.version.lock() = version;
     }
@@ -126,12 +126,12 @@ impl Groups {
         }
     }
 
-    /// Returns how many there are.
+    /// Returns the number of groups.
     pub fn len(&self) -> usize {
         self.table.read().len()
     }
 
-    /// Says whether there are none.
+    /// Returns whether there are no groups.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
@@ -151,12 +151,12 @@ impl Groups {
     }
 }
 
-/// A group with the defaults of P§3.5.
+/// Returns a group configuration with Java's defaults.
 pub fn new_group(name: &str) -> SubscriptionGroupConfig {
     SubscriptionGroupConfig { group_name: name.to_owned(), ..SubscriptionGroupConfig::default() }
 }
 
-/// Says what is wrong with the name of a group.
+/// Validates a group name. The error is the remark for the client.
 pub fn check_name(name: &str) -> Result<(), String> {
     if name.trim().is_empty() {
         return Err("the specified group is blank".to_owned());

@@ -1,10 +1,10 @@
-//! How many topics, consumer groups and consumer offsets a broker takes. Only a request for a new entry is refused: what is
-//! stored opens, and a slave copies what its master has, whatever the limits are.
+//! Limits on the number of topics, consumer groups and consumer offsets. They apply only to requests for new entries:
+//! stored tables always load, and a slave always copies what its master has.
 
 use crate::broker::Broker;
 use crate::refusal::Refusal;
 
-/// From this share of a limit on, a table needs attention.
+/// Usage, in percent of a limit, from which a warning is raised.
 const NEAR_PERCENT: usize = 80;
 
 /// A table with a limit.
@@ -53,10 +53,10 @@ impl Table {
     }
 }
 
-/// Checks that a group has an offset for each of these queues, or that there is room for those it lacks.
+/// Checks that there is room for the offsets that a group does not yet have on these queues.
 ///
 /// # Errors
-/// As [`Table::check_room`].
+/// `maxConsumerOffsets` would be exceeded.
 pub fn check_offsets(
     broker: &Broker,
     group: &str,
@@ -70,7 +70,8 @@ pub fn check_offsets(
     Table::Offsets.check_room(broker, &format!("offsets of group[{group}] on topic[{topic}]"), missing)
 }
 
-/// Returns the attention reason if any table is near its limit. It has no counts: each change is a write of the operator's.
+/// Returns the `TableNearLimit` warning if any table is near its limit. It contains no counts, because each change of
+/// the text makes the operator write a status update.
 pub fn attention(broker: &Broker) -> Option<String> {
     let usage = [Table::Topics, Table::Groups, Table::Offsets].map(|table| table.usage(broker));
     let near = usage.iter().filter(|usage| usage.used * 100 >= usage.limit * NEAR_PERCENT);

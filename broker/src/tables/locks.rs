@@ -1,4 +1,5 @@
-//! Locks of queues for ordered consumption (P§8.6): one client of a group holds a queue, for 60 s after its last word.
+//! Queue locks for ordered consumption: one client per group holds a queue until 60 s after its last renewal. See
+//! "Locks" in docs/protocol.md.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -6,7 +7,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use protocol::bodies::message_queue::MessageQueue;
 
-/// How long a lock holds without renewal.
+/// Time after which a lock expires unless it is renewed.
 pub const EXPIRY: Duration = Duration::from_secs(60);
 
 /// All queue locks.
@@ -21,7 +22,7 @@ struct Holder {
 }
 
 impl QueueLocks {
-    /// Locks or renews; returns the queues the client holds then.
+    /// Acquires or renews locks, and returns the requested queues that the client now holds.
     pub fn lock(
         &self,
         group: &str,
@@ -43,13 +44,13 @@ impl QueueLocks {
         locked
     }
 
-    /// Says whether a client of the group holds any queue.
+    /// Returns whether any client of the group holds a lock.
     pub fn holds_any(&self, group: &str, now: Instant) -> bool {
         let groups = self.groups.lock();
         groups.get(group).is_some_and(|held| held.values().any(|h| now.duration_since(h.since) <= EXPIRY))
     }
 
-    /// Forgets locks that have expired.
+    /// Removes expired locks.
     pub fn expire(&self, now: Instant) {
         self.groups.lock().retain(|_, held| {
             held.retain(|_, h| now.duration_since(h.since) <= EXPIRY);
@@ -57,7 +58,7 @@ impl QueueLocks {
         });
     }
 
-    /// Gives up what the client holds of these queues.
+    /// Releases the client's locks on these queues.
     pub fn unlock(&self, group: &str, client: &str, queues: impl Iterator<Item = MessageQueue>) {
         let mut groups = self.groups.lock();
         let Some(held) = groups.get_mut(group) else { return };

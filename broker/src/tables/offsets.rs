@@ -1,5 +1,5 @@
-//! How far each group has consumed each queue. In memory; what changed is appended to the table's file every few
-//! seconds, so a killed broker repeats that much and skips nothing.
+//! Consumer offsets per group and queue. They are kept in memory and changes are persisted every few seconds, so a
+//! crash causes a few seconds of redelivery but skips nothing.
 
 mod table;
 
@@ -16,13 +16,13 @@ use crate::tables::persist::{Journal, LoadError};
 use crate::tables::resets::Resets;
 use table::Table;
 
-/// Queue -> offset.
+/// Offset by queue id.
 pub type Queues = BTreeMap<i32, i64>;
 
 /// All consumer offsets, under `topic@group` as in Java.
 pub struct Offsets {
     inner: Mutex<Inner>,
-    /// Whether a reset waits for its consumers; pulls look here first. Changes only under the lock.
+    /// Whether any offset reset is pending, which lets pulls skip the lock. Modified only under the lock.
     resetting: AtomicBool,
     count: Arc<AtomicUsize>,
     journal: Mutex<Journal>,
@@ -31,9 +31,9 @@ pub struct Offsets {
 #[derive(Default)]
 struct Inner {
     table: Table,
-    /// Changed since they were written to the file.
+    /// Keys that changed since they were last persisted.
     dirty: BTreeSet<String>,
-    /// Changed since slaves were told; `None` when nobody wants to know.
+    /// Keys that changed since they were last logged for slaves. `None` while changes are not tracked.
     untold: Option<BTreeSet<String>>,
     resets: Resets,
     version: DataVersion,
@@ -69,13 +69,13 @@ impl Inner {
     }
 }
 
-/// Returns the name under which the offsets of a group on a topic are kept.
+/// Returns the table key for a group's offsets on a topic.
 pub fn key(topic: &str, group: &str) -> String {
     format!("{topic}@{group}")
 }
 
 impl Offsets {
-    /// Reads the table from a folder.
+    /// Loads the table from a directory.
     pub fn load(folder: &Path, now_ms: i64) -> Result<Offsets, LoadError> {
         let (journal, table) = Journal::open::<Queues>(&folder.join("offsets.jsonl"))?;
         let version = DataVersion { counter: 0, state_version: 0, timestamp: now_ms };
@@ -98,12 +98,12 @@ impl Offsets {
         self.inner.lock().table.get(&key(topic, group))?.get(&queue).copied()
     }
 
-    /// Sets it. It may go back.
+    /// Sets an offset unconditionally, even to a lower value.
     pub fn set(&self, group: &str, topic: &str, queue: i32, offset: i64) {
         self.inner.lock().set(key(topic, group), queue, offset);
     }
 
-    /// Takes over what a consumer commits, unless the group was reset and the consumer does not know yet.
+    /// Applies a consumer's commit, unless it conflicts with a pending offset reset.
     pub fn commit(&self, group: &str, topic: &str, queue: i32, offset: i64) {
         let key = key(topic, group);
         let mut inner = self.inner.lock();
@@ -112,12 +112,12 @@ impl Offsets {
         }
     }
 
-    /// Says whether [`Offsets::commit`] would take this over.
+    /// Returns whether [`Offsets::commit`] would apply this offset.
     pub fn accepts(&self, group: &str, topic: &str, queue: i32, offset: i64) -> bool {
         !self.is_resetting() || self.inner.lock().resets.accepts(&key(topic, group), queue, offset)
     }
 
-    /// Has a group go on elsewhere, also where its consumers run: see [`super::resets`].
+    /// Resets a group's offsets, also for running consumers; see [`super::resets`].
     pub fn reset(&self, key: &str, queues: &Queues) {
         let mut inner = self.inner.lock();
         inner.put(key, queues.clone());
@@ -125,7 +125,7 @@ impl Offsets {
         self.note_resets(&inner);
     }
 
-    /// Returns the offset that a consumer has to go on from instead of the one that it pulls.
+    /// Returns the offset to which a pull must be redirected because of a pending reset, if any.
     pub fn reset_to(&self, group: &str, topic: &str, queue: i32, offset: i64) -> Option<i64> {
         if !self.is_resetting() {
             return None;
@@ -159,12 +159,12 @@ impl Offsets {
         self.inner.lock().table.groups_of(topic).map(str::to_owned).collect()
     }
 
-    /// Forgets all offsets of a group.
+    /// Removes all offsets of a group.
     pub fn remove_group(&self, group: &str) {
         self.remove(|table| table.topics_of(group).map(|topic| key(topic, group)).collect());
     }
 
-    /// Forgets all offsets on a topic.
+    /// Removes all offsets on a topic.
     pub fn remove_topic(&self, topic: &str) {
         self.remove(|table| table.groups_of(topic).map(|group| key(topic, group)).collect());
     }
@@ -179,7 +179,7 @@ impl Offsets {
         self.note_resets(&inner);
     }
 
-    /// Takes over what the master says of a key; other queues keep theirs.
+    /// Applies the master's offsets for a key. Queues that are not listed keep theirs.
     pub fn put(&self, key: &str, queues: Queues) {
         let mut inner = self.inner.lock();
         inner.resets.on_told(key, &queues);
@@ -187,7 +187,7 @@ impl Offsets {
         inner.put(key, queues);
     }
 
-    /// Forgets the offsets under a key.
+    /// Removes the offsets under a key.
     pub fn remove_key(&self, key: &str) {
         let mut inner = self.inner.lock();
         if inner.table.remove(key).is_some() {
@@ -197,7 +197,7 @@ impl Offsets {
         }
     }
 
-    /// Shows every key with its queues; commits wait meanwhile.
+    /// Calls `each` for every key and its offsets. Blocks commits meanwhile.
     pub fn visit(&self, mut each: impl FnMut(&str, &Queues)) {
         self.inner.lock().table.iter().for_each(|(key, queues)| each(key, queues));
     }
@@ -207,26 +207,26 @@ impl Offsets {
         let inner = self.inner.lock();
         let (entries, version) =
             (Vec::from_iter(inner.table.iter().map(|(k, v)| (k.clone(), v.clone()))), inner.version);
-        // Commits need not wait for the sorting.
+        // Sort outside the lock, so that commits are not blocked.
         drop(inner);
         (entries.into_iter().collect(), version)
     }
 
-    // ---- telling slaves ----
+    // ---- replication to slaves ----
 
-    /// From now on what changes is noted, for [`Offsets::take_changed`].
+    /// Starts tracking changes for [`Offsets::take_changed`].
     pub fn note_changes(&self) {
         self.inner.lock().untold.get_or_insert_default();
     }
 
-    /// Returns what has changed since the last time, as it is now; `None` for what is no more.
+    /// Returns the current offsets of the keys that changed since the last call. `None` marks a removed key.
     pub fn take_changed(&self) -> Vec<(String, Option<Queues>)> {
         let mut inner = self.inner.lock();
         let Some(untold) = inner.untold.as_mut().map(std::mem::take) else { return Vec::new() };
         inner.look_up(untold)
     }
 
-    /// These were taken and could not be told: they count as changed again.
+    /// Marks keys as changed again, after logging them has failed.
     pub fn give_back_changed(&self, keys: impl Iterator<Item = String>) {
         if let Some(untold) = &mut self.inner.lock().untold {
             untold.extend(keys);
@@ -235,7 +235,7 @@ impl Offsets {
 
     // ---- file ----
 
-    /// Writes what changed. Durable on return; on error it stays to be written.
+    /// Persists the changed keys. Durable on return. After an error, the next call retries them.
     pub fn persist(&self, now_ms: i64) -> io::Result<()> {
         let mut journal = self.journal.lock();
         let changed = {

@@ -1,8 +1,8 @@
-//! A table on disk: one JSON line per change, `{"k":key,"v":value,"c":crc}`, a null value for a removal. `c` is the CRC-32 of
-//! the line before `,"c":`; older releases wrote none. Read from the front, the last line of a key wins; a torn last line
-//! was never acknowledged. Rewritten when most of it is old.
+//! On-disk journal of a table: one JSON line per change, `{"k":key,"v":value,"c":crc}`, with a null value for a
+//! removal. `c` is the CRC-32 of the line up to `,"c":`; older releases omit it. The last line for a key wins, and a
+//! torn last line was never acknowledged. The file is rewritten when most lines are obsolete.
 //!
-//! `<table>.end`, a [`Marker`], holds the length and the CRC-32 of what was durable, so that lost lines are noticed.
+//! `<table>.end`, a [`Marker`], holds the length and CRC-32 of the durable part, so that lost lines are detected.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -15,18 +15,18 @@ use store::disk::marker::Marker;
 use store::disk::real::RealDisk;
 use store::disk::{self, Create, Disk, File};
 
-/// Lines beyond twice the live ones after which the file is rewritten.
+/// The file is rewritten once it has this many lines more than twice the live entries.
 const SLACK: usize = 1000;
 const CHECKSUM: &[u8] = br#","c":"#;
 
-/// The file of a table.
+/// Append-only file that persists a table.
 pub struct Journal {
     path: PathBuf,
     file: Arc<dyn File>,
-    /// `None` if it could not be created, on a full disk.
+    /// The `<table>.end` marker. `None` if it could not be created, as on a full disk.
     end: Option<Marker>,
     lines: usize,
-    /// Bytes of whole lines; what is behind them was written by an append that failed.
+    /// Length of the complete lines. Anything beyond it is left over from a failed append.
     good: u64,
     crc: crc32fast::Hasher,
 }
@@ -39,43 +39,43 @@ struct Line<K, V> {
     c: Option<u32>,
 }
 
-/// Why a table cannot be read.
+/// Reason why a table cannot be loaded.
 #[derive(Debug, thiserror::Error)]
 pub enum LoadError {
-    /// The disk failed.
+    /// Disk I/O failed.
     #[error("{path}: {source}")]
     Io {
-        /// The file.
+        /// Path of the table's file.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: io::Error,
     },
-    /// The folder is another broker's.
+    /// The store directory belongs to another broker.
     #[error(transparent)]
     Identity(#[from] crate::member::identity::IdentityError),
-    /// The files of access control cannot be used.
+    /// The access control files are invalid or unreadable.
     #[error("{0}")]
     Access(String),
     /// A line in the middle is damaged.
     #[error("{path}, line {line}: {error}; correct that line and remove its field c, or remove the line")]
     Damaged {
-        /// The file.
+        /// Path of the table's file.
         path: PathBuf,
-        /// The line, from 1.
+        /// Line number, starting at 1.
         line: usize,
-        /// What is wrong.
+        /// The parse or checksum error.
         error: String,
     },
 }
 
 impl Journal {
-    /// Opens a table's file, made if it is not there, and reads it.
+    /// Opens or creates a table's file and returns its entries.
     pub fn open<V: DeserializeOwned + Serialize>(
         path: &Path,
     ) -> Result<(Journal, BTreeMap<String, V>), LoadError> {
         let fail = |source| LoadError::Io { path: path.to_owned(), source };
         let text = disk::read_all(&RealDisk, path).map_err(fail)?.unwrap_or_default();
-        // A last line without its end was never acknowledged, and nothing may be appended behind it.
+        // An unterminated last line was never acknowledged, and must be truncated before the next append.
         let good = whole_lines(&text).len();
         if good < text.len() {
             tracing::warn!(path = %path.display(), "last line was not complete");
@@ -102,7 +102,7 @@ impl Journal {
             journal.write_end();
         }
         journal.cut().map_err(fail)?;
-        // A broker must start on a full disk too: what cannot be rewritten now is later.
+        // A broker must start even on a full disk, so a failed rewrite is left for later.
         if lines > table.len()
             && let Err(e) = journal.rewrite(&table)
         {
@@ -111,7 +111,7 @@ impl Journal {
         Ok((journal, table))
     }
 
-    /// Appends changes. Durable on return; on an error none of them counts.
+    /// Appends changes. Durable on return. On error, none of them takes effect.
     pub fn append<'c, V: Serialize + 'c>(
         &mut self,
         changes: impl Iterator<Item = (&'c str, Option<&'c V>)>,
@@ -144,22 +144,22 @@ impl Journal {
 
     fn write_end(&self) {
         if let Some(end) = &self.end {
-            // An earlier end is still true.
+            // A failure is harmless: the previous marker still describes a valid prefix.
             let _ = end.write([self.good, self.crc.clone().finalize().into()]);
         }
     }
 
-    /// Cuts what a failed append left: behind half a line nothing could be read again.
+    /// Truncates what a failed append left behind, because a partial line would corrupt the next one.
     fn cut(&self) -> io::Result<()> {
         if self.file.len()? > self.good { self.file.set_len(self.good) } else { Ok(()) }
     }
 
-    /// Says whether most lines are old, so that [`Journal::rewrite`] is due.
+    /// Returns whether most lines are obsolete, so that [`Journal::rewrite`] is due.
     pub fn is_stale(&self, live: usize) -> bool {
         self.lines > 2 * live + SLACK
     }
 
-    /// Replaces the file by the live lines: temp, sync, rename, sync of the folder.
+    /// Atomically replaces the file with the live entries: write a temporary file, sync, rename, sync the directory.
     pub fn rewrite<V: Serialize>(&mut self, table: &BTreeMap<String, V>) -> io::Result<()> {
         let mut text = Vec::new();
         for (k, v) in table {
@@ -167,7 +167,7 @@ impl Journal {
         }
         self.end.as_ref().map_or(Ok(()), forget_end)?;
         let file = disk::put_in_place(&RealDisk, &self.path, &text)?;
-        // From here on the old file is nobody's: the new one takes all appends, whatever else fails.
+        // The old file is unlinked, so switch appends to the new one even if a later step fails.
         (self.file, self.lines, self.good, self.crc) = (file, table.len(), 0, Default::default());
         let synced = sync_directory(&self.path);
         self.cover(&text);
@@ -176,16 +176,16 @@ impl Journal {
     }
 }
 
-/// What is wrong with the file of a table.
+/// Kind of damage in a table's file.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Damage {
     /// Lines fail their checksums.
     Lines,
-    /// The lines are intact, but not all that were durable.
+    /// The lines are intact, but some that were durable are missing.
     Incomplete,
 }
 
-/// Checks the file of a table. Writes nothing but a missing `<table>.end`.
+/// Checks a table's file for damage. Writes nothing, except to create a missing `<table>.end`.
 pub fn check(path: &Path) -> io::Result<Option<Damage>> {
     let text = disk::read_all(&RealDisk, path)?.unwrap_or_default();
     let mut has_checksums = text.is_empty();
@@ -193,7 +193,7 @@ pub fn check(path: &Path) -> io::Result<Option<Damage>> {
         let Ok(line) = decode::<IgnoredAny, IgnoredAny>(line) else { return Ok(Some(Damage::Lines)) };
         has_checksums |= line.c.is_some();
     }
-    // Without any checksum, an older release has rewritten the file.
+    // A file without any checksum was rewritten by an older release.
     let is_older = !has_checksums && text.contains(&b'\n');
     let [len, crc] =
         Marker::open(&RealDisk, &end_path(path)).ok().and_then(|(_, end)| end).unwrap_or_default();
@@ -201,7 +201,7 @@ pub fn check(path: &Path) -> io::Result<Option<Damage>> {
     Ok((!is_whole && !is_older).then_some(Damage::Incomplete))
 }
 
-/// Copies the file of a damaged table to `aside`, and keeps only its intact lines. Durable on return.
+/// Copies a damaged table's file to `backup` and keeps only the intact lines in the original. Durable on return.
 pub fn salvage(path: &Path, aside: &Path) -> io::Result<()> {
     let text = disk::read_all(&RealDisk, path)?.unwrap_or_default();
     disk::replace(&RealDisk, aside, &text)?;
@@ -236,7 +236,7 @@ fn whole_lines(text: &[u8]) -> &[u8] {
     &text[..memchr::memrchr(b'\n', text).map_or(0, |at| at + 1)]
 }
 
-/// Must precede a replacement of the table's file, which would look like damage otherwise.
+/// Resets the end marker. Must precede replacing the table's file, which would otherwise look like damage.
 fn forget_end(end: &Marker) -> io::Result<()> {
     end.write([0, 0]).and_then(|()| end.sync())
 }
@@ -306,7 +306,7 @@ mod tests {
         let path = dir.path().join("t.jsonl");
         let (mut journal, _) = Journal::open::<i32>(&path).unwrap();
         journal.append([("a", Some(&1))].into_iter()).unwrap();
-        // What a full disk leaves of an append.
+        // Simulate an append that failed on a full disk.
         OpenOptions::new().append(true).open(&path).unwrap().write_all(b"{\"k\":\"b\",\"v").unwrap();
         journal.append([("c", Some(&3))].into_iter()).unwrap();
         drop(journal);

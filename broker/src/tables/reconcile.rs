@@ -1,5 +1,5 @@
-//! Makes the tables fit the log before a master's first append. The log may have lost its end, with the power or with a
-//! master, and a table may have lost entries.
+//! Reconciles the tables with the log before a master's first append. The log may have lost its tail in a power loss or
+//! a failover, and a table may have lost entries.
 
 use std::io;
 
@@ -9,24 +9,26 @@ use tracing::warn;
 
 use crate::broker::Broker;
 
-/// Waits for the disk.
+/// Recreates missing topics and clamps consumer offsets to the ends of their queues. Blocks on disk I/O.
 ///
 /// # Errors
-/// Offsets were moved back and could not be written.
+/// Clamped offsets could not be persisted.
 pub fn fit_to_log(broker: &Broker) -> io::Result<()> {
-    // Slaves would replace their intact entries by the guessed ones.
+    // Skip this while a copy is awaited: slaves would overwrite their intact entries with the guessed ones.
     if !broker.repairs.awaits_copy_of("topics") {
         restore_topics(broker);
     }
     if move_offsets_back(broker) == 0 {
         return Ok(());
     }
-    // Before the first message, or a slave could have that and still the offset that skips it.
+    // Log the offsets before the first message, or a slave could have the message together with the old offset that
+    // skips it.
     broker.tell_offsets();
     broker.persist_offsets()
 }
 
-/// An offset behind the end of its queue would skip the next messages. Returns how many were.
+/// Clamps offsets that are past the end of their queue, which would skip the next messages. Returns how many there
+/// were.
 fn move_offsets_back(broker: &Broker) -> usize {
     let mut ahead = Vec::new();
     broker.offsets.visit(|key, queues| {
@@ -49,7 +51,7 @@ fn move_offsets_back(broker: &Broker) -> usize {
     ahead.len()
 }
 
-/// Creates the topics whose messages are in the log and whose configuration is not.
+/// Recreates topics that have messages in the log but no configuration.
 fn restore_topics(broker: &Broker) {
     for (topic, last_queue) in broker.store.topics() {
         let has_messages = || broker.queues_of(&topic).iter().any(|queue| queue.bounds().0 < queue.next());

@@ -1,5 +1,6 @@
-//! Which connection leads to a client that waits for replies (P§8.11). A heartbeat tells, and so does a request itself:
-//! after a restart or a change of master, the next heartbeat may be 30 s away. One client id per connection bounds the table.
+//! Maps client ids to the connections that receive their replies. Both heartbeats and request messages register a
+//! connection, because after a restart or failover the next heartbeat may be 30 s away. Each connection has one client
+//! id, which bounds the table. See "Request and reply" in docs/protocol.md.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -11,27 +12,29 @@ use remoting::{Mailbox, Peer};
 #[derive(Default)]
 pub struct Requesters(Mutex<Inner>);
 
-/// How a connection came to be taken for a client's; the later variant is the better proof.
+/// Evidence that a connection belongs to a client. Later variants are stronger.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Proof {
-    /// It brought a message that asks for replies to this client. Applications also pass on such messages of others.
+    /// It carried a message whose replies go to this client. Weak, because applications also forward other clients'
+    /// requests.
     Request,
-    /// It brought the client's heartbeat.
+    /// It carried the client's heartbeat.
     Heartbeat,
 }
 
-/// A connection that says it leads to a client.
+/// A connection that claims a client id.
 #[derive(Clone)]
 pub struct Claim {
-    /// Its number.
+    /// Connection id.
     pub connection: u64,
-    /// The way into it.
+    /// Send queue of the connection.
     pub mailbox: Arc<Mailbox>,
-    /// Who has signed for that, if anybody.
+    /// The user who signed the claiming request, if any.
     pub user: Option<String>,
 }
 
-/// The last is the best: connections are numbered as they come, and an older one may be dead without our knowing.
+/// Claims ordered from worst to best. Newer connections have higher ids and rank higher, because an older one may be
+/// dead without having been closed.
 type Connections = BTreeMap<(Proof, u64), Claim>;
 
 #[derive(Default)]
@@ -41,7 +44,7 @@ struct Inner {
 }
 
 impl Requesters {
-    /// Notes that a connection leads to a client, unless there is better proof of where it leads.
+    /// Records that a connection belongs to a client, unless there is stronger evidence that it belongs to another.
     pub fn note(&self, peer: &Peer, client: &str, proof: Proof, user: Option<String>) {
         let mut inner = self.0.lock();
         let proof = match inner.of_connection.get(&peer.id) {
@@ -60,7 +63,7 @@ impl Requesters {
         self.0.lock().of_client.get(client).into_iter().flat_map(Connections::values).cloned().collect()
     }
 
-    /// Forgets a connection that is gone.
+    /// Removes the claim of a closed connection.
     pub fn closed(&self, connection: u64) {
         self.0.lock().forget(connection);
     }

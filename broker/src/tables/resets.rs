@@ -1,17 +1,17 @@
-//! Offsets that an administrator has set, and that the consumers of the group do not follow yet. Pure.
+//! Offset resets that a group's consumers have not picked up yet.
 //!
-//! A consumer that runs pulls on from the offset in its memory and commits that: the table of offsets alone would be as
-//! before within seconds. So the next pull of the queue is answered with the offset that is wished for, and until somebody
-//! reads on from there no other commit counts. Java's brokers keep the same, under `useServerSideResetOffset`.
+//! A running consumer pulls from the offset in its memory and commits that, which would undo a reset within seconds. So
+//! the next pull of the queue is redirected to the reset offset, and other commits are ignored until a consumer pulls
+//! from there. Java brokers do the same with `useServerSideResetOffset`.
 
 use std::collections::{BTreeMap, HashMap};
 
 use super::offsets::Queues;
 
-/// How often a queue's consumers are told. Usually once is enough; whoever goes on elsewhere all the same is let go then.
+/// Maximum redirects per queue. One usually suffices; if a consumer ignores them all, the reset is dropped.
 const TELLINGS: u32 = 3;
 
-/// All of them, under `topic@group`.
+/// Pending resets, keyed by `topic@group`.
 #[derive(Debug, Default)]
 pub struct Resets {
     table: HashMap<String, BTreeMap<i32, Reset>>,
@@ -24,7 +24,7 @@ struct Reset {
 }
 
 impl Resets {
-    /// Says whether there are none.
+    /// Returns whether no reset is pending.
     pub fn is_empty(&self) -> bool {
         self.table.is_empty()
     }
@@ -36,7 +36,7 @@ impl Resets {
         self.table.entry(key.to_owned()).or_default().extend(new);
     }
 
-    /// A consumer pulls. Returns the offset that it has to go on from instead.
+    /// Returns the offset to which a pull must be redirected, if any. A pull from the reset offset completes the reset.
     pub fn on_pull(&mut self, key: &str, queue: i32, offset: i64) -> Option<i64> {
         let reset = self.table.get_mut(key)?.get_mut(&queue)?;
         if reset.offset == offset || reset.tellings == 0 {
@@ -47,18 +47,19 @@ impl Resets {
         Some(reset.offset)
     }
 
-    /// Says whether what a consumer commits counts: not if it is where the group was before.
+    /// Returns whether a commit is accepted. While a reset is pending, only the reset offset is.
     pub fn accepts(&self, key: &str, queue: i32, offset: i64) -> bool {
         let reset = self.table.get(key).and_then(|queues| queues.get(&queue));
         reset.is_none_or(|reset| reset.offset == offset)
     }
 
-    /// The master says how far a group is. It accepts nothing but what follows a reset, so any other offset ends that.
+    /// Completes resets on a slave when the master replicates a different offset, which it accepts only after the reset
+    /// has taken effect.
     pub fn on_told(&mut self, key: &str, queues: &Queues) {
         self.end(key, |queue, reset| queues.get(&queue).is_some_and(|offset| *offset != reset.offset));
     }
 
-    /// The offsets under a key are no more.
+    /// Drops the pending resets of a key whose offsets were removed.
     pub fn forget(&mut self, key: &str) {
         self.table.remove(key);
     }

@@ -1,5 +1,5 @@
-//! The topics of this broker: their configuration, how one is made by its first message, and the version that tells
-//! name servers and slaves that something changed.
+//! The table of topics: their configuration, auto-creation on the first send, and the data version from which name
+//! servers and slaves detect changes.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::io;
@@ -14,24 +14,24 @@ use protocol::names;
 
 use crate::tables::persist::{Journal, LoadError};
 
-/// Queues a topic may have.
+/// Maximum queues per topic.
 pub const MAX_QUEUES: i32 = 65_535;
-/// Changes that are remembered for [`Topics::changes_since`].
+/// Maximum changes retained for [`Topics::changes_since`].
 const MAX_RECENT: usize = 16_384;
 
-/// Topics at one moment: all of them, or those that have changed.
+/// A snapshot of all topics, or of those that have changed.
 pub struct Snapshot {
-    /// It has every change up to this generation, and possibly later ones.
+    /// The snapshot includes every change up to this generation, and possibly later ones.
     pub generation: u64,
-    /// The version of that generation.
+    /// Data version at that generation.
     pub version: DataVersion,
-    /// In name order.
+    /// The topics, sorted by name.
     pub topics: Vec<Arc<TopicConfig>>,
     /// The topics that were deleted; `None` in a snapshot of all topics.
     pub deleted: Option<Vec<String>>,
 }
 
-/// The latest changes.
+/// Bounded history of topic changes.
 #[derive(Default)]
 struct Recent {
     /// Generation and topic, oldest first.
@@ -40,19 +40,19 @@ struct Recent {
     forgotten: u64,
 }
 
-/// All topics.
+/// Persistent table of topics.
 pub struct Topics {
     table: RwLock<HashMap<String, Arc<TopicConfig>>>,
     version: Mutex<DataVersion>,
     generation: AtomicU64,
-    /// Changes only under the lock of `version`, as does `generation`.
+    /// Like `generation`, modified only under the lock of `version`.
     recent: Mutex<Recent>,
     journal: Mutex<Journal>,
     system: Vec<String>,
 }
 
-/// Topics every broker has from its start (P§8.1); `default_queues` is the number of TBW102, `delay_queues` that of delay
-/// levels.
+/// Returns the topics that every broker has from startup. `default_queues` is the queue count of TBW102, and
+/// `delay_queues` that of the schedule topic. See "System topics and groups" in docs/protocol.md.
 pub fn system_topics(
     cluster: &str,
     broker: &str,
@@ -83,8 +83,8 @@ pub fn system_topics(
 }
 
 impl Topics {
-    /// Reads the table from a folder; system topics are added, and `first` unless it is there: from then on it is a topic
-    /// like any other.
+    /// Loads the table from a directory and adds the system topics. Adds `initial` as an ordinary topic unless it
+    /// exists.
     pub fn load(
         folder: &Path,
         system: Vec<TopicConfig>,
@@ -115,22 +115,22 @@ impl Topics {
         self.table.read().get(topic).cloned()
     }
 
-    /// Says whether a topic is the broker's own.
+    /// Returns whether a topic is a system topic.
     pub fn is_system(&self, topic: &str) -> bool {
         self.system.iter().any(|s| s == topic) || topic.starts_with("rmq_sys_")
     }
 
-    /// Returns the names of the broker's own topics.
+    /// Returns the names of the system topics.
     pub fn system_names(&self) -> &[String] {
         &self.system
     }
 
-    /// Grows with every change; what was looked up under another generation is stale.
+    /// Returns a counter that increases with every change. Lookups cached under another generation are stale.
     pub fn generation(&self) -> u64 {
         self.generation.load(Ordering::Acquire)
     }
 
-    /// Makes or changes a topic. Durable on return. Says whether anything is different now.
+    /// Creates or updates a topic and returns whether it changed. Durable on return.
     pub fn put(&self, topic: TopicConfig, now_ms: i64) -> io::Result<bool> {
         let mut journal = self.journal.lock();
         if self.get(&topic.topic_name).is_some_and(|old| *old == topic) {
@@ -139,7 +139,7 @@ impl Topics {
         self.insert(&mut journal, topic, now_ms).map(|_| true)
     }
 
-    /// Makes or changes several topics with one write. Durable on return; none is changed on an error.
+    /// Creates or updates several topics in one write. Durable on return. On error, none is changed.
     pub fn put_all(&self, topics: Vec<TopicConfig>, now_ms: i64) -> io::Result<()> {
         if topics.is_empty() {
             return Ok(());
@@ -154,8 +154,8 @@ impl Topics {
         Ok(())
     }
 
-    /// As [`Self::put_all`] for the topics that differ from the stored ones, which it returns. Of several with one name the last
-    /// counts.
+    /// Stores, in one write, the topics that differ from the current ones, and returns them. For duplicate names, the
+    /// last counts.
     pub fn put_changed<'a>(
         &self,
         topics: impl Iterator<Item = &'a TopicConfig>,
@@ -176,7 +176,7 @@ impl Topics {
         Ok(topic)
     }
 
-    /// Makes a topic unless it exists. Durable on return; returns the one that exists then, and whether it was made.
+    /// Creates a topic unless it exists. Returns the stored topic and whether it was created. Durable on return.
     pub fn put_if_absent(&self, topic: TopicConfig, now_ms: i64) -> io::Result<(Arc<TopicConfig>, bool)> {
         let mut journal = self.journal.lock();
         match self.get(&topic.topic_name) {
@@ -185,8 +185,8 @@ impl Topics {
         }
     }
 
-    /// Removes a topic; `drop_messages` is called when nobody finds it any more and nobody can make it anew yet.
-    /// Durable on return, and not removed on an error. Says whether it existed.
+    /// Removes a topic and returns whether it existed. `drop_messages` runs while the topic can be neither found nor
+    /// recreated. Durable on return. On error, the topic is kept.
     pub fn remove(
         &self,
         topic: &str,
@@ -208,7 +208,7 @@ impl Topics {
         Ok(true)
     }
 
-    /// Takes over the version of the master whose topics these are.
+    /// Sets the data version to the master's after a table sync.
     pub fn set_version(&self, version: DataVersion) {
         *self.version.lock() = version;
     }
@@ -252,7 +252,7 @@ impl Topics {
         Snapshot { generation, version, topics, deleted: None }
     }
 
-    /// Returns what has changed after a generation; `None` if that is too long ago.
+    /// Returns the changes after a generation, or `None` if the history does not reach back that far.
     pub fn changes_since(&self, since: u64) -> Option<Snapshot> {
         let (version, recent) = (self.version.lock(), self.recent.lock());
         if since < recent.forgotten {
@@ -269,18 +269,19 @@ impl Topics {
         Some(Snapshot { generation: self.generation(), version: *version, topics, deleted: Some(deleted) })
     }
 
-    /// Returns how many there are.
+    /// Returns the number of topics.
     pub fn len(&self) -> usize {
         self.table.read().len()
     }
 
-    /// Says whether there are none.
+    /// Returns whether there are no topics.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 }
 
-/// Decides what a topic made by its first message looks like (P§8.2); `None` when the template does not allow it.
+/// Returns the configuration of a topic that is auto-created from a template, or `None` if the template lacks the
+/// inherit permission.
 pub fn decide_auto_created(name: &str, template: &TopicConfig, wanted_queues: i32) -> Option<TopicConfig> {
     if !perm::is_inherited(template.perm) {
         return None;
@@ -296,17 +297,17 @@ pub fn decide_auto_created(name: &str, template: &TopicConfig, wanted_queues: i3
     })
 }
 
-/// Returns the retry topic of a group (P§8.2).
+/// Returns the configuration of a group's retry topic.
 pub fn retry_topic_config(group: &str, queues: i32) -> TopicConfig {
     read_and_written(names::retry_topic(group), queues)
 }
 
-/// Returns the topic into which clients write what became of their messages.
+/// Returns the configuration of the topic to which clients write message traces.
 pub fn trace_topic_config() -> TopicConfig {
     read_and_written(names::TRACE_TOPIC.to_owned(), 1)
 }
 
-/// Returns the dead-letter topic of a group.
+/// Returns the configuration of a group's dead-letter topic.
 pub fn dlq_topic_config(group: &str) -> TopicConfig {
     read_and_written(names::dlq_topic(group), 1)
 }
@@ -321,7 +322,7 @@ fn read_and_written(name: String, queues: i32) -> TopicConfig {
     }
 }
 
-/// Says what is wrong with the name of a topic somebody wants to make.
+/// Validates the name of a new topic. The error is the remark for the client.
 pub fn check_name(name: &str) -> Result<(), String> {
     if name.trim().is_empty() {
         return Err("The specified topic is blank.".to_owned());

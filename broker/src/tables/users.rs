@@ -1,5 +1,7 @@
-//! Users with their rights, passwords sealed, in `users.jsonl`. A change is on the disk before the gate knows of it, and
-//! the gate knows of it before anybody is answered.
+//! The table of users with their ACLs and sealed passwords, in `users.jsonl`. A change is persisted first, then applied
+//! to the authorizer, and only then acknowledged.
+//!
+//! The inner user is the account with which the cluster's servers call each other.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -16,11 +18,11 @@ use super::persist::{Journal, LoadError};
 use crate::metadata::MAX_CONFIG;
 use crate::owed::Ticket;
 
-/// Bytes of all users together: they must fit the answers that list them.
+/// Maximum total size of all users in bytes, so that they fit in a list response.
 const MAX_TABLE: usize = 8 << 20;
-/// Bytes of all administrators together: sealed, they must fit the header of a registration.
+/// Maximum total size of all administrators in bytes, so that they fit, sealed, in the header of a registration.
 const MAX_ADMINISTRATORS: usize = 512 << 10;
-/// Requests that wait at a slave for a change to arrive.
+/// Maximum requests that wait on a slave for a change to be replicated.
 const MAX_WAITING: usize = 1024;
 
 /// The users of a broker.
@@ -28,7 +30,7 @@ pub struct Users {
     access: Arc<Access>,
     cluster: String,
     table: RwLock<BTreeMap<String, StoredUser>>,
-    /// Held while a change is made.
+    /// Its lock also serializes changes.
     journal: Mutex<Journal>,
     bytes: AtomicUsize,
     locked: AtomicUsize,
@@ -36,7 +38,7 @@ pub struct Users {
 }
 
 impl Users {
-    /// Reads the table from a folder and gives it to the gate.
+    /// Loads the table from a directory and passes the users to the authorizer.
     pub fn load(folder: &Path, cluster: &str, access: Arc<Access>) -> Result<Users, LoadError> {
         let (journal, table) = Journal::open(&folder.join("users.jsonl"))?;
         let users = Users {
@@ -52,22 +54,22 @@ impl Users {
         Ok(users)
     }
 
-    /// Returns one.
+    /// Returns a user by name.
     pub fn get(&self, name: &str) -> Option<StoredUser> {
         self.table.read().get(name).cloned()
     }
 
-    /// Returns all, sorted by name.
+    /// Returns all users, sorted by name.
     pub fn all(&self) -> Vec<StoredUser> {
         self.table.read().values().cloned().collect()
     }
 
-    /// Returns how many have a password that no secret of the inner user opens.
+    /// Returns the number of users whose password cannot be unsealed with any of the inner user's secrets.
     pub fn locked(&self) -> usize {
         self.locked.load(Ordering::Relaxed)
     }
 
-    /// Returns the users whom name servers must know, if there are any.
+    /// Returns the sealed list of users who may administer name servers, if there are any.
     pub fn administrators(&self) -> Option<Sealed> {
         let users: Vec<_> =
             self.table.read().values().filter_map(|u| u.as_administrator(&self.cluster)).collect();
@@ -77,7 +79,7 @@ impl Users {
     /// Checks that there is room for a new or changed user.
     ///
     /// # Errors
-    /// The limit and its remedy.
+    /// A size limit would be exceeded. The message includes the remedy.
     pub fn check_room(&self, user: &StoredUser) -> Result<(), String> {
         let (table, name, bytes) = (self.table.read(), &user.name, size(user));
         if bytes > MAX_CONFIG {
@@ -101,7 +103,7 @@ impl Users {
         Ok(())
     }
 
-    /// Stores or deletes a user, and says whether name servers must hear of it. Durable on return.
+    /// Stores or deletes a user, and returns whether name servers must be updated. Durable on return.
     pub fn set(&self, name: &str, user: Option<StoredUser>) -> io::Result<bool> {
         let mut journal = self.journal.lock();
         let keys = self.access.keys();
@@ -129,7 +131,7 @@ impl Users {
         Ok(old.iter().chain(&new).any(|user| user.as_administrator(&self.cluster).is_some()))
     }
 
-    /// Takes over a master's table. Durable on return.
+    /// Replaces all users with the master's. Durable on return.
     pub fn replace(&self, users: Vec<StoredUser>) -> io::Result<()> {
         let mut journal = self.journal.lock();
         if self.rewrite(&mut journal, users)? {
@@ -138,11 +140,11 @@ impl Users {
         Ok(())
     }
 
-    /// Seals all passwords with the inner user's first secret, and says whether they are on the disk that way.
+    /// Seals all passwords with the inner user's first secret, and returns whether that was persisted.
     pub fn reseal(&self) -> bool {
         let mut journal = self.journal.lock();
         let written = self.rewrite(&mut journal, self.all());
-        // A new key may open what was locked.
+        // A new key may unseal passwords that were locked.
         self.publish();
         written
             .inspect_err(|e| {
@@ -151,7 +153,7 @@ impl Users {
             .is_ok()
     }
 
-    /// Calls the ticket at the next change. Returns false when too many wait.
+    /// Registers a handle to wake at the next change. Returns false if too many are waiting.
     pub fn park(&self, ticket: Ticket) -> bool {
         let mut waiting = self.waiting.lock();
         let has_room = waiting.len() < MAX_WAITING;

@@ -1,5 +1,5 @@
-//! Finds out whether a Java master has delivered a message. Its deliveries do not name their source, so they are recognised
-//! by what they have in common with it.
+//! Detects whether a Java master has already delivered a scheduled or half message. A delivered copy does not refer to
+//! its source, so it is matched by fingerprint.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -12,10 +12,11 @@ use store::Store;
 use crate::later::park;
 use crate::reads::cursor::each_record;
 
-/// A delivery is looked for from this long before its time: Java rounds times down, and lists verdicts seconds late.
+/// How long before its due time the search for a delivery starts. Java rounds due times down and records transaction
+/// resolutions seconds late.
 const SLACK_MS: i64 = 10_000;
 
-/// What all copies of one attempt to deliver a message have in common.
+/// The fields shared by all copies of one delivery attempt of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Fingerprint {
     born_ms: i64,
@@ -23,7 +24,8 @@ pub struct Fingerprint {
 }
 
 impl Fingerprint {
-    /// Returns `None` without a unique key. Such a message cannot be told from its like, and is delivered again if in doubt.
+    /// Returns a record's fingerprint, or `None` if it has no unique key. Such a message cannot be identified, so it
+    /// may be delivered again.
     pub fn of(record: &Record<'_>) -> Option<Fingerprint> {
         let (get, mut hasher) = (|name| properties::get(record.properties, name), DefaultHasher::new());
         (get(names::UNIQ_KEY)?, get(names::TIMER_OUT_MS), record.body_crc, record.reconsume_times)
@@ -31,7 +33,8 @@ impl Fingerprint {
         Some(Fingerprint { born_ms: record.born_timestamp, hash: hasher.finish() })
     }
 
-    /// As [`Fingerprint::of`], to compare parked records with each other: one message may be sent to two queues.
+    /// Returns a fingerprint that includes the target queue, for comparing pending records: one message may be sent to
+    /// two queues.
     pub fn with_target(parked: &Record<'_>) -> Option<Fingerprint> {
         let (plain, mut hasher) = (Fingerprint::of(parked)?, DefaultHasher::new());
         (plain.hash, park::target(parked)).hash(&mut hasher);
@@ -39,26 +42,26 @@ impl Fingerprint {
     }
 }
 
-/// Reads the ends of queues as far back as it is asked about, each record once.
+/// Looks up deliveries by reading queues backwards from their end as far as needed. Reads each record once.
 pub struct Delivered<'s> {
     store: &'s Store,
     last_ms: i64,
-    /// By topic and queue: from which offset on it was read, and what stands there.
+    /// Per topic and queue: the lowest offset read so far, and the fingerprints from there on.
     tails: HashMap<(String, u32), (u64, HashSet<Fingerprint>)>,
 }
 
 impl<'s> Delivered<'s> {
-    /// Has read nothing yet.
+    /// Creates a lookup with an empty cache.
     pub fn new(store: &'s Store) -> Delivered<'s> {
         Delivered { store, last_ms: store.last_store_time(), tails: HashMap::new() }
     }
 
-    /// Says whether a parked record that was due at `due_ms` has reached the queue that it is for.
+    /// Returns whether a pending record that was due at `due_ms` has reached its target queue.
     pub fn has(&mut self, parked: &Record<'_>, due_ms: i64) -> io::Result<bool> {
         park::target(parked).map_or(Ok(false), |target| self.is_in(target, parked, due_ms))
     }
 
-    /// Says whether a queue has got a copy of a record since `due_ms`.
+    /// Returns whether a queue has received a copy of a record since `due_ms`.
     pub fn is_in(&mut self, (topic, id): (&str, u32), record: &Record<'_>, due_ms: i64) -> io::Result<bool> {
         let since_ms = due_ms.saturating_sub(SLACK_MS);
         if since_ms > self.last_ms {

@@ -1,5 +1,5 @@
-//! How far a Java master was when it was last asked: `config/takeover.json`. The file exists from the moment a slave joins
-//! such a master until it has taken over, or joins a Gantry master.
+//! The last known progress of a Java master, saved in `config/takeover.json`. The file exists from when a slave joins a
+//! Java master until it takes over or joins a Gantry master.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -13,32 +13,33 @@ use crate::later::levels::DelayLevels;
 use crate::settings::config::Config;
 use crate::tables::offsets::{self, Queues};
 
-/// Settings with which Java keeps outside its log what a takeover needs.
+/// Java settings that keep state which a takeover needs in RocksDB instead of the log.
 const IN_ROCKSDB: [&str; 3] = ["popConsumerKVServiceEnable", "timerRocksDBEnable", "transRocksDBEnable"];
 const LEVELS: &str = "messageDelayLevel";
 
-/// Never ahead of the slave's flushed log. An older position, even the default, only makes the takeover read more.
+/// Progress of a Java master, never ahead of this slave's flushed log. An older position, even the default, only makes
+/// the takeover read more of the log.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Position {
-    /// The slave has never had all of the master's log, or the master has never told its settings.
+    /// The slave has never had the master's whole log, or has never fetched its settings.
     pub incomplete: bool,
-    /// The master was asked no earlier than this, ms since 1970 by its own clock.
+    /// Lower bound on when the position was fetched, in ms since the Unix epoch by the master's clock.
     pub asked_ms: i64,
     /// The next offset of each delay level.
     pub delay_offsets: BTreeMap<i32, i64>,
-    /// Of the timers before this queue offset,
+    /// Timer messages before this queue offset are delivered if they were due before `timer_read_ms`.
     pub timer_offset: u64,
-    /// those that were due before this time are done.
+    /// Due time before which the timer messages up to `timer_offset` are delivered.
     pub timer_read_ms: i64,
-    /// Consumer offsets by `topic@group`. Java notes its progress with transactions and pops here too.
+    /// Consumer offsets by `topic@group`. Java also records its transaction and POP progress here.
     pub offsets: BTreeMap<String, Queues>,
-    /// Those of its settings that matter.
+    /// The master's settings that affect a takeover.
     pub settings: BTreeMap<String, String>,
 }
 
 impl Position {
-    /// Says whether a setting of the master belongs into a position.
+    /// Returns whether a setting of the master must be saved in a position.
     pub fn needs_setting(key: &str) -> bool {
         key == LEVELS || IN_ROCKSDB.contains(&key)
     }
@@ -68,7 +69,7 @@ impl Position {
             .then(|| format!("{LEVELS} is \"{ours}\" here; set it to the Java master's \"{theirs}\""))
     }
 
-    /// Says whether the store has followed a Java master last.
+    /// Returns whether the last master of this store was a Java broker.
     pub fn exists(config: &Config) -> bool {
         path(config).exists()
     }

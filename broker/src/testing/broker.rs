@@ -1,4 +1,4 @@
-//! A broker for unit tests: its messages are on a disk that the test brings, its tables in a folder.
+//! A broker for unit tests, with its messages on a disk that the test provides and its tables in a directory.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use store::{Store, StoreConfig};
 use crate::broker::Broker;
 use crate::settings::config::Config;
 
-/// Opens one; a master unless `settings` say otherwise.
+/// Opens a broker, which is a master unless `settings` specify another role.
 pub fn open(dir: &Path, disk: Arc<dyn Disk>, settings: &[(&str, &str)]) -> Arc<Broker> {
     open_with(dir, disk, settings, crate::clock::now_ms)
 }

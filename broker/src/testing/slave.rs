@@ -1,5 +1,4 @@
-//! A slave, or a master, for unit tests: its messages are on a disk in memory, its tables in a folder. And a master played by
-//! a script.
+//! Test helpers: a slave or master on an in-memory disk, and a scripted fake master.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -22,7 +21,8 @@ pub fn open_master(dir: &Path, disk: &MemoryDisk) -> Arc<Broker> {
     test_broker::open(dir, Arc::new(disk.clone()), &[])
 }
 
-/// Starts a master of which only the answers are known, and connects to it. It ends with the sender.
+/// Starts a fake master that responds through `master`, and connects to it. It stops when the returned sender is
+/// dropped.
 pub async fn connect_to(master: impl Handler + 'static) -> (Client, watch::Sender<bool>) {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let addr = listener.local_addr().unwrap().to_string();

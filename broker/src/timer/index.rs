@@ -1,4 +1,4 @@
-//! The pending timers in the order of time: a merge of the sorted runs and of the queue's end, which has no run yet.
+//! Index of pending timers in time order: a merge of the sorted runs and the queue's tail, which has no run yet.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -11,22 +11,21 @@ use super::frontier::Frontier;
 use super::queue::{CHUNK, Timer, TimerQueue};
 use super::run::Run;
 
-/// The index of one term.
 pub struct Index {
-    /// The pending timers of the queue's end, and of the blocks that were read.
+    /// The pending timers of the queue's tail and of the blocks read so far.
     loaded: BTreeSet<Timer>,
-    /// Runs with their next block, by the last timer that was read of each. Up to the first of these, `loaded` lacks nothing.
+    /// Runs with their next block, keyed by the last timer read from each. `loaded` is complete up to the first key.
     runs: BTreeMap<Timer, (Run, usize)>,
     /// The offsets of the next run.
     filling: Range<u64>,
-    /// It covers the queue up to this offset,
+    /// The index covers the queue up to this offset.
     pub end: u64,
-    /// which is the records before this physical offset.
+    /// The index covers the records before this physical offset.
     pub seen: u64,
 }
 
 impl Index {
-    /// Makes an empty one that begins at an offset of the queue; a run has `span` offsets.
+    /// Creates an empty index that starts at a queue offset. Each run covers `span` offsets.
     pub fn new(from: u64, span: u64) -> Index {
         let first = from - from % span;
         Index {
@@ -38,7 +37,7 @@ impl Index {
         }
     }
 
-    /// Takes in what has come to the queue. Returns false when it stopped early, after the work of writing a run.
+    /// Indexes new entries of the queue. Returns false if it stopped early after writing a run.
     pub fn catch_up(&mut self, queue: &TimerQueue, frontier: &Frontier) -> io::Result<bool> {
         let end = queue.offsets().end;
         while self.filling.end <= end {
@@ -51,7 +50,7 @@ impl Index {
             match Run::write(queue, &offsets) {
                 Ok(run) => self.add_run(&queue.store, frontier, run, &offsets)?,
                 Err(e) => {
-                    // A full disk empties only if timers are still delivered.
+                    // Keep delivering: a full disk only frees up if timers are delivered.
                     warn!(?offsets, "timers stay in memory, their index file was not written: {e}");
                     self.load_queue(queue, frontier, offsets.end)?;
                 }
@@ -61,7 +60,7 @@ impl Index {
         self.load_queue(queue, frontier, end).map(|()| true)
     }
 
-    /// Returns the first timers that are due, `max` at most. They stay until they are removed.
+    /// Returns up to `max` of the earliest due timers, without removing them.
     pub fn due(
         &mut self,
         store: &Store,
@@ -100,12 +99,12 @@ impl Index {
         Ok(found)
     }
 
-    /// Forgets a timer that the frontier has passed.
+    /// Removes a timer that the frontier has passed.
     pub fn remove(&mut self, timer: &Timer) {
         self.loaded.remove(timer);
     }
 
-    /// Forgets the runs that lie before a physical offset; their files go with their records.
+    /// Drops the runs that end before a physical offset. Their files are deleted with their records.
     pub fn forget_before(&mut self, physical: u64) {
         self.runs.retain(|_, (run, _)| run.last_physical >= physical);
     }

@@ -1,4 +1,4 @@
-//! The timer queue: timers and recalls in the order of the log. Everything here may wait for the device.
+//! The timer queue: timers and recalls in log order. All reads may block on disk I/O.
 
 use std::io;
 use std::ops::Range;
@@ -10,11 +10,11 @@ use protocol::{properties, timer};
 use store::index::keys;
 use store::{Batch, Entry, Queue, Store};
 
-/// Index entries read together.
+/// Number of index entries per read.
 pub const CHUNK: u64 = 2_048;
 
-/// A record of the timer queue. They are ordered by time, then messages before recalls, then as in the log. So a recall is
-/// pending for as long as its message is.
+/// An entry of the timer queue. Ordered by time, then messages before recalls, then by physical offset, so a recall is
+/// pending as long as its message is.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Timer {
     /// See [`timer::index_code`].
@@ -33,14 +33,14 @@ impl Timer {
         self.code & 1 == 1
     }
 
-    /// Returns the range in which the recalls for its millisecond are.
+    /// Returns the range that contains the recalls for the same millisecond.
     pub fn recalls(&self) -> Range<Timer> {
         let first = |code| Timer { code, ..Timer::default() };
         first(self.code | 1)..first((self.code | 1) + 1)
     }
 }
 
-/// The queue of a store.
+/// Access to the timer queue of a store.
 pub struct TimerQueue {
     pub store: Arc<Store>,
     queue: Arc<Queue>,
@@ -52,17 +52,17 @@ impl TimerQueue {
         TimerQueue { store: store.clone(), queue }
     }
 
-    /// Returns the offsets there are, confirmed or not: what follows from a record is cut with it.
+    /// Returns the range of offsets, including unconfirmed ones: anything derived from a record is truncated with it.
     pub fn offsets(&self) -> Range<u64> {
         self.queue.bounds().0..self.queue.next()
     }
 
-    /// Returns the first offset whose record is at a physical offset or behind it.
+    /// Returns the first offset whose record is at or after a physical offset.
     pub fn offset_from(&self, physical: u64) -> io::Result<u64> {
         crate::later::progress::partition_point(&self.queue, |entry| entry.physical < physical)
     }
 
-    /// Returns the timers that there are in a range of offsets.
+    /// Returns the timers in a range of offsets.
     pub fn read(&self, offsets: Range<u64>) -> io::Result<Vec<Timer>> {
         let mut timers = Vec::with_capacity(offsets.end.saturating_sub(offsets.start) as usize);
         let mut entries = Vec::new();
@@ -86,14 +86,14 @@ impl TimerQueue {
     fn timer(&self, entry: &Entry) -> io::Result<Timer> {
         let Entry { queue_offset, physical, size, tags_code: code } = *entry;
         let mut timer = Timer { code, physical, queue_offset, size };
-        // A version without timers has indexed it by the hash of its tags.
+        // A version without timer support indexed the record by its tag hash.
         if i32::try_from(code).is_ok() {
             timer.code = self.with_record(timer, |record| timer::index_code(record.properties))?;
         }
         Ok(timer)
     }
 
-    /// Looks at the record of a timer.
+    /// Calls `f` with the record of a timer.
     pub fn with_record<T>(&self, timer: Timer, look: impl FnOnce(&Record<'_>) -> T) -> io::Result<T> {
         Ok(look(&self.records(&[timer], &mut Vec::new())?[0]))
     }
@@ -120,7 +120,7 @@ impl TimerQueue {
         timers.iter().map(next).collect()
     }
 
-    /// Puts a record into a batch, for this queue whichever it names. Returns its number there.
+    /// Adds a record to a batch, overriding its topic and queue with the timer queue. Returns its index in the batch.
     pub fn push(&self, batch: &mut Batch, record: &NewRecord<'_>) -> usize {
         let reserved = properties::reserved(record.properties);
         let hashes =

@@ -1,4 +1,4 @@
-//! The properties of timer records: Java's, and a mark of our own. Pure.
+//! The properties of timer records: Java's, plus Gantry's `TIMER_MARK`. No I/O.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -10,23 +10,23 @@ use protocol::timer::RecallHandle;
 
 use crate::later::park::ORIGINAL;
 
-/// Bytes of properties that a parked record leaves free for what copies and deliveries add.
+/// Property bytes that a pending record reserves for what copies and deliveries add.
 const ROOM: usize = 100;
 
-/// Returns when a message wants to be delivered, ms since 1970; `None` when it need not wait.
+/// Returns the requested delivery time in ms since the Unix epoch, or `None` for immediate delivery.
 ///
 /// # Errors
-/// What its sender is told.
+/// The timer properties are invalid. The error is the remark for the producer.
 pub fn wanted_time(properties: &str, now_ms: i64, max_delay: Duration) -> Result<Option<i64>, String> {
     let get = |name| properties::get(properties, name);
-    // In Java's order: the name, from when it counts, and its unit.
+    // In Java's order of precedence: property name, base time, unit.
     let forms = [
         (names::TIMER_DELAY_SEC, now_ms, 1_000),
         (names::TIMER_DELAY_MS, now_ms, 1),
         (names::TIMER_DELIVER_MS, 0, 1),
     ];
     let asked = forms.into_iter().find_map(|form| Some((form, get(form.0)?)));
-    // As in Java, a message that has waited and is sent on does not wait again.
+    // As in Java, a delivered timer message that is sent again is not delayed again.
     let (Some(((name, from_ms, unit_ms), text)), None) = (asked, get(names::TIMER_OUT_MS)) else {
         return Ok(None);
     };
@@ -46,7 +46,7 @@ pub fn wanted_time(properties: &str, now_ms: i64, max_delay: Duration) -> Result
     Ok((due_ms > now_ms).then_some(due_ms))
 }
 
-/// Returns all properties of a message while it waits.
+/// Returns the properties of a timer's pending record.
 pub(super) fn parked(record: &NewRecord<'_>, due_ms: i64) -> Result<String, String> {
     let given = properties::entries(record.properties).chain(properties::entries(record.more_properties));
     let stale = [names::DELAY, names::TIMER_DEL_UNIQKEY, names::TIMER_ROLL_TIMES];
@@ -83,7 +83,7 @@ fn with_target<'p>(
     if len > max { Err(format!("message properties length {len} is more than {max}")) } else { Ok(text) }
 }
 
-/// Returns what a timer and its recall have in common besides their time: topic and unique key.
+/// Returns the key that matches a recall to a timer with the same time: topic and unique key.
 pub(super) fn identity(record: &Record<'_>) -> String {
     let get = |name| properties::get(record.properties, name);
     let prefix = format!("{}+", get(names::REAL_TOPIC).unwrap_or(""));
@@ -105,7 +105,7 @@ pub(super) fn copied(source: &Record<'_>, seen: u64) -> String {
     marked(source, &properties::with(source.properties, names::TIMER_ROLL_TIMES, &rolls), seen)
 }
 
-/// Returns a copy with the properties of [`copied`]. It names its source.
+/// Returns a copy that references its source. `properties` come from [`copied`].
 pub(super) fn copy<'r>(source: &Record<'r>, properties: &'r str, store_host: SocketAddr) -> NewRecord<'r> {
     NewRecord {
         flag: source.flag,
@@ -122,7 +122,7 @@ pub(super) fn copy<'r>(source: &Record<'r>, properties: &'r str, store_host: Soc
 
 fn marked(source: &Record<'_>, properties: &str, seen: u64) -> String {
     let text = properties::with(properties, names::TIMER_MARK, &format!("{},{seen}", source.queue_offset));
-    // Only a Java master leaves no room. Without a mark, a crash may repeat the message.
+    // Only records from a Java master lack the space. Without a mark, a crash may duplicate the message.
     if text.len() <= MAX_PROPERTIES { text } else { source.properties.to_owned() }
 }
 

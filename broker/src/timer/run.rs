@@ -1,11 +1,12 @@
-//! Sorted runs: a fixed range of offsets of the timer queue, sorted by time, in the file `timers/<first>-<end>.run`. They
-//! follow from the queue alone and are never synced: one that is missing, damaged or of another log is written again.
+//! Sorted runs. A run is a fixed range of offsets of the timer queue, sorted by time, in the file
+//! `timers/<first>-<end>.run`. Runs are derived from the queue and never synced: one that is missing, damaged or from
+//! another log is rewritten.
 //!
 //! | Bytes of a block | Content, big-endian |
 //! |---|---|
 //! | 4 | CRC-32 of the range's last record, the block's number and the rest of the block |
 //! | 4 | timers in the file |
-//! | 146 × 28 | index code (8), physical offset (8), queue offset (8), size (4); zeros behind the last |
+//! | 146 × 28 | index code (8), physical offset (8), queue offset (8), size (4); zeros after the last |
 
 use std::collections::BTreeSet;
 use std::io;
@@ -21,29 +22,29 @@ use super::queue::{Timer, TimerQueue};
 const BLOCK: usize = 4096;
 const PER_BLOCK: usize = 146;
 
-/// A run. Its file is open only while a block is read: there may be thousands.
+/// A sorted run. Its file is open only while a block is read, because there may be thousands.
 pub struct Run {
     path: PathBuf,
-    /// CRC-32 of the last record. After a cut another one stands there, and no block is valid any more.
+    /// CRC-32 of the range's last record. After a truncation the record differs, which invalidates every block.
     fingerprint: u32,
-    /// Where that record is.
+    /// Physical offset of the range's last record.
     pub last_physical: u64,
     len: usize,
 }
 
 impl Run {
-    /// Opens the run of a range that the queue has reached the end of.
+    /// Opens and validates the run of a range that the queue has filled.
     pub fn open(queue: &TimerQueue, offsets: &Range<u64>) -> io::Result<Run> {
         let mut run = Run::of(queue, offsets)?;
         run.len = (&run.read_checked(&queue.store, 0)?[4..]).get_u32() as usize;
-        // A log that started over may begin earlier than it did.
+        // After a reset, the log may start earlier than when the run was written.
         let expected = offsets.end.saturating_sub(offsets.start.max(queue.offsets().start));
         if (run.len as u64) < expected { Err(run.damaged()) } else { Ok(run) }
     }
 
-    /// Writes it.
+    /// Sorts a range of the queue and writes its run file.
     pub fn write(queue: &TimerQueue, offsets: &Range<u64>) -> io::Result<Run> {
-        // The fingerprint first: if the log is cut meanwhile, the file is invalid.
+        // Take the fingerprint first, so that a concurrent truncation invalidates the file.
         let mut run = Run::of(queue, offsets)?;
         let mut timers = queue.read(offsets.clone())?;
         timers.sort_unstable();
@@ -71,7 +72,7 @@ impl Run {
         self.len.div_ceil(PER_BLOCK)
     }
 
-    /// Returns the timers of a block. After an error the file is gone, so that the next attempt writes it again.
+    /// Returns the timers of a block. Deletes the file on error, so that the next attempt rewrites it.
     pub fn block(&self, store: &Store, number: usize) -> io::Result<Vec<Timer>> {
         let block = self.read_checked(store, number).inspect_err(|_| self.discard(store))?;
         let mut rest = &block[8..];
@@ -130,13 +131,13 @@ impl Run {
     }
 
     fn discard(&self, store: &Store) {
-        // If it stays, it is found invalid again.
+        // If the removal fails, the file is detected as invalid again.
         let _ = store.disk().remove(&self.path);
     }
 }
 
-/// Removes the files that are not runs of `span` offsets of the queue, and writes one that is missing. Returns whether it
-/// wrote one.
+/// Removes the files that are not runs of `span` offsets of the queue, and writes one that is missing. Returns whether
+/// it wrote one.
 pub fn keep(queue: &TimerQueue, span: u64) -> io::Result<bool> {
     let (disk, dir, offsets) = (queue.store.disk(), queue.store.timers_dir(), queue.offsets());
     let mut others: BTreeSet<String> = store::disk::list_if_there(disk, &dir)?.into_iter().collect();

@@ -1,5 +1,5 @@
-//! Delivers timers when they are due, and carries forward those that retention is about to reach: a batch at a time, with
-//! sends in between. After an error of [`Scheduler::work`] only the log knows what was done, so it must not be used again.
+//! Delivers due timers and copies forward those that retention is about to reach, in batches that interleave with
+//! sends. After [`Scheduler::work`] fails, the scheduler must be dropped and recovered from the log.
 
 use std::collections::HashSet;
 use std::io;
@@ -27,10 +27,11 @@ use crate::settings::config::TimerConfig;
 use crate::writes::acks::Promise;
 use crate::writes::append::{Appended, append};
 
-/// Progress is written after so many bytes of log while anything waits: the next master reads them before it delivers.
+/// Log growth that forces a checkpoint while timers are pending. Bounds the log that the next master reads before it
+/// delivers.
 const NOTE_EVERY: u64 = 64 << 20;
 
-/// The timers of one term.
+/// Delivers the timers of one role generation.
 pub struct Scheduler {
     term: Term,
     queue: TimerQueue,
@@ -38,12 +39,12 @@ pub struct Scheduler {
     index: Index,
     tally: Tally,
     batch: Batch,
-    /// The recalls for one millisecond, which may take many batches.
+    /// Cached recalls for one millisecond, whose timers may span many batches.
     recalls: Option<(i64, HashSet<String>)>,
-    /// The queue offset of [`Frontier::from`], and when it last came as far as it could.
+    /// The queue offset of [`Frontier::from`], and when the last sweep finished.
     swept: u64,
     swept_at_ms: i64,
-    /// What the last progress record says, when it was written and where the log ended then.
+    /// The last checkpoint, when it was written, and the end of the log at that time.
     noted: Frontier,
     noted_at_ms: i64,
     noted_end: u64,
@@ -77,7 +78,7 @@ impl Scheduler {
         })
     }
 
-    /// Delivers a batch and carries one, as needed; returns when there is more to do.
+    /// Delivers one batch and copies one forward, as needed. Returns when to run next.
     pub fn work(&mut self, broker: &Broker, now_ms: i64) -> io::Result<Next> {
         let at_once = Next { at: Some(now_ms), idle: Vec::new() };
         // Nothing is delivered before every recall is known.
@@ -87,7 +88,7 @@ impl Scheduler {
         self.deliver(broker, now_ms)?;
         self.tally.count(&self.queue, &self.frontier, self.index.end)?;
         self.tally.sample(&self.queue, broker.config.timers.max_pending_percent, now_ms);
-        // Also when the clock has gone back.
+        // `abs_diff` also handles a clock that went back.
         let is_time = |last_ms: i64| now_ms.abs_diff(last_ms) >= NOTE_AFTER;
         if is_time(self.swept_at_ms) && self.sweep(broker, now_ms)? {
             self.swept_at_ms = now_ms;
@@ -156,7 +157,8 @@ impl Scheduler {
         if self.frontier != self.noted || self.to_replay() > 0 { self.note(broker) } else { Ok(()) }
     }
 
-    /// Says whether a message still waits although the frontier has passed its time: it was sent after the clock went back.
+    /// Returns whether a message is still pending although the frontier has passed its time, because it was sent after
+    /// the clock went back.
     fn is_pending(&mut self, handle: &RecallHandle) -> io::Result<bool> {
         while !self.index.catch_up(&self.queue, &self.frontier)? {}
         // The clock may have gone back between two batches of this millisecond.
@@ -199,7 +201,7 @@ impl Scheduler {
     }
 
     fn is_recalled(&mut self, timer: &Timer, source: &Record<'_>) -> io::Result<bool> {
-        // No recall is taken for a millisecond once its first batch is done.
+        // Safe to cache: no recall is accepted for a millisecond once its first batch is done.
         if self.recalls.as_ref().is_none_or(|(due_ms, _)| *due_ms != timer.due_ms()) {
             let recalls = self.index.range(&self.queue.store, &self.frontier, timer.recalls())?;
             let ids = recalls.into_iter().map(|recall| self.queue.with_record(recall, record::identity));
@@ -211,8 +213,8 @@ impl Scheduler {
             .is_some_and(|(_, ids)| !ids.is_empty() && ids.contains(&record::identity(source))))
     }
 
-    /// Moves [`Frontier::from`] over timers that are done, and over those that it carries out of expiring segments. Returns
-    /// true when it can go no further.
+    /// Advances [`Frontier::from`] over timers that are done and over those that it copies out of expiring segments.
+    /// Returns true when it cannot advance further.
     fn sweep(&mut self, broker: &Broker, now_ms: i64) -> io::Result<bool> {
         let (expiring, end) = (broker.store.expiring_end(now_ms), self.index.end.min(self.swept + CHUNK));
         let timers = self.queue.read(self.swept..end)?;
@@ -234,8 +236,8 @@ impl Scheduler {
 
     /// Copies timers to the end of the queue.
     fn carry(&mut self, broker: &Broker, timers: &[Timer]) -> io::Result<()> {
-        // A copy says that all before its source is done, spent recalls too. Only a progress record says that the messages
-        // they recalled are: without it, those that stand further on would be delivered after a crash.
+        // A copy marks everything before its source as done, including applied recalls. Only a checkpoint marks their
+        // messages as done; without it, recalled messages later in the log would be delivered after a crash.
         if self.frontier.steps != self.noted.steps {
             self.note(broker)?;
         }
@@ -254,7 +256,7 @@ impl Scheduler {
         Ok(())
     }
 
-    /// Appends the batch; returns how many records were stored. The others are of topics deleted meanwhile.
+    /// Appends the batch and returns how many records were stored. The others belong to concurrently deleted topics.
     fn append(&mut self, broker: &Broker) -> io::Result<u64> {
         if self.batch.is_empty() {
             return Ok(0);
@@ -283,7 +285,7 @@ impl Scheduler {
     }
 }
 
-/// Returns as many from the front as are appended together.
+/// Returns the longest prefix that fits one batch.
 fn one_batch(timers: &[Timer]) -> &[Timer] {
     let mut bytes = 0;
     let fits = |timer: &&Timer| {
@@ -293,9 +295,9 @@ fn one_batch(timers: &[Timer]) -> &[Timer] {
     &timers[..timers.iter().take(MAX_BATCH as usize).take_while(fits).count()]
 }
 
-/// Says whether the topic of a parked record was deleted since it was sent.
+/// Returns whether the topic of a pending record was deleted after the message was sent.
 fn is_orphan(broker: &Broker, parked: &Record<'_>) -> bool {
-    // A copy is judged by its source: the topic may have gone while it was being made.
+    // Use the source's offset for a copy: the topic may have been deleted while it was being copied.
     let sent_at = match parked.prepared_transaction_offset {
         0 => parked.physical_offset,
         source => source,

@@ -1,4 +1,5 @@
-//! Counts the pending timers. Nothing of it is stored: a new master counts again, a chunk at a time between deliveries.
+//! Counts the timer messages that are not yet delivered. The counts are not persisted: a new master recounts, one chunk
+//! at a time between deliveries.
 
 use std::io;
 
@@ -6,15 +7,15 @@ use super::Status;
 use super::frontier::Frontier;
 use super::queue::{CHUNK, Timer, TimerQueue};
 
-/// Over how long rates are taken, and how often the size of the disk is looked at, ms.
+/// Interval for sampling the rates and the disk capacity, in ms.
 const SAMPLE_MS: u64 = 10_000;
 
-/// The figures of one term.
+/// Timer statistics since this broker last became the master.
 pub struct Tally {
     pub status: Status,
     /// When the last sample was taken, and where the queue ended then.
     sampled: (i64, u64),
-    /// Records done with since.
+    /// Records completed since the last sample.
     done: u64,
 }
 
@@ -24,7 +25,7 @@ impl Tally {
         Tally { status: Status { counted: from, ..Status::default() }, sampled: (0, u64::MAX), done: 0 }
     }
 
-    /// Counts a chunk more, up to an offset at most.
+    /// Counts one more chunk, up to the offset `end`. Skips the timers that `frontier` marks as completed.
     pub fn count(&mut self, queue: &TimerQueue, frontier: &Frontier, end: u64) -> io::Result<()> {
         let status = &mut self.status;
         let to = end.min(status.counted + CHUNK);
@@ -36,7 +37,7 @@ impl Tally {
         Ok(())
     }
 
-    /// A timer is pending no more.
+    /// Accounts for a timer that was delivered, recalled, dropped or copied forward.
     pub fn remove(&mut self, timer: &Timer) {
         self.done += 1;
         if timer.queue_offset < self.status.counted {
@@ -45,7 +46,7 @@ impl Tally {
         }
     }
 
-    /// Updates the rates and the limit, if it is time.
+    /// Updates the rates and the byte limit once per sampling interval.
     pub fn sample(&mut self, queue: &TimerQueue, max_percent: u64, now_ms: i64) {
         let elapsed_ms = now_ms.abs_diff(self.sampled.0);
         if elapsed_ms < SAMPLE_MS {
@@ -55,7 +56,7 @@ impl Tally {
         self.status.enqueue_rate = rate(end.saturating_sub(self.sampled.1));
         self.status.dequeue_rate = rate(self.done);
         (self.sampled, self.done) = ((now_ms, end), 0);
-        // The store logs it when the disk does not tell.
+        // The store logs a failure to read the disk size.
         if let Ok(space) = queue.store.space() {
             self.status.max_pending_bytes = Some(space.total / 100 * max_percent);
         }

@@ -1,6 +1,7 @@
-//! Timers at a [takeover](crate::takeover). Some of those that the master's position leaves pending are *spent*: delivered
-//! since, rolled forward, or Java's own notes about pops. A frontier cannot leave out single timers, so the others are
-//! carried behind the last spent one. Such a copy is a roll too, which is why this can be repeated.
+//! Imports timers at a [takeover](crate::takeover). Some timers that the master's position leaves pending are
+//! *obsolete*: already delivered, rolled forward, or Java's own POP revive records. A frontier cannot exclude single
+//! timers, so the live ones are copied forward past the last obsolete one. Such a copy is also a roll, which makes the
+//! import repeatable.
 
 use std::collections::HashMap;
 use std::io;
@@ -18,7 +19,7 @@ use crate::takeover::delivered::{Delivered, Fingerprint};
 use crate::takeover::position::Position;
 use crate::writes::append::append_own;
 
-/// Writes the progress record; returns how many timers wait. `on_pop` gets those for the revive topic.
+/// Writes the checkpoint and returns the number of pending timers. Timers for the revive topic go to `on_pop`.
 pub fn adopt(
     broker: &Broker,
     position: &Position,

@@ -1,4 +1,4 @@
-//! Asks producers about their half messages when no verdict has come, in rounds, and gives up what nobody decides about.
+//! Sends transaction checks to producers in periodic rounds, and discards half messages that stay unresolved.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
@@ -23,13 +23,13 @@ use crate::clock::{blocking, now_ms};
 use crate::later::park;
 use crate::tables::clients::Asked;
 
-/// How often new halves are looked at while some are open.
+/// Interval for reading new half messages while transactions are open.
 const LOOK: Duration = Duration::from_secs(1);
-/// Questions leave in portions, so many a second,
+/// Checks are sent in this many batches per second.
 const PORTIONS: usize = 10;
-/// with so much time in between.
+/// Pause between two batches of checks.
 const PORTION: Duration = Duration::from_millis(1_000 / PORTIONS as u64);
-/// So long do questions wait for producers that take none, in portions.
+/// A round ends after this many consecutive batches in which no check could be sent.
 const MAX_IN_VAIN: usize = 2 * PORTIONS;
 
 /// Does it until the term ends.
@@ -61,7 +61,7 @@ async fn check(broker: &Broker, term: Term) {
                 continue;
             }
             Ok(None) => is_stuck = false,
-            // Told once; sends say it too.
+            // Logged only once. Sends report the error too.
             Err(e) if !is_stuck => {
                 warn!("transactions are looked at later: {e}");
                 is_stuck = true;
@@ -76,28 +76,28 @@ async fn check(broker: &Broker, term: Term) {
             }
             turn = round.turn;
             blocking(|| round.end(broker));
-            // Whoever was asked last has as long for the answer as the others.
+            // Count from the end of the round, so that the last producer checked gets a full interval to respond.
             last_round = Instant::now();
             next_round();
         }
     }
 }
 
-/// Asks about everything that is due, in portions.
+/// One round of checks for all due half messages, sent in batches.
 pub struct Round {
     now_ms: i64,
     patience: Patience,
-    /// Halves that are still to be asked about,
+    /// Physical offsets of the half messages still to check.
     ask: VecDeque<u64>,
-    /// and those that are given up in the end.
+    /// Half messages to discard at the end of the round.
     give_up: Vec<u64>,
-    /// Groups of which somebody was asked,
+    /// Producer groups that received a check.
     heard: HashSet<Arc<str>>,
-    /// and those that could not be asked about one of their halves.
+    /// Producer groups for which at least one check could not be sent.
     missed: HashSet<Arc<str>>,
-    /// Portions in a row in which nobody had room for a question.
+    /// Consecutive batches in which no check could be sent.
     in_vain: usize,
-    /// Counts questions, so that the members of a group take turns.
+    /// Counts checks, for round-robin over the producers of a group.
     turn: usize,
 }
 
@@ -117,7 +117,7 @@ impl Round {
     pub fn ask_some(&mut self, broker: &Broker) -> bool {
         let most = (broker.config.transactions.check_rate / PORTIONS).max(1);
         let (mut sent, mut postponed) = (0, Vec::new());
-        // Of a group that is busy, or not there, the others need not be looked at.
+        // Once a group is busy or offline, its other half messages need not be read.
         let mut passed_over: HashMap<Arc<str>, Asked> = HashMap::new();
         while sent < most
             && let Some(physical) = self.ask.pop_front()
@@ -132,7 +132,8 @@ impl Round {
                     self.heard.insert(group);
                     continue;
                 }
-                // Its producers may have the right to other topics. The half was read, so it counts for the rate.
+                // The group's producers may have permission for other topics. The half message was read, so it counts
+                // towards the rate.
                 Asked::Forbidden => {
                     sent += 1;
                     self.missed.insert(group);
@@ -217,7 +218,8 @@ mod tests {
 
     const HALVES: usize = 20;
 
-    /// A broker with halves of 60,000 bytes, of which a connection holds a few, and the mailbox of their producer.
+    /// Returns a broker with half messages of 60,000 bytes, of which a connection buffers only a few, and their
+    /// producer's mailbox.
     fn open_with_halves(dir: &std::path::Path) -> (Arc<Broker>, Arc<Mailbox>) {
         let (broker, mailbox) = (open(dir), Arc::<Mailbox>::default());
         broker.transactions.begin_term(&broker, broker.store.term()).unwrap();

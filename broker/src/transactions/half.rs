@@ -1,16 +1,16 @@
-//! The half message in Java's form, and how a record of verdicts lists them. Pure.
+//! Java's formats for half messages and for op records, which list the resolved ones. No I/O.
 
 use protocol::properties::{self, names};
 
 use crate::later::park;
 
-/// How often a Java broker has asked about a half.
+/// Property in which a Java broker counts the checks of a half message.
 const CHECK_TIMES: &str = "TRANSACTION_CHECK_TIMES";
-/// Tag of the records that list halves with a verdict.
+/// Tag of op records.
 pub const SETTLED_TAG: &str = "d";
 
-/// Returns the properties of a half message: where the message is to go stands among them. It does not wait for a time, as
-/// in Java.
+/// Returns the properties of a half message, including its target topic and queue. As in Java, a delay level is
+/// ignored.
 pub fn properties(topic: &str, queue_id: u32, given: &str) -> String {
     let mut text = park::without_delay(given);
     if let Some(id) = properties::get(given, names::UNIQ_KEY) {
@@ -30,19 +30,19 @@ pub fn unasked(half: &str) -> String {
     text
 }
 
-/// Returns how long the producer wants to be left alone, ms, or `usual`.
+/// Returns the delay before the first check that the producer requests, in ms, or `default_ms`.
 pub fn patience_ms(properties: &str, usual: i64) -> i64 {
     let wanted =
         properties::get(properties, names::CHECK_IMMUNITY_TIME).and_then(|text| text.parse::<i64>().ok());
     wanted.filter(|seconds| *seconds >= 0).map_or(usual, |seconds| seconds.saturating_mul(1000))
 }
 
-/// Writes down the queue offsets of halves that have a verdict.
+/// Encodes the queue offsets of resolved half messages as the body of an op record.
 pub fn settled(offsets: &[u64]) -> String {
     offsets.iter().map(|offset| format!("{offset},")).collect()
 }
 
-/// Reads them.
+/// Decodes the queue offsets in the body of an op record.
 pub fn read_settled(body: &[u8]) -> impl Iterator<Item = u64> {
     body.split(|byte| *byte == b',').filter_map(|text| std::str::from_utf8(text).ok()?.trim().parse().ok())
 }

@@ -1,4 +1,4 @@
-//! Which transactions are open, for people: how old they are, how often their producers were asked, and when again.
+//! Admin listing of open transactions: their age, number of checks and next check.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -14,7 +14,7 @@ use crate::clock::now_ms;
 use crate::later::park;
 use crate::refusal::Refusal;
 
-/// Transactions listed one by one in an answer; each is read from the log.
+/// Maximum number of individual transactions in a response. Each is read from the log.
 const MAX_LISTED: usize = 256;
 
 /// Counts all by their groups, and lists those that are asked for. Waits for the device.
@@ -60,7 +60,7 @@ fn count(open: &Open, check: impl Fn(&Half) -> i64) -> BTreeMap<String, OpenTran
     groups.into_iter().map(|(group, counted)| (group.to_owned(), counted)).collect()
 }
 
-/// Returns what only the half message itself says. One that cannot be read is listed all the same.
+/// Returns the fields that only the half message's record has. They stay empty if it cannot be read.
 fn read(broker: &Broker, physical: u64) -> OpenTransaction {
     let bytes = broker.store.read_record(physical).unwrap_or_default();
     let Decoded::Record(record) = message::decode(&bytes, bytes.len()) else { return Default::default() };

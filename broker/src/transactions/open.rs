@@ -1,7 +1,7 @@
-//! The halves that have no verdict. Pure: time comes in, who is to be asked and what is given up comes out.
+//! Tracks unresolved half messages and decides, given the time, which to check and which to discard. No I/O.
 //!
-//! Nothing is written when a producer is asked. A *round* asks about everything that is due; how often a half was asked
-//! about is how many rounds its group has had since.
+//! A check writes nothing to the log. A *round* checks every half message that is due, so a half message's check count
+//! is the number of rounds that reached its group since it became due.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -9,23 +9,23 @@ use std::sync::Arc;
 /// A half message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Half {
-    /// Its position in its queue.
+    /// Its offset in the half queue.
     pub offset: u64,
-    /// When it was stored, ms since 1970.
+    /// Store time, in ms since the Unix epoch.
     pub stored_at: i64,
-    /// From when on its producer may be asked.
+    /// Earliest time of a check.
     pub due: i64,
     /// The producer group.
     pub group: Arc<str>,
-    /// Rounds of this term that tried to ask about it, whether or not a producer was there.
+    /// Rounds of this role generation that tried to check it, whether or not a producer was connected.
     pub attempts: usize,
     /// By how much `stored_at` and `due` were moved back because the record's store time lay in the future.
     pub corrected_ms: i64,
 }
 
 impl Half {
-    /// Counts it as stored now if its store time is later. An earlier correction is undone: that clock may have been the
-    /// wrong one.
+    /// Moves the store time back to `now_ms` if it is in the future. An earlier correction is undone: that clock may
+    /// have been the wrong one.
     pub fn correct_times(&mut self, now_ms: i64) {
         let ahead_ms = (self.stored_at + self.corrected_ms).saturating_sub(now_ms).max(0);
         let by_ms = std::mem::replace(&mut self.corrected_ms, ahead_ms) - ahead_ms;
@@ -33,145 +33,146 @@ impl Half {
     }
 }
 
-/// When producers are asked, and for how long.
+/// Limits after which an unresolved half message is discarded.
 #[derive(Debug, Clone, Copy)]
 pub struct Patience {
-    /// Times a producer is asked about one message.
+    /// Maximum number of checks per message.
     pub checks: usize,
-    /// Ms after which rounds count towards `checks` even if no producer was there.
+    /// Age in ms after which rounds count towards the limit even if no producer was connected.
     pub longest_ms: i64,
 }
 
-/// Returns when a half is asked about that is due at a time: in the first round from then on.
+/// Returns the time of the first round at or after `due`.
 pub fn next_check(due: i64, next_round: i64, interval_ms: i64) -> i64 {
     let rounds = (due - next_round).max(0).unsigned_abs().div_ceil(interval_ms.max(1).unsigned_abs());
     next_round.saturating_add((rounds as i64).saturating_mul(interval_ms))
 }
 
-/// What a round does.
+/// The work of one round of checks.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Round {
-    /// Halves whose producers are asked: physical offsets, in order.
+    /// Physical offsets of the half messages to check, in order.
     pub ask: Vec<u64>,
-    /// Halves that nobody waits for any more.
+    /// Physical offsets of the half messages to discard.
     pub give_up: Vec<u64>,
 }
 
-/// All halves without a verdict, by physical offset.
+/// All unresolved half messages, by physical offset.
 #[derive(Debug, Default)]
 pub struct Open {
     halves: BTreeMap<u64, Half>,
-    /// Those whose verdict is being written, each with where the log ended when that began.
+    /// Half messages whose resolution is being written, each with the end of the log when that began.
     settling: BTreeMap<u64, (Half, u64)>,
-    /// When each group was asked last, as many times as anybody looks at.
+    /// Times of each group's most recent rounds, up to the check limit.
     rounds: HashMap<Arc<str>, Vec<i64>>,
 }
 
 impl Open {
-    /// Goes on with the rounds that were held before.
+    /// Creates an empty set that continues from checkpointed rounds.
     pub fn with_rounds(rounds: &BTreeMap<String, Vec<i64>>) -> Open {
         let rounds = rounds.iter().map(|(group, times)| (group.as_str().into(), times.clone()));
         Open { rounds: rounds.collect(), ..Open::default() }
     }
 
-    /// Returns the rounds of groups that have open halves.
+    /// Returns the rounds of groups that have open transactions.
     pub fn rounds(&self) -> BTreeMap<String, Vec<i64>> {
         self.rounds.iter().map(|(group, times)| (group.to_string(), times.clone())).collect()
     }
 
-    /// Corrects times that lie in the future, after the clock jumped. Such rounds would count as checks of every new half.
+    /// Corrects times that lie in the future, after the clock jumped. Such rounds would count as checks of every new
+    /// half message.
     pub fn correct_times(&mut self, now_ms: i64) {
         self.rounds.values_mut().for_each(|times| times.retain(|at| *at <= now_ms));
         let halves = self.halves.values_mut().chain(self.settling.values_mut().map(|(half, _)| half));
         halves.for_each(|half| half.correct_times(now_ms));
     }
 
-    /// Adds a half.
+    /// Adds an unresolved half message.
     pub fn insert(&mut self, physical: u64, half: Half) {
         self.halves.insert(physical, half);
     }
 
-    /// Removes a half that has a verdict already.
+    /// Removes a half message that is already resolved.
     pub fn remove(&mut self, physical: u64) -> Option<Half> {
         self.halves.remove(&physical)
     }
 
-    /// Keeps the halves for which `is_open` says so.
+    /// Retains the half messages for which `is_open` returns true.
     pub fn retain(&mut self, is_open: impl Fn(&Half) -> bool) {
         self.halves.retain(|_, half| is_open(half));
     }
 
-    /// Returns the oldest half, with its physical offset.
+    /// Returns the oldest half message, with its physical offset.
     pub fn first(&self) -> Option<(u64, &Half)> {
         self.halves.first_key_value().map(|(physical, half)| (*physical, half))
     }
 
-    /// Returns how many there are.
+    /// Returns the number of open transactions, including those being resolved.
     pub fn len(&self) -> usize {
         self.halves.len() + self.settling.len()
     }
 
-    /// Says whether there are none.
+    /// Returns whether no transaction is open.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Returns a half that has no verdict yet.
+    /// Returns an unresolved half message.
     pub fn get(&self, physical: u64) -> Option<&Half> {
         self.halves.get(&physical)
     }
 
-    /// Shows the halves that have no verdict from a physical offset on, oldest first.
+    /// Iterates over the unresolved half messages from a physical offset on, oldest first.
     pub fn halves_from(&self, physical: u64) -> impl Iterator<Item = (u64, &Half)> {
         self.halves.range(physical..).map(|(physical, half)| (*physical, half))
     }
 
-    /// Returns how often producers were asked about a half.
+    /// Returns the number of checks of a half message.
     pub fn asked(&self, half: &Half) -> usize {
         count_checks(&self.rounds, half)
     }
 
-    /// Has producers asked about a half as if it had just become due. Says whether it is open.
+    /// Resets the checks of a half message as if it had just become due. Returns whether it is open.
     pub fn begin_anew(&mut self, physical: u64, now_ms: i64) -> bool {
-        // A round of this very moment was before.
+        // Add 1, so that a round in this same millisecond does not count.
         self.halves.get_mut(&physical).map(|half| (half.due, half.attempts) = (now_ms + 1, 0)).is_some()
     }
 
-    /// Takes a half whose verdict is about to be written at `end` of the log or behind it: no second one finds it. Then
-    /// [`Open::settled`] or [`Open::put_back`] has to be called.
+    /// Claims a half message whose resolution will be written at or after `end`, so that a second resolution cannot
+    /// find it. Must be followed by [`Open::finish_resolving`] or [`Open::put_back`].
     pub fn take(&mut self, physical: u64, end: u64) -> Option<Half> {
         let half = self.halves.remove(&physical)?;
         self.settling.insert(physical, (half.clone(), end));
         Some(half)
     }
 
-    /// Returns from where on verdicts are being written, if any is.
+    /// Returns the lowest physical offset at which a resolution may be being written.
     pub fn settling_from(&self) -> Option<u64> {
         self.settling.values().map(|(_, end)| *end).min()
     }
 
-    /// The verdict is in the log.
+    /// Removes a claimed half message once its resolution is in the log.
     pub fn settled(&mut self, physical: u64) {
         self.settling.remove(&physical);
     }
 
-    /// The verdict could not be written.
+    /// Reopens a claimed half message whose resolution could not be written.
     pub fn put_back(&mut self, physical: u64) {
         self.halves.extend(self.settling.remove(&physical).map(|(half, _)| (physical, half)));
     }
 
-    /// Returns the queue offset of the oldest half whose verdict is not in the log.
+    /// Returns the queue offset of the oldest half message whose resolution is not in the log.
     pub fn oldest(&self) -> Option<u64> {
         let first = self.halves.first_key_value().map(|(_, half)| half.offset);
         let first_settling = self.settling.first_key_value().map(|(_, (half, _))| half.offset);
         [first, first_settling].into_iter().flatten().min()
     }
 
-    /// Decides whom to ask now.
+    /// Decides which half messages to check and which to discard.
     pub fn plan_round(&mut self, now_ms: i64, patience: Patience) -> Round {
         let mut round = Round::default();
         for (physical, half) in self.halves.iter_mut().filter(|(_, half)| half.due <= now_ms) {
-            // Age alone is no reason: the clock may be wrong.
+            // Age alone is not enough, because the clock may be wrong.
             let is_abandoned =
                 now_ms - half.stored_at > patience.longest_ms && half.attempts >= patience.checks;
             let is_over = is_abandoned || count_checks(&self.rounds, half) >= patience.checks;
@@ -181,7 +182,7 @@ impl Open {
         round
     }
 
-    /// Notes that a group was asked, and that somebody of it was there to hear it; forgets groups without halves.
+    /// Records a round for the groups that received their checks, and drops groups without open transactions.
     pub fn on_asked(&mut self, groups: impl Iterator<Item = Arc<str>>, now_ms: i64, patience: Patience) {
         for group in groups {
             let times = self.rounds.entry(group).or_default();
@@ -220,7 +221,7 @@ mod tests {
         open.insert(20, half(1, 36, "P"));
         assert_eq!(open.plan_round(5, PATIENCE), ask(&[]));
         assert_eq!(open.plan_round(6, PATIENCE), ask(&[10]));
-        // Nobody of the group was there: it does not count.
+        // No producer of the group was connected, so the round does not count.
         open.on_asked(std::iter::empty(), 6, PATIENCE);
         for now in [30, 60] {
             open.on_asked(["P".into()].into_iter(), now, PATIENCE);

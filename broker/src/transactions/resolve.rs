@@ -1,5 +1,5 @@
-//! Follows the half topic while this broker leads, and carries out verdicts: each half gets one, and what it says is in
-//! the log before another could be heard.
+//! Tails the half topic on a master and resolves transactions. Each half message is resolved once: its resolution is in
+//! the log before another can be accepted.
 
 use std::collections::{BTreeMap, HashSet};
 use std::io;
@@ -28,21 +28,21 @@ use crate::refusal::Refusal;
 use crate::writes::acks::Promise;
 use crate::writes::append::{self, Appended, append};
 
-/// Halves without a verdict at most; further ones are refused for a while.
+/// Maximum number of open transactions. Further half messages are rejected as busy.
 const MAX_OPEN: usize = 1_000_000;
-/// How long after a change it is written down where this is, ms,
+/// Minimum interval between checkpoints of changed progress, in ms.
 const NOTE_AFTER: u64 = 1_000;
-/// and after how many bytes of log while a half is open, so that the next start reads no more than that.
+/// Log growth that forces a checkpoint while a transaction is open. Bounds the log read during recovery.
 const NOTE_EVERY: u64 = 256 << 20;
 
-/// How far verdicts have come.
+/// The checkpoint of transactions.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settled {
-    /// All halves before this offset of their queue have a verdict.
+    /// All half messages before this queue offset are resolved.
     pub from: u64,
-    /// When producer groups with open halves were asked.
+    /// Times of the recent check rounds of each producer group with open transactions.
     pub rounds: BTreeMap<String, Vec<i64>>,
-    /// Verdicts were being written from here on, and it was not known yet whether a record lists them.
+    /// Resolutions were being written from this physical offset on, and may lack an op record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub settling_from: Option<u64>,
 }
@@ -51,52 +51,53 @@ impl Progress for Settled {
     const QUEUE: u32 = 1;
 }
 
-/// What becomes of a half.
+/// The outcome of a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
     /// Consumers get the message.
     Commit,
-    /// Nobody does.
+    /// The producer cancelled the message.
     RollBack,
-    /// Nobody does, and it is kept for people to look at.
+    /// No producer resolved it. The message is moved to a system topic for administrators to inspect.
     GiveUp,
 }
 
-/// All transactions.
+/// State and counters of transactional messages.
 #[derive(Default)]
 pub struct Transactions {
-    /// There while this broker leads.
+    /// Set while this broker is the master.
     halves: Mutex<Option<Halves>>,
     /// Held while `halves` is loaded. A separate lock, so that only connections that need `halves` wait for the load.
     loading: Mutex<()>,
-    /// Halves that were committed since the start,
+    /// Transactions committed since startup.
     pub committed: AtomicU64,
-    /// rolled back,
+    /// Transactions rolled back since startup.
     pub rolled_back: AtomicU64,
-    /// and given up.
+    /// Transactions discarded since startup.
     pub given_up: AtomicU64,
-    /// When producers are asked next, ms since 1970.
+    /// Time of the next check round, in ms since the Unix epoch.
     pub(super) next_round: AtomicI64,
 }
 
-/// The halves of one term.
+/// The open transactions of one role generation.
 struct Halves {
     term: Term,
     open: Open,
-    /// Offset in their queue of the half that was not looked at yet.
+    /// Queue offset of the first half message not read yet.
     next: u64,
-    /// Offsets of halves whose verdict no record lists yet, though their message is there.
+    /// Queue offsets of resolved half messages whose op record is not written yet.
     unlisted: Vec<u64>,
     noted: Settled,
-    /// When that was written, ms since 1970.
+    /// When the last checkpoint was written, in ms since the Unix epoch.
     noted_at: i64,
     noted_end: u64,
-    /// What the clock said when new halves were last looked for.
+    /// The clock at the last read of the half queue, for detecting jumps.
     clock_ms: i64,
 }
 
 impl Transactions {
-    /// Has to be called before a half message is stored.
+    /// Enforces the limit on open transactions and writes the initial checkpoint if needed. Call it before storing a
+    /// half message.
     pub fn before_half(&self, broker: &Broker, term: Term) -> Result<(), Refusal> {
         if self.open() >= MAX_OPEN {
             return Err(Refusal::new(
@@ -107,19 +108,19 @@ impl Transactions {
         begin(broker, term).map_err(Refusal::failed)
     }
 
-    /// Returns how many halves have no verdict.
+    /// Returns the number of open transactions.
     pub fn open(&self) -> usize {
         self.halves.lock().as_ref().map_or(0, |halves| halves.open.len())
     }
 
-    /// Returns for how long the oldest half without a verdict has been there; zero when there is none.
+    /// Returns the age of the oldest open transaction, or zero if there is none.
     pub fn longest_open(&self, now_ms: i64) -> Duration {
         let halves = self.halves.lock();
         let oldest = halves.as_ref().and_then(|halves| halves.open.first());
         Duration::from_millis(oldest.map_or(0, |(_, half)| (now_ms - half.stored_at).max(0) as u64))
     }
 
-    /// Loads the open transactions from the log, once per term and only on a master. Waits for the device.
+    /// Loads the open transactions from the log, once per role generation and only on a master. Blocks on disk I/O.
     pub fn begin_term(&self, broker: &Broker, term: Term) -> io::Result<()> {
         let _loading = self.loading.lock();
         let is_loaded = self.halves.lock().as_ref().is_some_and(|halves| halves.term == term);
@@ -128,14 +129,15 @@ impl Transactions {
         }
         let loaded = Halves::go_on(broker, term)?;
         let mut halves = self.halves.lock();
-        // Checked under the lock, so that nothing is installed after `end_term`.
+        // Checked under the lock, so that nothing is installed after `end_generation`.
         if broker.leads_in(term) {
             *halves = Some(loaded);
         }
         Ok(())
     }
 
-    /// This broker leads no more. Before [`Store::end_term`], so that it is written down how far it came.
+    /// Writes a final checkpoint and drops the state when the broker stops being the master. Call it before
+    /// [`Store::end_role_generation`], which would reject that write.
     pub fn end_term(&self, broker: &Broker) {
         if let Some(mut halves) = self.halves.lock().take()
             && let Err(e) = halves.note(broker, now_ms())
@@ -149,7 +151,7 @@ impl Transactions {
         let verdict = match r.commit_or_rollback & SYS_TRANSACTION {
             SYS_COMMITTED => Verdict::Commit,
             SYS_TRANSACTION => Verdict::RollBack,
-            // Not decided: it is asked again.
+            // Unknown state: the next round checks again.
             _ => return Ok(None),
         };
         let physical = r.commit_log_offset as u64;
@@ -163,7 +165,7 @@ impl Transactions {
             }
             Ok(())
         })??;
-        // Behind a master whose last messages are lost, another half may stand where the one was.
+        // If a failover lost the end of the log, another half message may be at this offset.
         let bytes = broker.store.read_record(physical).map_err(Refusal::failed)?;
         let ids = [r.msg_id.as_deref(), r.transaction_id.as_deref()];
         if !matches!(message::decode(&bytes, bytes.len()), Decoded::Record(half) if half.is_meant(&ids)) {
@@ -172,7 +174,7 @@ impl Transactions {
         self.settle(broker, physical, verdict).map_err(Refusal::failed)
     }
 
-    /// Writes a verdict, unless there is one.
+    /// Writes a resolution, unless the half message already has one.
     pub(super) fn settle(
         &self,
         broker: &Broker,
@@ -211,27 +213,27 @@ impl Transactions {
         }
     }
 
-    /// Looks at new halves and writes down how far this is, if that is due. Returns where to wait for the next half when none is
-    /// open; `None` when the term is over.
+    /// Reads new half messages and writes a checkpoint if one is due. Returns a cursor to wait on when idle, or `None`
+    /// if the role generation has ended.
     pub fn look(&self, broker: &Broker, now_ms: i64) -> Option<io::Result<Option<Cursor>>> {
         let mut halves = self.halves.lock();
         let halves = halves.as_mut().filter(|halves| halves.term == broker.store.term())?;
         Some(halves.look(broker, now_ms))
     }
 
-    /// Decides whom to ask now.
+    /// Decides which half messages to check and which to discard.
     pub(super) fn plan_round(&self, now_ms: i64, patience: Patience) -> Round {
         self.halves.lock().as_mut().map(|halves| halves.open.plan_round(now_ms, patience)).unwrap_or_default()
     }
 
-    /// Notes which groups were asked.
+    /// Records which producer groups received their checks.
     pub(super) fn on_asked(&self, groups: HashSet<Arc<str>>, now_ms: i64, patience: Patience) {
         if let Some(halves) = &mut *self.halves.lock() {
             halves.open.on_asked(groups.into_iter(), now_ms, patience);
         }
     }
 
-    /// Lets somebody look at everything that is open now. May wait for the device.
+    /// Runs `act` on the up-to-date set of open transactions. May block on disk I/O.
     pub(super) fn with_open<T>(
         &self,
         broker: &Broker,
@@ -245,18 +247,19 @@ impl Transactions {
         Ok(act(&mut halves.open))
     }
 
-    /// Returns the group of a half that has no verdict yet.
+    /// Returns the producer group of an unresolved half message.
     pub(super) fn group_of(&self, physical: u64) -> Option<Arc<str>> {
         Some(self.halves.lock().as_ref()?.open.get(physical)?.group.clone())
     }
 }
 
-/// Somebody speaks of a half that is no more.
+/// Returns the error for a half message that is not open.
 pub(super) fn not_open(physical: u64) -> Refusal {
     Refusal::failed(format!("no transaction is open at {physical}: it has a verdict"))
 }
 
-/// Sees to it that a progress record stands before all halves. Of a Java master's log it says what that master said.
+/// Ensures that a checkpoint precedes all half messages. For a Java master's log it starts at that master's committed
+/// offset.
 fn begin(broker: &Broker, term: Term) -> io::Result<()> {
     progress::begin(broker, term, || {
         let from = broker.offsets.get(HALF_READER, HALF_TOPIC, 0).unwrap_or(0).max(0) as u64;
@@ -281,14 +284,14 @@ impl Halves {
             noted: noted.progress,
             noted_at: 0,
             noted_end: noted.end,
-            // The clock of the last master may have been anywhere.
+            // Forces a time correction, because the previous master's clock may have been wrong.
             clock_ms: i64::MAX,
         };
         halves.catch_up(broker)?;
         let Some((first, _)) = halves.open.first() else { return Ok(halves) };
         let listed = listed_since(store, first)?;
         halves.open.retain(|half| !listed.contains(&half.offset));
-        // Committed, and whoever did it could not list it any more.
+        // Find transactions that were committed but whose op record was not written.
         let unlisted = halves.noted.settling_from.unwrap_or(noted.at);
         for physical in progress::named_since(store, first.max(unlisted))? {
             halves.unlisted.extend(halves.open.remove(physical).map(|half| half.offset));
@@ -296,7 +299,7 @@ impl Halves {
         Ok(halves)
     }
 
-    /// Takes in the halves that have come since.
+    /// Reads the half messages appended since the last call.
     fn catch_up(&mut self, broker: &Broker) -> io::Result<()> {
         let Some(queue) = broker.store.queue(HALF_TOPIC, 0) else { return Ok(()) };
         let (end, now_ms) = (queue.next(), broker.store.now_ms());
@@ -307,7 +310,7 @@ impl Halves {
         let mut last: Option<Arc<str>> = None;
         each_record(&broker.store, &queue, self.next..end, |record| {
             let name = properties::get(record.properties, names::PRODUCER_GROUP).unwrap_or("");
-            // Mostly the same one as before.
+            // Usually the same group as the previous record, so reuse the allocation.
             let group = last.take().filter(|group| **group == *name).unwrap_or_else(|| name.into());
             last = Some(group.clone());
             let (offset, stored_at) = (record.queue_offset as u64, record.store_timestamp);
@@ -341,7 +344,7 @@ impl Halves {
         }
     }
 
-    /// Writes down where this is, behind the list of what that counts as settled.
+    /// Writes the missing op records, then a checkpoint that relies on them.
     fn note(&mut self, broker: &Broker, now_ms: i64) -> io::Result<()> {
         if !self.unlisted.is_empty() {
             append::append_own(broker, self.term, |batch| list(broker, batch, &self.unlisted))?;
@@ -352,14 +355,14 @@ impl Halves {
             progress::write(broker, self.term, &progress)?;
             self.noted_end = broker.store.written();
         }
-        // What Java's slaves go on from, and what tells how many halves wait.
+        // Java slaves resume from this offset, and tools derive the half message backlog from it.
         broker.offsets.set(HALF_READER, HALF_TOPIC, 0, progress.from as i64);
         (self.noted, self.noted_at) = (progress, now_ms);
         Ok(())
     }
 }
 
-/// Returns the queue offsets of halves that have been listed as settled since a physical offset.
+/// Returns the queue offsets of the half messages that op records list from a physical offset on.
 pub(super) fn listed_since(store: &Store, physical: u64) -> io::Result<HashSet<u64>> {
     let mut listed = HashSet::new();
     if let Some(queue) = store.queue(OP_HALF_TOPIC, 0) {
@@ -372,10 +375,10 @@ pub(super) fn listed_since(store: &Store, physical: u64) -> io::Result<HashSet<u
     Ok(listed)
 }
 
-/// A verdict that is in the log.
+/// A resolution that is in the log.
 struct Written {
     promise: Option<Promise>,
-    /// Whether the record that lists it is there too.
+    /// Whether its op record was stored too.
     is_listed: bool,
 }
 
@@ -393,7 +396,7 @@ fn write(broker: &Broker, term: Term, physical: u64, offset: u64, verdict: Verdi
         return Err(io::ErrorKind::InvalidData.into());
     };
     match verdict {
-        // Of a topic that was deleted nothing is left to be made.
+        // Nothing is delivered if the topic was deleted.
         Verdict::Commit => _ = made::push(broker, &mut batch, &record, SYS_COMMITTED),
         Verdict::RollBack => {}
         Verdict::GiveUp => push_given_up(broker, &mut batch, &record)?,
@@ -483,7 +486,7 @@ pub(super) mod tests {
         assert_eq!(append(broker, &mut batch, Instant::now()).stored, 1);
     }
 
-    /// Ends the transaction of every half as `verdict` says; those that have one already are refused.
+    /// Ends every transaction as `resolution` specifies, and returns how many requests were accepted.
     fn end_all(broker: &Broker, verdict: impl Fn(usize) -> i32) -> usize {
         let mut taken = 0;
         for (number, (entry, _)) in records(broker, HALF_TOPIC).into_iter().enumerate() {
@@ -551,12 +554,12 @@ pub(super) mod tests {
             let next = open(dir.path());
             next.store.append_log(0, &log[..end], &mut |_, _| ()).unwrap();
             next.transactions.begin_term(&next, next.store.term()).unwrap();
-            // Producers that are asked say what they said before.
+            // Producers repeat their earlier decisions.
             end_all(&next, decided);
             let halves = records(&next, HALF_TOPIC).len();
             let committed: Vec<_> = (0..halves).filter(|n| n % 3 == 0).map(|n| n.to_string()).collect();
             assert_eq!(bodies(&next, "T"), committed, "a log cut at {end}");
-            // What they did not decide about they decide now, and nothing else.
+            // Only the undecided transactions can still be committed.
             assert_eq!(end_all(&next, |_| COMMIT), halves / 3, "a log cut at {end}");
             assert_eq!(next.transactions.open(), 0);
         }
@@ -594,7 +597,7 @@ pub(super) mod tests {
             let halves = halves.as_mut().unwrap();
             halves.catch_up(&broker).unwrap();
             halves.open.take(physical, broker.store.written()).unwrap();
-            // The message is in the log, and the record that lists it found no space.
+            // The message is in the log, but there was no space for its op record.
             let bytes = broker.store.read_record(physical).unwrap();
             let Decoded::Record(half) = message::decode(&bytes, bytes.len()) else { panic!() };
             let mut batch = new_batch(term);

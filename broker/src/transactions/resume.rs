@@ -1,5 +1,5 @@
-//! Has a producer asked anew about a half message (323). One that was given up is open again then: its half message is
-//! stored a second time.
+//! Restarts the checks of a half message (RESUME_CHECK_HALF_MESSAGE). A discarded transaction is reopened by storing
+//! its half message again.
 
 use std::time::Instant;
 

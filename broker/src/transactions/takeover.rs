@@ -1,5 +1,6 @@
-//! Transactions at a [takeover](crate::takeover). Java stores a half message again each time it asks about it, and a verdict
-//! may speak of any of the copies. Here each undecided transaction keeps its newest copy, and the rest are listed as settled.
+//! Imports transactions at a [takeover](crate::takeover). Java stores a half message again at each check, and a
+//! resolution may refer to any copy. Each open transaction keeps its newest copy, and the others are listed as
+//! resolved.
 
 use std::collections::{HashMap, HashSet};
 use std::io;
@@ -14,17 +15,17 @@ use crate::takeover::delivered::{Delivered, Fingerprint};
 use crate::takeover::position::Position;
 use crate::writes::append::append_own;
 
-/// Offsets in one record of verdicts.
+/// Number of offsets per op record.
 const PER_RECORD: usize = 1_000;
 
-/// Writes the progress record; returns how many transactions are open.
+/// Writes the checkpoint and returns the number of open transactions.
 pub fn adopt(broker: &Broker, position: &Position) -> io::Result<usize> {
     let store = &broker.store;
     let Some(queue) = store.queue(HALF_TOPIC, 0) else { return Ok(0) };
     let from = position.offset(HALF_READER, HALF_TOPIC, 0).unwrap_or(0).clamp(queue.bounds().0, queue.next());
     let first = with_record(store, &queue, from, |half| Ok(half.physical_offset as u64))?.unwrap_or(u64::MAX);
-    // A listing settles only the copy that it names: ours of an interrupted takeover look like Java's. So a rollback
-    // that named an older copy is asked for again.
+    // An op record resolves only the copy that it lists, because those from an interrupted takeover look like Java's.
+    // So a transaction whose rollback referred to an older copy is checked again.
     let listed = listed_since(store, first)?;
     let (mut delivered, mut newest, mut spent, mut open) =
         (Delivered::new(store), HashMap::new(), Vec::new(), HashSet::new());

@@ -1,15 +1,15 @@
-//! What an answer to a send waits for, and its code. Pure: offsets and time in, decision out.
+//! Decides when a write is acknowledged, and with which code, from offsets and time alone.
 //!
-//! | Flush | Slaves | Code |
+//! | Flush | Replication | Code |
 //! |---|---|---|
-//! | in time, or not asked for | in time, or not asked for | SUCCESS |
-//! | late | in time, or not asked for | FLUSH_DISK_TIMEOUT |
+//! | in time, or not required | in time, or not required | SUCCESS |
+//! | late | in time, or not required | FLUSH_DISK_TIMEOUT |
 //! | any | late | FLUSH_SLAVE_TIMEOUT |
-//! | any, when the term in which the broker led is over | not both in time | SERVICE_NOT_AVAILABLE |
+//! | any, after the broker stopped being the master | not both in time | SERVICE_NOT_AVAILABLE |
 //!
-//! All but the last mean that the message is stored. An answer leaves when both are in time or late, as in Java, where the
-//! slaves have the last word on the code. With the last code the message may be lost, for the next master need not have
-//! it: clients send it again, to another broker.
+//! All codes but the last mean that the message is stored. As in Java, the response is sent once both have completed or
+//! timed out, and a replication timeout takes precedence. With the last code, the next master may lack the message, so
+//! clients resend it to another broker.
 
 use std::time::{Duration, Instant};
 
@@ -18,71 +18,71 @@ use store::Term;
 
 use crate::settings::live::{FlushMode, LiveSettings};
 
-/// What a stored batch still needs before it may be acknowledged. Made when it is stored: settings that change later
-/// change nothing about it.
+/// What a stored batch must reach before it is acknowledged. Fixed when the batch is stored, so later setting changes
+/// do not affect it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Promise {
-    /// The term in which it was made.
+    /// Role generation in which the batch was stored.
     pub term: Term,
-    /// What the flush owes, if it was asked for.
+    /// The required flush, if any.
     pub flush: Option<Due>,
-    /// What the slaves owe, if any were asked for.
+    /// The required replication, if any.
     pub copies: Option<Copies>,
 }
 
-/// The log must have come up to here in time.
+/// A log offset that must be reached by a deadline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Due {
-    /// Physical offset of its end.
+    /// Physical offset of the end of the batch.
     pub to: u64,
-    /// From then on it is late.
+    /// Time after which the wait has timed out.
     pub deadline: Instant,
 }
 
-/// So many members must have the log up to here in time.
+/// A number of members that must have the log up to an offset by a deadline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Copies {
-    /// How many, the master among them.
+    /// Number of members, including the master.
     pub members: usize,
-    /// What they must have, and when.
+    /// The offset that they must have, and the deadline.
     pub due: Due,
 }
 
-/// How far the log has come.
+/// Flush and replication progress of the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Reached {
-    /// It survives power loss up to here.
+    /// Offset up to which the log survives a power loss.
     pub flushed: u64,
-    /// As many members as were promised have it up to here.
+    /// Offset up to which the required number of members have the log.
     pub replicated: u64,
-    /// The term of the promise is over: it comes no further.
+    /// The condition's role generation has ended, so these offsets are final.
     pub over: bool,
 }
 
-/// What to do with the answer.
+/// Result of checking an acknowledgement condition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Decision {
-    /// Not yet; without progress of the log, then.
+    /// Keep waiting, at most until this deadline.
     Wait(Instant),
-    /// Now, with this code.
+    /// Respond now with this code.
     Answer(ResponseCode),
 }
 
-/// A batch that was stored.
+/// The properties of a stored batch that determine its acknowledgement condition.
 #[derive(Debug, Clone, Copy)]
 pub struct StoredBatch {
-    /// The term in which it was prepared.
+    /// Role generation in which the batch was prepared.
     pub term: Term,
-    /// Physical offset of its end; it covers every message of it.
+    /// Physical offset of the end of the batch.
     pub end: u64,
-    /// When its first message came.
+    /// Arrival time of its first message.
     pub begun: Instant,
-    /// Since when fewer slaves are connected than acknowledging takes.
+    /// Since when fewer slaves are connected than acknowledgements require.
     pub slaves_missing_since: Option<Instant>,
 }
 
 impl Promise {
-    /// Promises what the settings say; `None` when that is kept already.
+    /// Creates the condition that the settings require, or returns `None` if the batch can be acknowledged immediately.
     pub fn new(settings: &LiveSettings, batch: StoredBatch) -> Option<Promise> {
         let due = |deadline| Due { to: batch.end, deadline };
         let flush = settings.flush == FlushMode::Sync;
@@ -110,7 +110,7 @@ impl Promise {
         }
     }
 
-    /// Waits no longer than until then.
+    /// Limits all deadlines to `latest`.
     pub fn hurry(&mut self, latest: Instant) {
         let copies = self.copies.as_mut().map(|copies| &mut copies.due);
         for due in self.flush.as_mut().into_iter().chain(copies) {
@@ -118,12 +118,12 @@ impl Promise {
         }
     }
 
-    /// Says whether the copies it asks for are those of so many members.
+    /// Returns whether the condition requires exactly `members` replicas, or no replication.
     pub fn is_of(&self, members: usize) -> bool {
         self.copies.is_none_or(|copies| copies.members == members)
     }
 
-    /// Says whether this one, of a batch stored later, is never due before `earlier` is.
+    /// Returns whether this condition, of a later batch, can never be due before `earlier`.
     pub fn follows(&self, earlier: &Promise) -> bool {
         let later = |this: Option<Due>, that: Option<Due>| match (this, that) {
             (Some(this), Some(that)) => this.to >= that.to && this.deadline >= that.deadline,
@@ -137,8 +137,8 @@ impl Promise {
     }
 }
 
-/// When slaves have been missing for as long as a send would wait for them, waiting again for each message would only
-/// make clients time out and send twice.
+/// Returns the replication deadline. If slaves have been missing for the whole timeout already, it is immediate:
+/// waiting for each message would only make clients time out and send duplicates.
 fn slave_deadline(timeout: Duration, batch: StoredBatch) -> Instant {
     let missing = batch
         .slaves_missing_since
@@ -182,7 +182,7 @@ mod tests {
         }
     }
 
-    /// Flushed and replicated offsets, seconds since the batch began, and what is decided then.
+    /// Flushed offset, replicated offset, seconds since the batch arrived, and the expected decision.
     type Case = (u64, u64, u64, Decision);
 
     fn check(begun: Instant, promise: Promise, cases: &[Case]) {

@@ -1,5 +1,5 @@
-//! The one door to the log: whoever appends, for a client or of the broker's own accord, does it here. What was appended
-//! is counted, whoever waits for it is woken, and the promise says when it is safe.
+//! The single entry point for appends to the commit log, for clients and for the broker's own records. Counts the
+//! appended messages, wakes suspended pulls and returns the acknowledgement condition.
 
 use std::io;
 use std::sync::Arc;
@@ -15,19 +15,19 @@ use crate::broker::Broker;
 use crate::writes::acks::Promise;
 use crate::writes::progress;
 
-/// What became of a batch.
+/// Result of appending a batch.
 #[derive(Debug)]
 pub struct Appended {
-    /// What an answer about it waits for; `None` when it is as safe as the settings ask for.
+    /// What the response must wait for. `None` if it can be sent immediately.
     pub promise: Option<Promise>,
-    /// Why not all of it was stored; [`Batch::stored`] tells what was. Records of a queue that was deleted are left out
-    /// without a failure.
+    /// The error that prevented storing the whole batch; [`Batch::stored`] shows which records were stored. Records of
+    /// a deleted queue are skipped without an error.
     pub failure: Option<AppendError>,
     /// How many records were stored.
     pub stored: usize,
 }
 
-/// Puts a record into a batch, to be found by its tags and keys. Returns its number there.
+/// Adds a record to a batch, indexed by its tags and keys. Returns its index in the batch.
 pub fn push(batch: &mut Batch, queue: Arc<Queue>, record: &NewRecord<'_>) -> usize {
     let reserved = properties::reserved(record.properties);
     let hashes = keys::of_record(reserved.uniq_key, reserved.keys).map(|key| keys::hash(record.topic, key));
@@ -49,8 +49,8 @@ pub fn append_own(
     append(broker, &mut batch, Instant::now()).failure.map_or(Ok(()), |e| Err(io::Error::other(e)))
 }
 
-/// Appends a batch whose first record came at `begun`. Costs one write. Whoever prepares one notes the term before it
-/// looks whether the broker leads; see [`Batch::prepare_in`].
+/// Appends a batch in one write. `received_at` is the arrival time of its first record. The caller must capture the
+/// role generation before checking that the broker is the master; see [`Batch::set_role_generation`].
 pub fn append(broker: &Broker, batch: &mut Batch, begun: Instant) -> Appended {
     let appended = broker.store.append(batch, broker.store.now_ms());
     let confirmer = broker.terms.leader().confirmer();
@@ -59,7 +59,7 @@ pub fn append(broker: &Broker, batch: &mut Batch, begun: Instant) -> Appended {
         None => numbers
             .inspect(|number| broker.waiting.wake(batch.queue(*number), batch.tags_code(*number)))
             .count(),
-        // Readers are woken by what is confirmed.
+        // In controller mode, pulls are woken when the data is confirmed.
         Some(confirmer) => {
             confirmer.on_log_moved();
             numbers.count()

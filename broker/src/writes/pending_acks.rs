@@ -1,6 +1,5 @@
-//! Answers of one connection that wait for what was promised, in order of arrival. They leave in that order, but none
-//! waits for another longer than for what it was promised itself: after a change of settings a later one may be due
-//! first.
+//! Queue of a connection's responses that await their acknowledgement conditions. They are normally released in arrival
+//! order. After a settings change a later one may be due first, and is then released first.
 
 use std::collections::VecDeque;
 use std::time::Instant;
@@ -9,10 +8,10 @@ use protocol::codes::ResponseCode;
 
 use crate::writes::acks::{Decision, Promise, Reached};
 
-/// Waiting answers; `T` is what they answer.
+/// Responses that await acknowledgement. `T` is the payload needed to respond.
 pub struct Unanswered<T> {
     queue: VecDeque<(Promise, T)>,
-    /// Whether each follows the one before it, so that none is due before the first is.
+    /// Whether no entry can be due before its predecessor, so that only the first needs checking.
     in_order: bool,
 }
 
@@ -23,13 +22,13 @@ impl<T> Default for Unanswered<T> {
 }
 
 impl<T> Unanswered<T> {
-    /// Lets an answer wait.
+    /// Queues a response with its condition.
     pub fn push(&mut self, promise: Promise, what: T) {
         self.in_order = self.in_order && self.queue.back().is_none_or(|(last, _)| promise.follows(last));
         self.queue.push_back((promise, what));
     }
 
-    /// All that wait are due then at the latest. Their order stays.
+    /// Limits all deadlines to `latest`, keeping the order.
     pub fn hurry(&mut self, latest: Instant) {
         self.queue.iter_mut().for_each(|(promise, _)| promise.hurry(latest));
     }
@@ -62,23 +61,23 @@ impl<T> Unanswered<T> {
         self.queue.iter().take(looked_at).map(deadline).min()
     }
 
-    /// Says whether any answer may wait for the flush.
+    /// Returns whether any response may be waiting for a flush.
     pub fn waits_for_flush(&self) -> bool {
         self.queue.front().is_some_and(|(first, _)| first.flush.is_some() || !self.in_order)
     }
 
-    /// Says whether any answer may wait for slaves.
+    /// Returns whether any response may be waiting for replication.
     pub fn waits_for_slaves(&self) -> bool {
         self.queue.front().is_some_and(|(first, _)| first.copies.is_some() || !self.in_order)
     }
 
-    /// Says whether any answer may wait for another number of members than `members`.
+    /// Returns whether any response may require a number of replicas other than `members`.
     pub fn waits_for_others_than(&self, members: usize) -> bool {
         self.waits_for_slaves()
             && (!self.in_order || self.queue.front().is_some_and(|(first, _)| !first.is_of(members)))
     }
 
-    /// Says whether none waits.
+    /// Returns whether no response is waiting.
     pub fn is_empty(&self) -> bool {
         self.queue.is_empty()
     }
@@ -116,7 +115,7 @@ mod tests {
             self.waiting.push(Promise { term: Term::default(), flush: None, copies }, what);
         }
 
-        /// What leaves, and when the next one does at the latest.
+        /// Returns the responses that are due, and the deadline of the next one.
         fn answers(
             &mut self,
             flushed: u64,

@@ -1,5 +1,5 @@
-//! What the senders of a batch are promised, and how far the log has come since: where [`crate::writes::acks`] meets the live
-//! settings, the terms and who counts copies.
+//! Connects [`crate::writes::acks`] to the broker's state: builds acknowledgement conditions from the live settings,
+//! and reads the watermarks that they are checked against.
 
 use std::time::Instant;
 
@@ -17,7 +17,7 @@ pub fn promise(broker: &Broker, term: Term, end: u64, begun: Instant) -> Option<
     Promise::new(&settings, StoredBatch { term, end, begun, slaves_missing_since })
 }
 
-/// Returns how far the log has come, as each promise counts it.
+/// Returns a function that yields the current watermarks for a condition.
 pub fn reached<'a>(
     broker: &'a Broker,
     flushed: &mut watch::Receiver<u64>,

@@ -1,5 +1,5 @@
-//! Queues that sends have been admitted to since the topics last changed. A cache: it spares a send the checks of its topic
-//! and two tables, which with many topics are a dozen misses of the processor's cache. Knows nothing of the checks.
+//! Cache of the queues that have passed the send checks since the topics last changed. It saves a send the topic checks
+//! and two table lookups, which cost a dozen CPU cache misses when there are many topics.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 use parking_lot::RwLock;
 use store::Queue;
 
-/// The cache of a broker. `generation` is always that of its topics, read before the topic was looked at.
+/// The broker-wide cache. Callers pass the topic table's `generation`, read before the topic was checked.
 #[derive(Default)]
 pub struct Sendable(RwLock<Table>);
 
@@ -17,7 +17,7 @@ struct Table {
     topics: HashMap<Box<str>, Queues>,
 }
 
-/// One connection's copy for the topic it sent to last: no hash and no shared lock.
+/// Per-connection cache for the last topic sent to. A hit needs no hashing and no shared lock.
 #[derive(Default)]
 pub struct Recent {
     generation: u64,
@@ -25,12 +25,12 @@ pub struct Recent {
     queues: Queues,
 }
 
-/// By number. Weak, because a queue keeps its index files open.
+/// Queues by id. Weak references, because a queue keeps its index files open.
 #[derive(Default)]
 struct Queues(Vec<Weak<Queue>>);
 
 impl Sendable {
-    /// Returns a queue that was admitted in this generation and is still there.
+    /// Returns a queue that was admitted in this generation and has not been removed.
     #[inline]
     pub fn get(&self, recent: &mut Recent, generation: u64, topic: &str, id: u32) -> Option<Arc<Queue>> {
         if recent.generation != generation || recent.topic != topic {
@@ -38,14 +38,14 @@ impl Sendable {
             recent.generation = generation;
             topic.clone_into(&mut recent.topic);
             recent.queues.0.clear();
-            // Not copied yet: the next send may go to yet another topic.
+            // Do not cache the queue yet: the next send may go to another topic again.
             return Some(queue);
         }
         let copied = recent.queues.get(id);
         copied.or_else(|| self.look_up(generation, topic, id).inspect(|queue| recent.queues.insert(queue)))
     }
 
-    /// Notes that a send to this queue has passed the checks of its topic.
+    /// Records that a send to this queue has passed the topic checks.
     pub fn admit(&self, generation: u64, queue: &Arc<Queue>) {
         let mut table = self.0.write();
         let fresh = || Table { generation, topics: HashMap::new() };
@@ -53,7 +53,7 @@ impl Sendable {
         if table.generation == generation {
             table.topics.entry((*queue.topic).into()).or_default().insert(queue);
         }
-        // Freeing a large table takes milliseconds, for which other sends need not wait.
+        // Free the old table outside the lock: a large one takes milliseconds.
         drop(table);
         drop(outdated);
     }

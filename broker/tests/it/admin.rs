@@ -1,5 +1,5 @@
-//! Administration in the cases that the checks with Apache's tools (`tests/compat/clients`) cannot arrange: silent consumers, old
-//! segments, slaves, restarts, unknown requests.
+//! Tests admin requests in cases that the tests with Apache's tools (`tests/compat/clients`) cannot set up:
+//! unresponsive consumers, old segments, slaves, restarts and unknown requests.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -23,7 +23,7 @@ use crate::support::*;
 
 const G_ON_T: [(&str, &str); 2] = [("group", "G"), ("topic", "T")];
 
-/// Starts a broker with topic `T` of two queues, and without threads that would clean up by themselves.
+/// Starts a broker with a two-queue topic `T`, without the background cleanup threads.
 async fn start(settings: &[(&str, &str)]) -> (TempDir, Unflushed, Wire) {
     let dir = tempfile::tempdir().unwrap();
     let broker =

@@ -1,4 +1,4 @@
-//! Messages that wait: delayed ones, and those that a consumer failed on.
+//! Tests delayed messages, retries and dead letters.
 
 use std::time::{Duration, Instant};
 
@@ -13,7 +13,7 @@ use protocol::properties;
 use crate::support::member::Member;
 use crate::support::*;
 
-/// Levels 1 and 3 to 5 do not wait at all, level 2 longer than any test.
+/// Levels 1 and 3 to 5 have no delay. Level 2 is longer than any test.
 const LEVELS: (&str, &str) = ("messageDelayLevel", "0s 1h 0s 0s 0s");
 
 /// A message as a consumer gets it.
@@ -68,7 +68,7 @@ async fn a_delayed_message_comes_when_its_time_has_and_outlives_a_restart() {
     assert_eq!(get(&mut wire, "T", "0").await.body, "comes");
     assert_eq!(max_offset(&mut wire, "T").await, "1");
     broker.stop().await;
-    // The level has another delay now, and nothing is lost or repeated.
+    // The level's delay is changed across the restart. Nothing may be lost or repeated.
     let broker = Running::start(dir.path(), &[("messageDelayLevel", "0s")]).await;
     let mut wire = broker.connect().await;
     let late = get(&mut wire, "T", "1").await;
@@ -97,7 +97,7 @@ async fn what_a_consumer_fails_on_comes_again_and_ends_among_the_dead_letters() 
     let dead = get(&mut wire, "%DLQ%G", "0").await;
     assert_eq!((dead.tries, dead.property("DLQ_ORIGIN_TOPIC")), (3, "T"));
     assert_eq!((dead.property("DLQ_ORIGIN_MESSAGE_ID"), dead.property("DELAY")), ("u", ""));
-    // A consumer may give up at once.
+    // A consumer may dead-letter a message immediately.
     send_back(&mut wire, &dead.physical, "-1", "16").await;
     assert_eq!(get(&mut wire, "%DLQ%G", "1").await.tries, 4);
     let nowhere = send_back(&mut wire, "7", "0", "16").await;
@@ -149,7 +149,7 @@ async fn metrics_tell_what_waits_and_what_consumers_failed_on() {
         "delay_level_messages{level=\"2\",delay=\"1h\"} 1.0",
         "delay_level_messages{level=\"3\",delay=\"0s\"} 0.0",
         "retried_messages{group=\"G\"} 1.0",
-        // It is there before there is one, or nobody would see the first one come.
+        // The series exists before the first dead letter, so that the first increase is visible.
         "dead_letters{group=\"G\"} 0.0",
     ]);
     let commit = async |wire: &mut Wire, topic: &str, offset: &str| {

@@ -1,34 +1,38 @@
-//! Random lives of brokers with messages that wait: delayed ones, retries, transactions. A real store on a disk in memory, the
-//! broker's own makers and handlers, a clock that jumps. A broker may be stopped, killed, lose power, or be followed by
-//! another one whose log ends behind any record. [`judge`] reads the log after every step:
+//! Randomized simulation of brokers with delayed messages, retries and transactions. It uses a real store on an
+//! in-memory disk, the broker's own schedulers and handlers, and a clock that jumps. A broker may be stopped, be
+//! killed, lose power, or be replaced by one whose log ends after any record. After every step, [`checker`] reads the log
+//! and checks that:
 //!
-//! - nothing comes early, twice, or in another order than it waited in its delay level;
-//! - what was acknowledged comes, unless its topic was deleted; a new topic of that name gets none of it;
-//! - retention takes nothing that waits;
-//! - a transaction has one verdict: committed once, rolled back never, never changed, and no other's;
-//! - its producer is asked about it in every round, as often as `transactionCheckMax` says, and it is given up after that.
+//! - no message is delivered early, twice, or out of order within its delay level;
+//! - every acknowledged message is delivered, unless its topic was deleted; a new topic of that name gets none of them;
+//! - retention deletes no pending message;
+//! - a transaction has one final outcome: delivered once if committed, never if rolled back, and never confused with
+//!   another transaction;
+//! - its producer is checked in every round, up to `transactionCheckMax` times, after which the transaction is
+//!   discarded.
 //!
-//! In the end everything heals, and all that is due has to come.
+//! At the end all faults are removed, and every due message must be delivered.
 //!
-//! Of 300 lives, so many notice when the code is broken on purpose:
+//! Number of runs, out of 300, that detect each deliberately injected bug:
 //!
-//! | Broken | Lives |
+//! | Injected bug | Runs |
 //! |---|---|
-//! | progress is written down before what it counts as made | 5 |
-//! | a maker goes on by progress alone, without the names behind it | 27 |
-//! | retention goes on before the delivery is flushed | 1 |
-//! | the record that lists a verdict stands before the message | 274 |
-//! | a half is taken out of the open ones only when its verdict is written | 2 |
-//! | a round counts for groups of which no producer was there | 60 |
-//! | a verdict is taken for whatever half stands in its place | 1 |
-//! | after a restart the next message is due when the one before it was | 3 |
+//! | a checkpoint is written before the deliveries it covers | 5 |
+//! | the scheduler resumes from the checkpoint alone, ignoring later deliveries | 27 |
+//! | retention advances before the delivery is flushed | 1 |
+//! | the op record is written before the committed message | 274 |
+//! | a half message stays open until its op record is written | 2 |
+//! | a check round counts for groups without a connected producer | 60 |
+//! | a commit or rollback applies to any half message at its offset | 1 |
+//! | after a restart, a message is due at the time of its predecessor | 3 |
 //!
-//! A second kind of life adds timers: they come in the order of time, and never after a recall. Some of its 100 lives notice
-//! each of these: progress by time alone, written before the batch, or read without the marks behind it; a copy taken for a
-//! delivery; retention before the flush; a copy for a deleted topic; a recall after the delivery; a run kept behind a cut.
-//! [`timers`] has the stories that lives are too short for.
+//! A second simulation adds timers, which must be delivered in time order and never after a recall. Its 100 runs detect
+//! each of these bugs: a checkpoint that holds only a time, is written before the batch, or is read without the later
+//! marks; a copy treated as a delivery; retention before the flush; a copy for a deleted topic; a recall after the
+//! delivery; a run file retained after a truncation. [`timers`] has the scenarios that need longer than a random run.
 //!
-//! `FEATURES_SEEDS=10000 make test ONLY='test(/^features::/)'` runs more lives, `FEATURES_SEED=7` just one, with its story.
+//! `FEATURES_SEEDS=10000 make test ONLY='test(/^features::/)'` runs more seeds. `FEATURES_SEED=7` runs one and prints
+//! its trace.
 
 mod held;
 mod judge;
@@ -41,7 +45,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use life::Life;
 
-/// Lives that run where nothing is said: some seconds.
+/// Default number of runs, which takes a few seconds.
 const USUAL_SEEDS: u64 = 300;
 const STEPS: usize = 80;
 

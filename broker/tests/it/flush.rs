@@ -1,4 +1,4 @@
-//! Synchronous flush: no acknowledgement before its promise.
+//! Tests synchronous flush: a send is acknowledged only after it is on disk.
 
 use protocol::codes::{RequestCode, ResponseCode};
 
@@ -10,7 +10,7 @@ async fn a_send_is_answered_only_when_it_is_on_the_disk() {
     let broker = Unflushed::start(dir.path(), &[("syncFlushTimeout", "60000")]).await;
     let mut wire = broker.connect().await;
     let waiting = wire.send(RequestCode::SEND_MESSAGE_V2, &message_fields("T", "0", ""), b"x").await;
-    // Whoever does not want to wait is answered at once, and so is everything else.
+    // A send with `WAIT=false` gets its response immediately, as do all other requests.
     let no_wait = wire.put("T", "y", "WAIT\u{1}false\u{2}").await;
     assert_eq!((no_wait.code, no_wait.field("queueOffset")), (ResponseCode::SUCCESS, "1"));
     assert_eq!(wire.pull("T", "0", "*", "0").await.messages().len(), 2);

@@ -1,4 +1,4 @@
-//! The bytes of a send's and a pull's answer, in both encodings, as the tables of the protocol have them.
+//! Checks the exact bytes of send and pull responses, in both encodings, against docs/protocol.md.
 
 use protocol::codes::RequestCode;
 use protocol::header::Serialization;
@@ -46,7 +46,7 @@ async fn raw_answer(wire: &mut Wire) -> Vec<u8> {
     bytes
 }
 
-/// The record as the table of the commit log has it; only the store time is not known.
+/// Builds the expected commit log record. Only the store time is not known in advance.
 fn record(offset: i64, physical: i64, born_port: u16, store_port: u16, store_time: i64) -> Vec<u8> {
     let properties = format!(
         "UNIQ_KEY\u{1}{UNIQ_KEY}\u{2}MSG_REGION\u{1}DefaultRegion\u{2}TRACE_ON\u{1}true\u{2}CLUSTER\u{1}DefaultCluster\u{2}"

@@ -1,4 +1,5 @@
-//! Every request code with fields and bodies nobody sane would send: one answer each, and the broker lives.
+//! Sends every request code with invalid fields and bodies. Each must get one response, and the broker must keep
+//! running.
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::header::Serialization;
@@ -92,7 +93,7 @@ async fn no_field_or_body_of_any_request_harms_the_broker() {
                 let all: Vec<_> = FIELDS.iter().map(|k| (*k, *value)).collect();
                 let some: Vec<_> = FIELDS.iter().map(mixed).collect();
                 for fields in [&all, &some] {
-                    // Nothing may be held here: its time would be as hostile as the rest.
+                    // Disables long polling, whose timeout would otherwise be an extreme value too.
                     let fields: Vec<_> = fields
                         .iter()
                         .copied()

@@ -1,5 +1,5 @@
-//! A slave of a Java master, played from a script: it says nothing of Gantry, keeps changes of its tables to itself, and
-//! answers a slave that reports 0 with its last file only.
+//! Tests a slave against a mock Java master, which sends no Gantry-specific fields, does not replicate table changes,
+//! and sends only its last segment to a slave that reports offset 0.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -18,13 +18,13 @@ use tokio::task::JoinSet;
 use crate::support::member::Member;
 use crate::support::*;
 
-/// Stands in front of a master of ours and gives its answers as Java would.
+/// A proxy in front of a Gantry master that responds as a Java master would.
 struct JavaMaster {
     addr: SocketAddr,
     ha: SocketAddr,
     /// First report of each slave that connected.
     reports: Arc<Mutex<Vec<u64>>>,
-    /// What 906 is answered beyond Java's words.
+    /// Extra fields to add to the `EXCHANGE_BROKER_HA_INFO` response.
     says: Arc<Mutex<Vec<(&'static str, &'static str)>>>,
     _tasks: JoinSet<()>,
 }
@@ -159,7 +159,7 @@ async fn an_empty_slave_of_a_java_master_gets_the_whole_log_and_the_tables() {
     assert!(!master.broker.metadata.is_on() && master.broker.store.queue(METADATA_TOPIC, 0).is_none());
     fill(&mut wire, 10).await;
     slave.has_log_up_to(master.broker.store.written()).await;
-    // Restarted, it goes on where it was.
+    // After a restart, the slave resumes from its log end.
     slave.stop().await;
     fill(&mut wire, 10).await;
     let slave = slave_of(&java, &s).await;

@@ -1,4 +1,5 @@
-//! Lite topics as clients see them: order, subscriptions, and what is left after kills, cuts, promotions and expiry.
+//! Tests lite topics from a client's view: order, subscriptions, and state after kills, truncation, promotion and
+//! expiry.
 
 use std::collections::BTreeMap;
 
@@ -180,7 +181,7 @@ impl Client {
         }
     }
 
-    /// Pops and acknowledges all there is. Returns it by lite topic, each in the order of delivery.
+    /// Pops and acknowledges all messages. Returns them grouped by lite topic, each in delivery order.
     async fn drain(&mut self) -> String {
         let mut all: Vec<Popped> = Vec::new();
         loop {

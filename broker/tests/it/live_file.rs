@@ -1,4 +1,4 @@
-//! Live settings from a file and from the admin port, and the stores that a member may have.
+//! Tests live settings from a file and from the admin port, and the store identity checks.
 
 use std::fs;
 use std::path::Path;
@@ -11,7 +11,7 @@ use crate::support::*;
 
 const SLAVE: [(&str, &str); 1] = [("brokerId", "1")];
 
-/// Without the time that senders with an old route have, where no test is about it.
+/// Disables the write grace period for senders with stale routes, in tests that do not cover it.
 const NO_GRACE: (&str, &str) = ("writeGraceMillis", "0");
 
 async fn ready(dir: &Path, text: &str) -> Operated {
@@ -35,7 +35,7 @@ async fn a_broker_without_live_settings_waits_for_them_and_says_so() {
         "{why}"
     );
     assert!(!dir.path().join("store").exists(), "nobody knows yet whether it may have it");
-    // One that cannot be used is told of as well.
+    // An invalid file is reported too.
     broker.write_live("slaveTimeout=0");
     let words = "waiting for live settings: slaveTimeout=0: allowed is 1 to";
     broker.status_until("the reason", |status| status.reason.starts_with(words)).await;
@@ -200,7 +200,7 @@ async fn a_restart_with_an_older_file_does_not_go_back() {
     let status = broker.ready().await;
     assert_eq!((status.config_revision, status.permission), (5, 4));
     broker.stop().await;
-    // Also without a file: the store has what is needed.
+    // Also works without the file, because the settings are persisted in the store.
     fs::remove_file(dir.path().join("live.properties")).unwrap();
     let broker = Operated::start(dir.path(), &[]).await;
     assert_eq!(broker.ready().await.config_revision, 5);
@@ -213,7 +213,7 @@ async fn settings_that_cannot_be_kept_hold_all_the_same_and_are_kept_later() {
     let broker = ready(dir.path(), "configRevision=1").await;
     let kept = || fs::read_to_string(dir.path().join("store/live.properties")).unwrap();
     assert_eq!(kept(), "configRevision=1");
-    // A folder stands where the new file is to be made.
+    // A directory blocks the path of the temporary file.
     let in_the_way = dir.path().join("store/live.tmp");
     fs::create_dir(&in_the_way).unwrap();
     assert_eq!(broker.push("brokerPermission=4\nconfigRevision=5").await.0, 200);
@@ -241,14 +241,14 @@ async fn an_empty_store_where_another_is_expected_is_held_until_it_may_be_taken(
     assert_eq!((code, &why), (503, &status.reason));
     assert_eq!(broker.probe("/livez").await.0, 200);
     assert_eq!(fs::read_dir(&store).unwrap().count(), 0, "nothing was written");
-    // Clients are not served: whatever they send, nobody answers before the store is there.
+    // Requests get no response until the store is open.
     let mut wire = broker.connect().await;
     let opaque = wire.send(RequestCode::GET_BROKER_CONFIG, &[], b"").await;
     assert_eq!(broker.push("configRevision=2").await.0, 200);
     let status = broker.ready().await;
     assert!(status.store_id.is_some(), "{status:?}");
     assert_eq!(wire.answer().await.opaque, opaque);
-    // The one it runs with is expected from now on; no other one is while it runs.
+    // Its own store id may be set as the expected one. Any other id is rejected while it runs.
     let own = status.store_id.unwrap();
     assert_eq!(broker.push(&format!("expectedStoreId={own}\nconfigRevision=3")).await.0, 200);
     let (code, why) = broker.push("expectedStoreId=gone\nconfigRevision=4").await;
@@ -262,7 +262,7 @@ async fn a_store_of_another_member_is_held_and_left_alone() {
     let master = ready(one.path(), "configRevision=1").await;
     let of_master = master.status().await.store_id.unwrap();
     master.stop().await;
-    // The volumes of two members are swapped; the master's file is newer than what is kept in its store.
+    // Swaps the volumes of two members. The live settings file is newer than the settings persisted in the store.
     let move_store = |from: &Path, to: &Path| fs::rename(from.join("store"), to.join("store")).unwrap();
     move_store(one.path(), two.path());
     let text = fs::read_to_string(two.path().join("store/live.properties")).unwrap();
@@ -284,7 +284,7 @@ async fn a_store_of_another_member_is_held_and_left_alone() {
     let master = Operated::start(one.path(), &[]).await;
     let status = master.status_until("it is held", held).await;
     assert!(status.reason.contains(&format!("this is store {of_master}, expected is other")), "{status:?}");
-    // Without another word it is told that its own is meant, and goes on.
+    // Once its own store id is the expected one, startup continues without a restart.
     master.write_live(&format!("expectedStoreId={of_master}\nconfigRevision=3"));
     assert_eq!(master.ready().await.store_id, Some(of_master));
     master.stop().await;

@@ -1,5 +1,5 @@
-//! A master that dies the moment it has answered: with synchronous double write its slave has what was answered, and goes
-//! on with it.
+//! Tests a master that crashes right after responding. With sync double write, its slave has everything that was
+//! acknowledged and continues from there.
 
 use broker::role::Duty;
 use protocol::codes::{RequestCode, ResponseCode};
@@ -10,7 +10,7 @@ use crate::support::{Answer, Wire, soon, until};
 
 const DOUBLE_WRITE: [(&str, &str); 3] =
     [("brokerRole", "SYNC_MASTER"), ("inSyncReplicas", "2"), ("slaveTimeout", "60000")];
-/// Topics made by an administrator, groups, and topics made by a message: as many answers each.
+/// Number of requests of each kind: explicit topic creation, group creation, and topic creation by a send.
 const ANSWERS: usize = 200;
 
 /// Returns how many masters die in a test.
@@ -30,7 +30,7 @@ async fn the_slave_has_every_topic_and_group_that_was_answered() {
             let (made, group, sent) = (format!("Made{n}"), format!("G{n}"), format!("Sent{n}"));
             let body = format!(r#"{{"groupName":"{group}"}}"#);
             let code = RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP;
-            // What is on the slave when the answer is here is what would be left if the master died now.
+            // The slave's state at the time of the response is what would survive if the master crashed now.
             assert_eq!(wire.make_topic(&made, "1", "6").await.code, ResponseCode::SUCCESS);
             assert!(slave.broker.topics.get(&made).is_some(), "{made}");
             assert_eq!(wire.call(code, &[], body.as_bytes()).await.code, ResponseCode::SUCCESS);
@@ -50,12 +50,12 @@ async fn the_slave_has_every_topic_and_group_that_was_answered() {
     master.stop().await;
 }
 
-/// Messages of each kind that wait when a master dies.
+/// Number of pending messages of each kind when a master crashes.
 const WAITING: usize = 40;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn whoever_leads_next_makes_what_waits_once_and_keeps_to_the_verdicts() {
-    // Every second delayed message is being made when the master dies.
+    // Every second delayed message is being delivered when the master crashes.
     let common = [&DOUBLE_WRITE[1..], &[("messageDelayLevel", "0s 1s")]].concat();
     let mut dirs = vec![tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
     let mut master = Member::start(dirs[0].path(), &[&DOUBLE_WRITE[..1], &common].concat()).await;
@@ -82,7 +82,7 @@ async fn whoever_leads_next_makes_what_waits_once_and_keeps_to_the_verdicts() {
         dirs.push(tempfile::tempdir().unwrap());
         slave = Member::follow(dirs[dirs.len() - 1].path(), &common, &master).await;
         let mut wire = master.connect().await;
-        // Its producers say again what they said, and what they had no time to say.
+        // Producers repeat their earlier commits and rollbacks, and send the outstanding ones.
         for (number, half) in halves.iter().enumerate() {
             let ended =
                 async { while end(&mut wire, half, number).await == ResponseCode::SERVICE_NOT_AVAILABLE {} };
@@ -109,7 +109,7 @@ async fn end(wire: &mut Wire, half: &Answer, number: usize) -> ResponseCode {
     wire.call(RequestCode::END_TRANSACTION, &fields, b"").await.code
 }
 
-/// What consumers of T get, sorted.
+/// Returns the sorted bodies of the messages in topic T.
 fn bodies(member: &Member) -> Vec<String> {
     let (store, mut entries) = (&member.broker.store, Vec::new());
     store.queue("T", 0).unwrap().entries(0, usize::MAX, true, &mut entries).unwrap();

@@ -1,4 +1,4 @@
-//! What name servers hear of a broker, and when: everything that changes, at once and without a restart.
+//! Tests a broker's registration with name servers: every change is registered immediately and without a restart.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,19 +23,19 @@ use tokio::task::JoinHandle;
 
 use crate::support::{Unflushed, message_fields, soon, until};
 
-/// What a name server was told.
+/// A request that the mock name server received.
 #[derive(Debug, PartialEq)]
 enum Heard {
     Registered { address: String, listeners: Option<String>, topics: BTreeMap<String, i32> },
     Unregistered(String),
 }
 
-/// Answers everything with success and remembers it.
+/// A mock name server that records every request and responds with success.
 struct NameServer {
     addr: String,
     heard: mpsc::UnboundedReceiver<Heard>,
     kick: watch::Sender<()>,
-    /// Hears all and says nothing.
+    /// When set, requests are recorded but get no response.
     hangs: Arc<AtomicBool>,
 }
 
@@ -67,7 +67,7 @@ impl NameServer {
         }
     }
 
-    /// Returns who left, whatever was registered before.
+    /// Returns the address in the next unregistration, skipping registrations.
     async fn left(&mut self) -> String {
         loop {
             if let Heard::Unregistered(address) = self.next().await {
@@ -130,7 +130,7 @@ async fn answer_all(
     }
 }
 
-/// A broker of which only its membership lives.
+/// A broker whose only background task is name server registration.
 struct Member {
     broker: Arc<Broker>,
     address: String,
@@ -205,7 +205,7 @@ async fn a_name_server_that_clients_may_still_ask_is_informed_after_it_has_gone_
     member.set("brokerPermission", "4");
     assert_eq!((old.registered().await.2["TBW102"], new.registered().await.2["TBW102"]), (4, 4));
 
-    // When it has gone itself, nobody looks for it; when it is a member again, it is.
+    // A removed name server that disconnects is not reconnected until it is listed again.
     old.kick.send_replace(());
     member.set("brokerPermission", "6");
     new.registered().await;

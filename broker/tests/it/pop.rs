@@ -1,5 +1,5 @@
-//! POP on a broker without sockets and threads, whose clock the test sets: [`stories`] of single promises, [`waits`] for
-//! long polling, and random lives in [`model`].
+//! Tests POP on a broker without sockets or threads, with a test-controlled clock: [`scenarios`] for individual
+//! guarantees, [`long_polling`] for long polling, and randomized runs in [`model`].
 
 mod model;
 mod rig;

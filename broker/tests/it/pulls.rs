@@ -1,4 +1,4 @@
-//! Pulling: offsets, tags, long polling, and what becomes of held pulls.
+//! Tests pulls: offsets, filters and long polling.
 
 use protocol::codes::{RequestCode, ResponseCode};
 
@@ -107,7 +107,7 @@ async fn what_may_not_be_pulled_is_refused_with_its_code() {
     assert_eq!(answer.remark, "The broker does not support consumer to filter message by XPATH");
 }
 
-/// The fields of a pull that chooses by an expression.
+/// Returns the fields of a pull with an SQL92 filter.
 fn by_expression<'a>(offset: &'a str, expression: &'a str, wait_ms: &'a str) -> Vec<(&'a str, &'a str)> {
     let mut fields = pull_fields("T", offset, expression, wait_ms);
     fields.push(("expressionType", "SQL92"));
@@ -143,11 +143,11 @@ async fn an_expression_chooses_messages_by_their_properties() {
 async fn a_held_pull_is_answered_by_the_first_message_it_wants() {
     let (_dir, broker, mut wire) = started(1).await;
     let mut other = broker.connect().await;
-    // Longer than anybody waits: the clock must not be what answers.
+    // Longer than the test's deadline, so that a timeout cannot cause the response.
     for wait in ["600000", "9223372036854775807"] {
         let end = wire.pull("T", "0", "*", "0").await.field("maxOffset").to_owned();
         let held = wire.send(RequestCode::PULL_MESSAGE, &pull_fields("T", &end, "wanted", wait), b"").await;
-        // The same connection goes on while a pull is held.
+        // The connection serves other requests while the pull is suspended.
         assert_eq!(wire.put("T", "no", "TAGS\u{1}other\u{2}").await.code, ResponseCode::SUCCESS);
         other.put("T", "yes", "TAGS\u{1}wanted\u{2}").await;
         let answer = wire.answer().await;
@@ -207,7 +207,7 @@ async fn a_consumer_skips_nothing_of_a_topic_that_was_made_again_while_it_ran() 
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[]).await;
     let (mut wire, mut consumer) = (broker.connect().await, broker.connect().await);
-    // The new topic ends before, at, and behind the place where the consumer was.
+    // The new topic ends before, at, and after the consumer's old offset.
     for messages in 1..4 {
         for body in ["old", "older"] {
             wire.put("T", body, "").await;
@@ -228,7 +228,7 @@ async fn a_consumer_skips_nothing_of_a_topic_that_was_made_again_while_it_ran() 
         assert_eq!(consumer.pull("T", "1", "*", "0").await.code == ResponseCode::SUCCESS, messages > 1);
         wire.call(RequestCode::DELETE_TOPIC_IN_BROKER, &[("topic", "T")], b"").await;
     }
-    // One that comes with an offset of the old topic from elsewhere.
+    // A consumer on a new connection, with an offset of the old topic.
     wire.put("T", "new", "").await;
     let moved = broker.connect().await.pull("T", "12", "*", "0").await;
     assert_eq!((moved.code, moved.field("nextBeginOffset")), (ResponseCode::PULL_OFFSET_MOVED, "0"));

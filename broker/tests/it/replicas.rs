@@ -1,4 +1,4 @@
-//! Synchronous double write: what a producer is told, and when, with slaves that the test plays itself.
+//! Tests when a producer gets which response under sync double write, using mock slaves.
 
 use protocol::codes::{RequestCode, ResponseCode};
 use testkit::wait::asynchronous::until_within;
@@ -6,7 +6,7 @@ use testkit::wait::asynchronous::until_within;
 use crate::support::follower::Follower;
 use crate::support::*;
 
-/// A master that waits for one slave, and for no flush.
+/// Settings for a master that waits for one slave but not for the flush.
 const DOUBLE_WRITE: [(&str, &str); 4] = [
     ("brokerRole", "SYNC_MASTER"),
     ("inSyncReplicas", "2"),
@@ -20,7 +20,7 @@ async fn start(settings: &[(&str, &str)]) -> (tempfile::TempDir, Unflushed) {
     (dir, broker)
 }
 
-/// Sends a message without waiting for its answer; returns its id once it is stored.
+/// Sends a message without awaiting the response. Returns the request's opaque id once the message is stored.
 async fn send(broker: &Unflushed, wire: &mut Wire) -> i32 {
     let messages = || broker.store.queue("T", 0).map_or(0, |queue| queue.next());
     let before = messages();
@@ -35,7 +35,7 @@ async fn a_send_is_answered_only_when_a_slave_has_reported_it() {
     let mut wire = broker.connect().await;
     let mut slave = Follower::connect(broker.ha, 0).await;
     let waiting = send(&broker, &mut wire).await;
-    // Whoever does not want to wait is answered at once, and so is everything else.
+    // A send with `WAIT=false` gets its response immediately, as do all other requests.
     let no_wait = wire.put("T", "y", "WAIT\u{1}false\u{2}").await;
     assert_eq!((no_wait.code, no_wait.field("queueOffset")), (ResponseCode::SUCCESS, "1"));
     assert_eq!(wire.pull("T", "0", "*", "0").await.messages().len(), 2);
@@ -56,7 +56,8 @@ async fn an_acknowledgement_may_take_two_slaves() {
     let mut wire = broker.connect().await;
     let mut slaves = [Follower::connect(broker.ha, 0).await, Follower::connect(broker.ha, 0).await];
     for slave in &mut slaves {
-        // Known before anything is sent: of connections from one host the older one counts by what comes later.
+        // Registers both slaves before any send: of two connections from one host, the older one counts only through
+        // its later reports.
         slave.acknowledge(&broker.broker, 0).await;
     }
     let waiting = send(&broker, &mut wire).await;
@@ -86,14 +87,14 @@ async fn slaves_that_have_been_missing_for_long_are_waited_for_no_more() {
     let first = wire.put("T", "x", "").await;
     assert_eq!(first.code, ResponseCode::FLUSH_SLAVE_TIMEOUT, "it waited for one to come");
     for _ in 0..3 {
-        // A send that waited would be overtaken by the request behind it.
+        // If the send waited, the pull after it would get its response first.
         let sent = send(&broker, &mut wire).await;
         wire.send(RequestCode::PULL_MESSAGE, &pull_fields("T", "0", "*", "0"), b"").await;
         let (first, _pulled) = (wire.answer().await, wire.answer().await);
         assert_eq!((first.opaque, first.code), (sent, ResponseCode::FLUSH_SLAVE_TIMEOUT));
     }
     wire.set("slaveTimeout=60000").await;
-    // With a slave there, it is waited for again.
+    // Once a slave is connected, sends wait for it again.
     let mut slave = Follower::connect(broker.ha, broker.store.written()).await;
     slave.acknowledge(&broker.broker, broker.store.written()).await;
     let waiting = send(&broker, &mut wire).await;
@@ -158,7 +159,7 @@ async fn what_was_promised_holds_when_the_mode_changes() {
     assert_eq!(wire.put("T", "y", "").await.code, ResponseCode::SUCCESS, "nobody is waited for now");
     wire.nothing_is_due().await;
     assert_eq!(broker.waiting_for_slaves(), 1);
-    // The other way round under way, too: this one waits behind the one that waits already.
+    // After switching back, a new send waits behind the one that is already pending.
     wire.set("brokerRole=SYNC_MASTER").await;
     let later = send(&broker, &mut wire).await;
     slave.acknowledge_all(&broker).await;
@@ -171,7 +172,8 @@ async fn no_send_is_answered_with_fewer_copies_than_it_was_promised() {
     let mut wire = broker.connect().await;
     let mut slaves = [Follower::connect(broker.ha, 0).await, Follower::connect(broker.ha, 0).await];
     for slave in &mut slaves {
-        // Known before anything is sent: of connections from one host the older one counts by what comes later.
+        // Registers both slaves before any send: of two connections from one host, the older one counts only through
+        // its later reports.
         slave.acknowledge(&broker.broker, 0).await;
     }
     let three = send(&broker, &mut wire).await;
@@ -180,7 +182,7 @@ async fn no_send_is_answered_with_fewer_copies_than_it_was_promised() {
     slaves[0].acknowledge_all(&broker).await;
     assert_eq!(wire.answer().await.opaque, two, "one slave is enough for what came later");
     wire.nothing_is_due().await;
-    // The replicated offset of two members moves no more: the report alone must do.
+    // The offset replicated to two members does not change here, so the report alone must complete the send.
     slaves[1].acknowledge_all(&broker).await;
     assert_eq!(wire.answer().await.opaque, three);
     let two = send(&broker, &mut wire).await;
@@ -204,7 +206,7 @@ async fn a_send_that_waits_hears_of_its_copies_after_somebody_else_has_asked_for
     assert_eq!(wire.answer().await.opaque, first);
     let two = send(&broker, &mut wire).await;
     wire.nothing_is_due().await;
-    // What three members have is where it was, and stays there: the second slave says no more.
+    // The offset replicated to three members stays unchanged, because the second slave sends no more reports.
     admin.set("inSyncReplicas=3").await;
     slaves[0].acknowledge_all(&broker).await;
     assert_eq!(wire.answer().await.opaque, two);
@@ -245,7 +247,7 @@ async fn everybody_can_see_how_far_slaves_are() {
     let (_dir, broker) = start(&[]).await;
     let mut wire = broker.connect().await;
     let mut slave = Follower::connect(broker.ha, 0).await;
-    // Level once, or it was never in sync.
+    // A slave is in sync only after it has caught up once.
     slave.acknowledge(&broker.broker, 0).await;
     wire.put("T", "x", "WAIT\u{1}false\u{2}").await;
     let end = broker.store.written();
@@ -312,7 +314,7 @@ async fn a_stopping_master_lets_its_slaves_have_the_last_of_the_log() {
         String::from_utf8(status.body).unwrap().contains("\"inSync\":true")
     };
     until_within("the slave is in sync", DEADLINE, is_known).await;
-    // More than sockets hold, so that the slave cannot have it before it reads.
+    // More than the socket buffers hold, so that the transfer cannot finish until the slave reads.
     let body = "x".repeat(1 << 20);
     for _ in 0..24 {
         wire.put("T", &body, "").await;
@@ -410,7 +412,7 @@ async fn a_topic_that_no_slave_has_is_told_as_such_however_often_it_is_asked_for
             follower.acknowledge(&broker.broker, 0).await;
             slave = Some(follower);
         }
-        // Without a slave it is as safe as it can be, and tools work on.
+        // Without a connected slave there is nothing to wait for, so the request succeeds and tools keep working.
         let expected = if slave_is_there { late } else { ResponseCode::SUCCESS };
         for _ in 0..2 {
             let answer = wire.make_topic("T", "1", "6").await;

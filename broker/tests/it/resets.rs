@@ -1,5 +1,5 @@
-//! Having a consumer group go on elsewhere, as official tools ask for it: with consumers that run, without, after a restart
-//! and on slaves.
+//! Tests consumer offset resets as the official tools request them: with and without running consumers, across a
+//! restart, and on slaves.
 
 use std::collections::BTreeMap;
 
@@ -11,16 +11,16 @@ use protocol::message;
 use crate::support::member::Member;
 use crate::support::*;
 
-/// Has group `G` go on in topic `T`.
+/// Resets the offsets of group `G` in topic `T`.
 async fn reset(wire: &mut Wire, more: &[(&str, &str)]) -> Answer {
     let usual = [("group", "G"), ("topic", "T"), ("isForce", "true")];
-    // The first of equal names counts for nobody.
+    // Drops the defaults that `more` overrides.
     let usual = usual.iter().filter(|(key, _)| more.iter().all(|(other, _)| other != key));
     let fields: Vec<_> = usual.chain(more).copied().collect();
     wire.call(RequestCode::INVOKE_BROKER_TO_RESET_OFFSET, &fields, b"").await
 }
 
-/// Queue -> new offset, as the answer says.
+/// Returns the new offset of each queue from a reset response.
 fn queues(answer: &Answer) -> BTreeMap<i32, i64> {
     assert_eq!(answer.code, ResponseCode::SUCCESS, "{answer:?}");
     let table = ResetOffset::decode(&answer.body).unwrap().offset_table;
@@ -39,7 +39,7 @@ async fn committed(wire: &mut Wire, group: &str, queue: &str) -> String {
     wire.call(RequestCode::QUERY_CONSUMER_OFFSET, &fields, b"").await.field("offset").to_owned()
 }
 
-/// Makes topic `T` with messages in queue 0, and group `G` that has read them.
+/// Creates topic `T` with messages in queue 0, and group `G` that has consumed them.
 async fn read_topic(wire: &mut Wire, queues: &str, messages: usize) {
     wire.make_topic("T", queues, "6").await;
     for number in 0..messages {
@@ -64,7 +64,7 @@ async fn a_consumer_that_runs_goes_on_from_there_and_does_not_undo_it() {
         (told.opaque, told.code, told.field("nextBeginOffset")),
         (held, ResponseCode::PULL_OFFSET_MOVED, "4")
     );
-    // Clients before 5.0 go on committing what they had for 10 s.
+    // Clients before 5.0 keep committing their old offset for 10 s.
     commit(&mut consumer, "10").await;
     assert_eq!(committed(&mut tool, "G", "0").await, "4");
     commit(&mut consumer, "4").await;
@@ -150,7 +150,7 @@ async fn slaves_know_of_a_reset_and_send_consumers_to_the_master_while_there_is_
     let mut tool = master.connect().await;
     read_topic(&mut tool, "1", 10).await;
     slave.level_with(&master).await;
-    // It reads old messages, which masters leave to their slaves.
+    // The consumer reads old messages, for which masters redirect to slaves.
     let mut consumer = slave.connect().await;
     assert_eq!(consumer.pull("T", "7", "*", "0").await.messages().len(), 3);
     let one = [("queueId", "0"), ("offset", "2"), ("timestamp", "0")];
@@ -171,7 +171,7 @@ async fn slaves_know_of_a_reset_and_send_consumers_to_the_master_while_there_is_
     assert_eq!(told(&sent), away(ResponseCode::PULL_RETRY_IMMEDIATELY, "8", "0"));
     let moved = tool.pull("T", "8", "*", "0").await;
     assert_eq!(told(&moved), away(ResponseCode::PULL_OFFSET_MOVED, "2", "0"));
-    // Without a master the slave says it itself, until the group has moved on.
+    // Without a master, the slave returns the reset offset itself until the group has moved past it.
     master.kill().await;
     slave.link_until("the master is gone", |m| !m.link().master_is_alive()).await;
     let moved = consumer.pull("T", "8", "*", "0").await;

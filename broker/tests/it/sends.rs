@@ -1,4 +1,4 @@
-//! Sending: what a producer is told, and what is stored.
+//! Tests sends: the responses that a producer gets, and what is stored.
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::{BatchItem, push_batch_item};

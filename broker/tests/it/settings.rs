@@ -1,4 +1,4 @@
-//! The broker's own settings, shown and changed while it runs (25, 26).
+//! Tests `GET_BROKER_CONFIG` and `UPDATE_BROKER_CONFIG` on a running broker.
 
 use protocol::codes::{RequestCode, ResponseCode};
 

@@ -1,4 +1,4 @@
-//! A slave as clients see it: what it refuses, what it serves, and whom it sends to the master.
+//! Tests a slave from a client's view: what it rejects, what it serves, and when it redirects to the master.
 
 use broker::role::slave::{Addresses, SlaveLink};
 use protocol::bodies::topic_config::TopicConfig;
@@ -11,7 +11,7 @@ use crate::support::*;
 const MASTER: &str = "0";
 const SLAVE: &str = "2";
 
-/// A slave with topic `T`, of which it has three messages.
+/// Starts a slave that has three messages in topic `T`.
 async fn start(settings: &[(&str, &str)]) -> (tempfile::TempDir, Unflushed) {
     let dir = tempfile::tempdir().unwrap();
     let role = [("brokerRole", "SLAVE"), ("brokerId", SLAVE), ("flushDiskType", "ASYNC_FLUSH")];
@@ -25,7 +25,7 @@ async fn start(settings: &[(&str, &str)]) -> (tempfile::TempDir, Unflushed) {
     (dir, broker)
 }
 
-/// What following does with a message of queue 0.
+/// Appends a message to queue 0, as replication would.
 fn replicate(broker: &Unflushed, body: &str) {
     let mut batch = Batch::default();
     let record = NewRecord::of("T", 0, body.as_bytes());
@@ -46,7 +46,7 @@ fn master_goes(broker: &Unflushed) {
     link(broker).on_registered(None);
 }
 
-/// Code, offset to go on from, broker to ask next.
+/// Returns a pull response's code, next offset and suggested broker id.
 fn told(answer: &Answer) -> (ResponseCode, &str, &str) {
     (answer.code, answer.field("nextBeginOffset"), answer.field("suggestWhichBrokerId"))
 }
@@ -159,13 +159,13 @@ async fn a_pull_that_does_not_get_to_the_master_is_not_tossed_to_and_fro() {
     let mut wire = broker.connect().await;
     let away = (ResponseCode::PULL_RETRY_IMMEDIATELY, "3", MASTER);
     assert_eq!(told(&wire.pull("T", "3", "*", "60000").await), away);
-    // It comes back, as the client's route knows no master: held now, until there is something.
+    // The pull returns because the client's route has no master. This time it is suspended until a message arrives.
     let held = wire.send(RequestCode::PULL_MESSAGE, &pull_fields("T", "3", "*", "60000"), b"").await;
     until("it is held", || broker.broker.waiting.parked() == 1).await;
     replicate(&broker, "d");
     let answer = wire.answer().await;
     assert_eq!((answer.opaque, answer.messages()), (held, vec![(3, "d".to_owned())]));
-    // Another offset is another pull.
+    // A pull at another offset is redirected again.
     assert_eq!(wire.pull("T", "4", "*", "60000").await.code, ResponseCode::PULL_RETRY_IMMEDIATELY);
     let answer = wire.pull("T", "4", "*", "20").await;
     assert_eq!(told(&answer), (ResponseCode::PULL_NOT_FOUND, "4", MASTER), "told once its time is over");

@@ -1,4 +1,5 @@
-//! Slaves and their masters: what reaches a slave, in which order, what goes back, and who may not join whom.
+//! Tests replication between real masters and slaves: what reaches a slave and in which order, which offsets go back to
+//! the master, and which slaves are rejected.
 
 use std::fs;
 
@@ -44,7 +45,7 @@ fn max_offset(member: &Member, topic: &str) -> u64 {
     member.broker.store.queue(topic, 0).map_or(0, |q| q.bounds().1)
 }
 
-/// All of a member's log from `begin` on, as the disk has it.
+/// Reads a member's commit log files from `begin` on.
 fn log_bytes(member: &Member, begin: u64) -> Vec<u8> {
     let folder = member.dir.join("commitlog");
     let mut names: Vec<_> =
@@ -107,7 +108,7 @@ async fn a_slave_has_what_was_before_it_and_what_comes_after() {
     assert_eq!(slave.broker.offsets.get("GAfter", "T", 0), Some(1));
     assert_eq!(slave.broker.offsets.get("GBefore", "T", 0), None);
 
-    // One-way commits are told a little later, all together.
+    // Oneway commits are replicated later, in one batch.
     for (queue, offset) in [(0, 2), (1, 3)] {
         master.broker.commit_offset("GAfter", "T", queue, offset).unwrap();
     }
@@ -135,12 +136,12 @@ async fn a_slave_that_has_a_message_knows_every_change_before_it() {
             let mut wire = Wire::connect(addr, protocol::header::Serialization::Json).await;
             for n in 0..12 {
                 let (topic, group) = (format!("T-{maker}-{n}"), format!("G-{maker}-{n}"));
-                // Every second topic is made by its first message.
+                // Every second topic is created by its first message.
                 if n % 2 == 0 {
                     wire.make_topic(&topic, "1", "6").await;
                 }
                 put_group(&mut wire, &group, n).await;
-                // All fight over this one too.
+                // All tasks also update this topic concurrently.
                 wire.make_topic("Shared", &(1 + n * 4 + maker).to_string(), "6").await;
                 let physical = {
                     let sent = wire.put(&topic, "x", "").await;
@@ -190,7 +191,7 @@ async fn a_topic_made_anew_is_new_on_a_slave_that_watched_and_on_one_that_was_aw
     let mut reader = slave.connect().await;
     assert_eq!(reader.pull("T", "0", "*", "0").await.messages(), [(0, "new".to_owned())]);
 
-    // The same while the slave is away.
+    // Repeats the deletion while the slave is stopped.
     wire.put("T", "newer", "").await;
     wire.make_topic("Gone", "1", "6").await;
     message_reaches(&slave, &master, &mut wire, "Gone", "x").await;
@@ -217,7 +218,7 @@ async fn a_pull_that_waits_on_a_slave_hears_of_the_message_and_of_the_topics_end
     wire.make_topic("T", "1", "6").await;
     wire.put("T", "first", "").await;
     slave.level_with(&master).await;
-    // A client without a way to the master comes back at once and is served then.
+    // The first pull is redirected. A client that cannot reach the master repeats it and is then served.
     let mut reader = slave.connect().await;
     reader.pull("T", "1", "*", "60000").await;
     let waiting = reader.send(RequestCode::PULL_MESSAGE, &pull_fields("T", "1", "*", "60000"), b"").await;
@@ -254,7 +255,7 @@ async fn offsets_committed_on_a_slave_while_its_master_is_away_reach_the_master(
     commit(&mut reader, "G", "U", "3").await;
     let offset = reader.call(RequestCode::QUERY_CONSUMER_OFFSET, &commit_fields("G", "T", "0"), b"").await;
     assert_eq!(offset.field("offset"), "8", "a slave answers as its master would");
-    // A slave that is restarted meanwhile remembers whose doing an offset was.
+    // A slave remembers across a restart which offsets were committed on it.
     slave.stop().await;
     let slave = Member::start(s.path(), &SLAVE).await;
     let master = Member::start(m.path(), &[]).await;
@@ -264,7 +265,7 @@ async fn offsets_committed_on_a_slave_while_its_master_is_away_reach_the_master(
     assert_eq!(["T", "U", "V"].map(|t| offset(&master, t)), [Some(8), Some(5), Some(5)]);
     assert_eq!(["T", "U", "V"].map(|t| offset(&slave, t)), [Some(8), Some(5), Some(5)]);
     assert!(slave.link().taken.is_empty());
-    // From here on the master's word counts again.
+    // From here on, the master's offsets take precedence again.
     let mut wire = master.connect().await;
     commit(&mut wire, "G", "T", "2").await;
     slave.has_log_up_to(master.broker.store.written()).await;
@@ -291,7 +292,7 @@ async fn an_offset_of_a_deleted_topic_does_not_reach_the_one_made_anew() {
     for (group, topic) in [("G", "T"), ("G", "U"), ("H", "T")] {
         commit(&mut reader, group, topic, "8").await;
     }
-    // The master is back, and its tables have changed before its slave is.
+    // The master restarts, and its tables change before the slave reconnects.
     let master = Member::start(m.path(), &[]).await;
     let mut wire = master.connect().await;
     delete_topic(&mut wire, "T").await;
@@ -336,7 +337,7 @@ async fn a_slave_of_another_group_is_refused_and_both_sides_say_who_they_are() {
     }
     assert_eq!((slave.link().joins(), slave.broker.store.written()), (0, 0));
     assert!(!master.broker.metadata.is_on(), "who is refused switches nothing on");
-    // What the master itself says.
+    // Checks the master's own error response.
     let fields = [("clusterName", "C2"), ("brokerName", "b2"), ("brokerId", "2"), ("storeId", "x")];
     let answer = master.connect().await.call(RequestCode::EXCHANGE_BROKER_HA_INFO, &fields, b"").await;
     assert_eq!(answer.code, ResponseCode::NO_PERMISSION);
@@ -362,7 +363,7 @@ async fn a_slave_that_has_more_or_other_data_than_its_master_does_not_follow() {
     slave.stop().await;
     master.stop().await;
 
-    // The master's disk was lost, and it comes back with less, then with as much but something else.
+    // The master loses its disk. It first has a shorter log, then one of the same length with other content.
     let empty = tempfile::tempdir().unwrap();
     let master = Member::start(empty.path(), &[]).await;
     let slave = Member::follow(s.path(), &[], &master).await;
@@ -372,7 +373,7 @@ async fn a_slave_that_has_more_or_other_data_than_its_master_does_not_follow() {
     slave.stop().await;
     let mut wire = master.connect().await;
     while master.broker.store.written() < end {
-        // As long as the ones that were lost, so that each is where one of them was.
+        // The same size as the lost messages, so that record boundaries match.
         wire.put("T", "ONE", "").await;
     }
     let slave = Member::follow(s.path(), &[], &master).await;
@@ -451,7 +452,7 @@ async fn a_slave_that_died_takes_over_again_what_it_may_not_have() {
     message_reaches(&slave, &master, &mut wire, "T", "x").await;
     slave.kill().await;
     master.kill().await;
-    // It died with the log written and the tables not.
+    // Simulates a crash after the log was written but before the tables were.
     for table in ["topics.jsonl", "groups.jsonl"] {
         fs::write(s.path().join("config").join(table), "").unwrap();
     }
@@ -467,7 +468,7 @@ async fn a_slave_that_died_takes_over_again_what_it_may_not_have() {
     assert_eq!(slave.broker.offsets.get(METADATA_GROUP, METADATA_TOPIC, 0), Some(changes as i64));
     slave.stop().await;
 
-    // Made the master by hand, it takes over the rest and begins tables of its own.
+    // When promoted manually, it applies the remaining records and then owns its tables.
     fs::remove_file(s.path().join("store.json")).unwrap();
     let promoted = Member::start(s.path(), &[]).await;
     assert_eq!(promoted.broker.topics.get("T").unwrap().read_queue_nums, 3);
@@ -494,7 +495,7 @@ async fn the_topic_of_changes_is_nobodys_business() {
     drop(wire);
     slave.stop().await;
     master.stop().await;
-    // Not even a restart makes it one of the topics.
+    // It does not become a regular topic after a restart either.
     let again = Running::start(m.path(), &[("brokerClusterName", "C")]).await;
     let mut wire = again.connect().await;
     let topic = wire.call(RequestCode::GET_TOPIC_CONFIG, &[("topic", METADATA_TOPIC)], b"").await;
@@ -565,7 +566,7 @@ async fn a_master_may_tell_a_slave_itself_where_it_is() {
         ResponseCode::SUCCESS
     );
     slave.level_with(&master).await;
-    // It moves: what it is told next counts.
+    // The master moves, and the slave uses the latest address.
     master.stop().await;
     let master = Member::start(m.path(), &[]).await;
     slave.told(master.addr, master.ha);
@@ -591,7 +592,7 @@ async fn an_old_log_does_not_make_the_tables_of_a_new_slave_old() {
     first.stop().await;
     drop(wire);
     master.stop().await;
-    // Restarted, and without a slave, the master tells nothing in its log.
+    // After a restart without a slave, the master writes no metadata records.
     let master = Member::start(m.path(), &[]).await;
     let mut wire = master.connect().await;
     delete_topic(&mut wire, "Gone").await;

@@ -1,4 +1,5 @@
-//! A broker on free ports in a folder of its own, and a connection that speaks the wire. Every wait has a deadline.
+//! Test helpers: brokers on free ports in their own directories, and a remoting protocol client. Every wait has a
+//! deadline.
 
 pub mod follower;
 pub mod member;
@@ -29,7 +30,7 @@ use tokio::task::JoinHandle;
 /// Shorter than the 60 s that these tests allow long polls, flushes and slaves, so that no test passes by waiting for those.
 pub const DEADLINE: Duration = Duration::from_secs(20);
 
-/// Awaits with the deadline.
+/// Awaits a future, and panics after [`DEADLINE`].
 pub async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
     within(what, DEADLINE, future).await
 }
@@ -39,7 +40,7 @@ pub async fn until(what: &str, condition: impl Fn() -> bool) {
     until_within(what, DEADLINE, async || condition()).await;
 }
 
-/// A broker as its program runs it.
+/// A broker started through `broker::run`, as in production.
 pub struct Running {
     pub addr: SocketAddr,
     /// Where a master's slaves connect.
@@ -88,7 +89,7 @@ impl Running {
         self.shutdown.trigger();
     }
 
-    /// Waits until it has ended by itself.
+    /// Waits until the broker exits without being asked to.
     pub async fn ended(self) -> Result<(), broker::RunError> {
         soon("broker ends", self.task).await.unwrap()
     }
@@ -99,7 +100,7 @@ impl Running {
     }
 }
 
-/// Waits until the store that was last in this folder is gone: another thread may still be dropping it.
+/// Waits until the previous store in this directory releases its lock. Another thread may still be dropping it.
 pub async fn until_unlocked(dir: &Path) {
     let is_free = || std::fs::File::open(dir.join("lock")).ok().is_none_or(|file| file.try_lock().is_ok());
     until("the folder is unlocked", is_free).await;
@@ -143,7 +144,7 @@ impl Unflushed {
     }
 }
 
-/// An answer.
+/// A decoded response frame.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Answer {
     pub opaque: i32,
@@ -158,7 +159,7 @@ impl Answer {
         self.fields.iter().find(|(k, _)| k == name).map_or("", |(_, v)| v)
     }
 
-    /// Returns the offsets and bodies of the messages in a pull's answer.
+    /// Returns the offsets and bodies of the messages in a pull response.
     pub fn messages(&self) -> Vec<(i64, String)> {
         let (mut rest, mut found) = (&self.body[..], Vec::new());
         while let message::Decoded::Record(r) = message::decode(rest, rest.len()) {
@@ -170,17 +171,17 @@ impl Answer {
     }
 }
 
-/// A frame that came, answer or request.
+/// A frame received from the broker.
 pub enum Came {
     Answer(Answer),
     Request(RequestCode, Vec<(String, String)>),
 }
 
-/// A connection.
+/// A client connection that sends and receives raw remoting frames.
 pub struct Wire {
     pub stream: TcpStream,
     pub serialization: Serialization,
-    /// Number of the last request that came.
+    /// Opaque id of the last request received from the broker.
     pub asked: i32,
     buffer: Vec<u8>,
     queued: Vec<u8>,
@@ -198,7 +199,7 @@ impl Wire {
         self.write(code, fields, body, false).await
     }
 
-    /// Sends a request that wants no answer.
+    /// Sends a oneway request.
     pub async fn oneway(&mut self, code: RequestCode, fields: &[(&str, &str)], body: &[u8]) {
         self.write(code, fields, body, true).await;
     }
@@ -242,7 +243,7 @@ impl Wire {
         }
     }
 
-    /// Returns the next answer; requests of the broker before it are passed over.
+    /// Returns the next response, skipping requests from the broker.
     pub async fn answer(&mut self) -> Answer {
         loop {
             match self.next().await.expect("the connection is open") {
@@ -252,7 +253,7 @@ impl Wire {
         }
     }
 
-    /// Sends a request and returns the next answer, which must be its own: exactly one for each.
+    /// Sends a request and returns the next response, asserting that it belongs to this request.
     pub async fn call(&mut self, code: RequestCode, fields: &[(&str, &str)], body: &[u8]) -> Answer {
         let opaque = self.send(code, fields, body).await;
         let answer = self.answer().await;
@@ -260,7 +261,7 @@ impl Wire {
         answer
     }
 
-    /// Returns the next request of this kind; whatever comes before it is passed over.
+    /// Returns the fields of the next request with this code, skipping all other frames.
     pub async fn request(&mut self, code: RequestCode) -> Vec<(String, String)> {
         loop {
             match self.next().await.expect("the connection is open") {
@@ -270,7 +271,7 @@ impl Wire {
         }
     }
 
-    /// Answers the last request that came.
+    /// Responds to the last request received.
     pub async fn reply(&mut self, code: ResponseCode, body: &[u8]) {
         let head = CommandHead {
             flag: protocol::header::FLAG_RESPONSE,
@@ -297,14 +298,14 @@ impl Wire {
         self.call(RequestCode::UPDATE_BROKER_CONFIG, &[], settings.as_bytes()).await
     }
 
-    /// Makes sure that nothing is about to be answered: what was released comes before the second answer.
+    /// Asserts that no other response is ready. Uses two round trips, because a released response is written before the
+    /// second one completes.
     pub async fn nothing_is_due(&mut self) {
         for _ in 0..2 {
             self.call(RequestCode::GET_MAX_OFFSET, &[("topic", "T"), ("queueId", "0")], b"").await;
         }
     }
 
-    /// Makes a topic.
     pub async fn make_topic(&mut self, topic: &str, queues: &str, perm: &str) -> Answer {
         let fields = [
             ("topic", topic),
@@ -318,7 +319,7 @@ impl Wire {
     }
 }
 
-/// The fields of a send in V2 letters.
+/// Returns the fields of a `SEND_MESSAGE_V2` request.
 pub fn message_fields<'a>(topic: &'a str, queue: &'a str, properties: &'a str) -> Vec<(&'a str, &'a str)> {
     vec![
         ("a", "P"),
@@ -336,7 +337,7 @@ pub fn message_fields<'a>(topic: &'a str, queue: &'a str, properties: &'a str) -
     ]
 }
 
-/// The same fields with one of them replaced.
+/// Replaces the value of an existing field.
 pub fn with<'a>(mut fields: Vec<(&'a str, &'a str)>, key: &str, value: &'a str) -> Vec<(&'a str, &'a str)> {
     let field = fields.iter_mut().find(|(k, _)| *k == key).expect("the field is there");
     field.1 = value;

@@ -1,4 +1,4 @@
-//! The role of a broker changes while it runs: clients stay connected, and what they were answered is where it must be.
+//! Tests role changes of a running broker: clients stay connected, and no acknowledged write is lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -19,14 +19,14 @@ use crate::support::follower::Follower;
 use crate::support::member::Member;
 use crate::support::*;
 
-/// What both members are set to: nothing is acknowledged that only one of them has.
+/// Settings of both members: a write is acknowledged only when both have it.
 const DOUBLE_WRITE: [(&str, &str); 3] =
     [("inSyncReplicas", "2"), ("slaveTimeout", "60000"), ("offsetReplicationInterval", "10")];
 const PRODUCERS: usize = 4;
-/// Messages acknowledged between two changes.
+/// Number of messages acknowledged between two role changes.
 const BETWEEN: usize = 200;
 
-/// Two members; the first one leads.
+/// Starts a master and its slave.
 async fn pair(dirs: &[tempfile::TempDir; 2]) -> [Member; 2] {
     let first =
         Member::start(dirs[0].path(), &[&DOUBLE_WRITE[..], &[("brokerRole", "SYNC_MASTER")]].concat()).await;
@@ -39,20 +39,20 @@ fn dirs() -> [tempfile::TempDir; 2] {
     [(); 2].map(|()| tempfile::tempdir().unwrap())
 }
 
-/// The master becomes the slave of its slave, once it hears where that is.
+/// Swaps the roles. The old master starts replicating once it learns the new master's address.
 async fn change_places(from: &Member, to: &Member) {
     soon("the master has handed over", from.broker.switch(Duty::Wait { id: 1 })).await;
     soon("the slave leads", to.broker.switch(Duty::Lead)).await;
     soon("the master follows", from.broker.switch(Duty::Follow { id: 1 })).await;
 }
 
-/// The same, and it hears so at once.
+/// Swaps the roles and gives the old master the new master's address.
 async fn hand_over(from: &Member, to: &Member) {
     change_places(from, to).await;
     from.told(to.addr, to.ha);
 }
 
-/// A name server of one group: who has which id, with the address for clients and the one for slaves.
+/// A mock name server for one group. Maps each broker id to its client and replication addresses.
 #[derive(Default)]
 struct NameServer(Mutex<BTreeMap<i64, (String, String)>>);
 
@@ -84,8 +84,8 @@ fn bodies(member: &Member, topic: &str) -> Vec<String> {
     entries.iter().map(body).collect()
 }
 
-/// Sends until it is told to stop, to whichever member takes messages, over the connections it has. Returns what was
-/// acknowledged.
+/// Sends to whichever member accepts messages, over the given connections, until `stop` is set. Returns the
+/// acknowledged bodies.
 async fn produce(
     number: usize,
     mut wires: [Wire; 2],
@@ -240,7 +240,7 @@ async fn a_message_that_no_slave_has_when_its_master_goes_is_to_be_sent_again() 
     assert!(answer.remark.contains("master no more"), "{}", answer.remark);
     // With that code official clients of all versions try another broker.
     assert_eq!(wire.put("T", "y", "").await.code, ResponseCode::SERVICE_NOT_AVAILABLE);
-    // It may lead again, and what was refused counts for nothing then.
+    // The broker can become the master again, and the rejected sends do not affect later ones.
     soon("it leads", master.broker.switch(Duty::Lead)).await;
     let mut slave = Follower::connect(master.ha, 0).await;
     let waiting = wire.send(RequestCode::SEND_MESSAGE_V2, &message_fields("T", "0", ""), b"z").await;

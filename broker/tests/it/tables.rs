@@ -1,4 +1,5 @@
-//! Topics, groups, offsets and clients: what tools and consumers are told, and what a restart keeps.
+//! Tests topics, consumer groups, offsets and clients: the responses to tools and consumers, and what survives a
+//! restart.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -61,7 +62,7 @@ async fn offsets_are_kept_only_for_what_exists() {
     let answer = wire.call(commit, &offset_fields("T", "0"), b"").await;
     assert_eq!((answer.code, &*answer.remark), (R::SUBSCRIPTION_GROUP_NOT_EXIST, "Group G not exist!"));
     broker.stop().await;
-    // Where groups are made by their first consumer, a commit makes one too, if it can have that name.
+    // With automatic group creation, a commit also creates the group if its name is valid.
     let broker = Running::start(dir.path(), &[]).await;
     let mut wire = broker.connect().await;
     let cases = [
@@ -109,7 +110,7 @@ async fn a_topic_made_anew_has_nothing_of_the_deleted_one_even_after_a_restart()
     let dir = tempfile::tempdir().unwrap();
     let broker = Running::start(dir.path(), &[]).await;
     let mut wire = broker.connect().await;
-    // One connection sends before and after: what it remembers of the topic is stale then.
+    // The same connection sends before and after the deletion, so its cached topic is stale.
     for body in ["old", "older"] {
         wire.put("T", body, "").await;
     }
@@ -223,7 +224,7 @@ async fn a_group_whose_name_cannot_be_takes_none_of_its_clients_other_groups_alo
         let list = wire.call(RequestCode::GET_CONSUMER_LIST_BY_GROUP, &asked, b"").await;
         assert_eq!(list.code == ResponseCode::SUCCESS, is_there, "{} letters", group.len());
     }
-    // What its members fail to consume has a place.
+    // The retry topic exists even for the longest group name.
     let retry = format!("%RETRY%{longest}");
     assert_eq!(wire.pull(&retry, "0", "*", "0").await.field("maxOffset"), "0");
 }
@@ -244,7 +245,7 @@ async fn members_of_a_group_see_each_other_come_and_go() {
     assert!(String::from_utf8(retry.body).unwrap().contains("\"readQueueNums\":1"));
     b.call(RequestCode::HEART_BEAT, &[], heartbeat("b", "*", 1).as_bytes()).await;
     notified(&mut a).await;
-    // The same again is no change; a new subscription is.
+    // A repeated heartbeat sends no notification, but a new subscription does.
     b.call(RequestCode::HEART_BEAT, &[], heartbeat("b", "*", 1).as_bytes()).await;
     b.call(RequestCode::HEART_BEAT, &[], heartbeat("b", "x", 2).as_bytes()).await;
     notified(&mut a).await;

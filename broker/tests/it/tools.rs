@@ -1,4 +1,4 @@
-//! What consoles, exporters and `mqadmin` read of a broker, as their own code reads it.
+//! Tests the data that consoles, exporters and `mqadmin` read from a broker, parsed as their code parses it.
 
 use std::time::{Duration, Instant};
 
@@ -12,7 +12,7 @@ use protocol::{message, properties};
 
 use crate::support::*;
 
-/// Sent without waiting for a flush that nobody makes.
+/// Makes a send skip the wait for the flush, which never happens in these tests.
 const NO_WAIT: &str = "WAIT\u{1}false\u{2}";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -61,7 +61,7 @@ async fn rocketmq_exporter_can_read_every_key_it_asks_for() {
         for key in ["consumeQueueDiskRatio", "commitLogDiskRatio", "putMessageAverageSize"] {
             text(key).parse::<f64>().unwrap();
         }
-        // "Total : 1.0 GiB, Free : 1.0 GiB.", by the places of its words.
+        // The exporter parses "Total : 1.0 GiB, Free : 1.0 GiB." by word position.
         let capacity: Vec<_> = text("commitLogDirCapacity").split(' ').collect();
         assert!([2, 6].iter().all(|at| capacity[*at].parse::<f64>().unwrap() > 0.0), "{capacity:?}");
         assert!([3, 7].iter().all(|at| capacity[*at].contains("iB")), "{capacity:?}");
@@ -183,7 +183,7 @@ async fn a_consumer_is_asked_what_it_does_on_behalf_of_a_tool() {
         let passed = tool.answer().await;
         assert_eq!((passed.opaque, passed.code, passed.body), (asked, answer, said.as_bytes().to_vec()));
     }
-    // Whoever does not wait for the answer leaves nothing behind.
+    // A tool that disconnects before the response leaves no state behind.
     tool.send(code, &of("c"), b"").await;
     consumer.request(code).await;
     drop(tool);

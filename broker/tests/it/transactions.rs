@@ -15,7 +15,7 @@ const HALF: &str = "TRAN_MSG\u{1}true\u{2}PGROUP\u{1}P\u{2}UNIQ_KEY\u{1}u\u{2}";
 /// The heartbeat of a producer.
 const PRODUCER: &[u8] = br#"{"clientID":"c","producerDataSet":[{"groupName":"P"}],"consumerDataSet":[]}"#;
 
-/// Says what becomes of a half message.
+/// Commits or rolls back a half message.
 async fn end(wire: &mut Wire, half: [&str; 2], verdict: &str) -> Answer {
     let [offset, physical] = half;
     let fields = [
@@ -28,7 +28,7 @@ async fn end(wire: &mut Wire, half: [&str; 2], verdict: &str) -> Answer {
     wire.call(RequestCode::END_TRANSACTION, &fields, b"").await
 }
 
-/// Where a half message is, as its sender reads it from the answer.
+/// Returns a half message's queue offset and physical offset from the send response.
 fn place(sent: &Answer) -> [String; 2] {
     assert_eq!(sent.code, ResponseCode::SUCCESS, "{sent:?}");
     let physical = i64::from_str_radix(&sent.field("msgId")[16..], 16).unwrap();
@@ -108,7 +108,7 @@ async fn open(wire: &mut Wire, fields: &[(&str, &str)]) -> OpenTransactions {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn whoever_looks_after_a_cluster_sees_what_is_open_and_has_its_producer_asked_at_once() {
     let dir = tempfile::tempdir().unwrap();
-    // So long that no round comes in between.
+    // Long enough that no periodic check runs during the test.
     let broker = Running::start(dir.path(), &[("transactionCheckInterval", "3600000")]).await;
     let (mut producer, mut wire) = (broker.connect().await, broker.connect().await);
     producer.call(RequestCode::HEART_BEAT, &[], PRODUCER).await;

@@ -1,4 +1,4 @@
-//! Which requests are for the master of a group.
+//! Selects the requests that a member forwards to the master of its group.
 
 use protocol::codes::RequestCode;
 use protocol::frame::FrameView;
@@ -9,16 +9,16 @@ use crate::handlers::admin::users;
 use crate::handlers::send_message::is_send;
 use crate::router::check_on_slave;
 
-/// How much a request needs the master.
+/// Behaviour of a forwarded request when there is no master.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Need {
-    /// Without one it is refused.
+    /// The request is rejected.
     Required,
-    /// Without one this member answers as well as it can, so that consumers go on.
+    /// This member serves the request from its own state, so that consumers keep running.
     Preferred,
 }
 
-/// Returns `None` for what this member serves itself.
+/// Returns how much a request needs the master, or `None` if this member serves it locally.
 pub(super) fn need(broker: &Broker, frame: &FrameView<'_>) -> Option<Need> {
     let leads = broker.terms.leads();
     let is_preferred = match RequestCode(frame.header.code) {
@@ -31,7 +31,7 @@ pub(super) fn need(broker: &Broker, frame: &FrameView<'_>) -> Option<Need> {
         | RequestCode::QUERY_CONSUMER_OFFSET
         | RequestCode::LOCK_BATCH_MQ
         | RequestCode::UNLOCK_BATCH_MQ => true,
-        // A member that has restarted hears of consumers with their next heartbeats only.
+        // A restarted member learns of consumers only from their next heartbeats.
         RequestCode::GET_CONSUMER_LIST_BY_GROUP => !leads,
         RequestCode::PULL_MESSAGE | RequestCode::LITE_PULL_MESSAGE => {
             !leads && !can_serve_pull(broker, frame)

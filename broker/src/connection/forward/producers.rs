@@ -1,5 +1,5 @@
-//! Transaction checks through a member that forwards. A producer sends its heartbeats to the address it knows, so this
-//! member passes them on to the master, and passes the master's checks back.
+//! Transaction checks through a forwarding member. A producer sends heartbeats to the address it knows, so this member
+//! forwards them to the master and relays the master's checks back.
 
 use protocol::codes::RequestCode;
 use protocol::frame::{self, CommandHead, OwnedFrame};
@@ -12,7 +12,8 @@ use super::upstream::PATIENCE;
 use crate::broker::Broker;
 use crate::handlers::clients::read_heartbeat;
 
-/// Passes on a client's heartbeat or its unregistration. The client has this member's response, so the master's is ignored.
+/// Forwards a client's heartbeat or unregistration. This member has already responded, so the master's response is
+/// ignored.
 pub(super) fn announce(master: &Client, frame: &OwnedFrame, may_be_signed: bool) {
     let request = frame.view();
     let code = RequestCode(request.header.code);
@@ -31,12 +32,13 @@ pub(super) fn announce(master: &Client, frame: &OwnedFrame, may_be_signed: bool)
     drop(master.start_verbatim(code, &request.header.ext, &body, PATIENCE));
 }
 
-/// Passes a check on to the producer. Its verdict is a request of its own, which is forwarded like any other.
+/// Relays a transaction check to the producer. The producer's resolution is a separate request and is forwarded like
+/// any other.
 pub(super) fn pass_check(broker: &Broker, producer: &Mailbox, request: &ServerRequest) {
     let fields = request.fields();
     let Ok(check) = CheckTransactionState::decode(&fields) else { return };
     let head = CommandHead::request(Serialization::Json, request.code().0, 0).oneway();
-    // The master counts the check as delivered, so it may queue as much as a reply.
+    // The master counts the check as delivered, so allow it the same send queue size as a reply message.
     let most = broker.config.max_message_size + broker.config.limits.unanswered as usize;
     producer.send_within(most, |out| frame::encode(out, &head, &check, &request.body()));
 }

@@ -1,5 +1,5 @@
-//! Request-reply through a member that forwards. The master pushes a reply down the connection by which the request came;
-//! from here it goes on to the requester, and the requester's answer back to the master.
+//! Request-reply through a forwarding member. The master pushes a reply on the connection that carried the request.
+//! This member relays it to the requester and returns the requester's response to the master.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::handlers::send_reply;
 use crate::refusal::Refusal;
 use crate::relay::Relayed;
 
-/// Notes the way back, if what is about to be forwarded asks for a reply.
+/// Records the requester's connection if the message to be forwarded expects a reply.
 pub(super) fn note_requester(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) {
     let code = RequestCode(frame.header.code);
     if is_send(code)
@@ -24,7 +24,7 @@ pub(super) fn note_requester(broker: &Broker, peer: &Peer, frame: &FrameView<'_>
     }
 }
 
-/// Returns what takes the master's requests. `maxRelayed` bounds the tasks that wait.
+/// Returns the handler for requests from the master. `maxRelayed` bounds the tasks that it spawns.
 pub(super) fn pass_on(broker: Arc<Broker>, client: Arc<Mailbox>) -> OnRequest {
     OnRequest::new(move |request| {
         if request.code() == RequestCode::CHECK_TRANSACTION_STATE {

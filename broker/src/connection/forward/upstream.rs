@@ -1,5 +1,5 @@
-//! The connection to the master on behalf of one client: made when it is first needed, and anew for each epoch. A
-//! request is sent once. If its answer does not come, the client decides about sending it again.
+//! The connection to the master on behalf of one client. It is opened on first use and reopened for each epoch. A
+//! request is sent at most once; if no response arrives, the client decides whether to retry.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
@@ -17,27 +17,28 @@ use crate::caller::Caller;
 use crate::owed::Answer;
 use crate::role::elected::{Route, Standing};
 
-/// A master that takes no connection is tried again after this.
+/// Delay before reconnecting to the master.
 const RETRY: Duration = Duration::from_millis(50);
-/// No answer is waited for longer; clients have given up by then, also on pulls that are held.
+/// Timeout of a forwarded request. Clients time out earlier, even for suspended pulls.
 pub(super) const PATIENCE: Duration = Duration::from_secs(90);
-/// Bytes of a heartbeat that is kept for a later connection. After a larger one the master waits for the next.
+/// Maximum size of a heartbeat that is cached for a later connection. After a larger one, the master has to wait for
+/// the next.
 const MAX_KEPT_HEARTBEAT: usize = 64 << 10;
 
-/// An answer, and the bytes that its request had.
+/// A response and the size of its request in bytes.
 type Answered = (Released, usize);
 
 pub(super) struct Upstream {
     standing: watch::Receiver<Standing>,
     options: ClientOptions,
-    /// The epoch whose master `client` and `connecting` are about.
+    /// Epoch of the master that `client` and `connecting` refer to.
     epoch: u64,
     client: Option<Client>,
-    /// One at most.
+    /// Holds at most one connection attempt.
     connecting: JoinSet<Option<Client>>,
     calls: JoinSet<Answered>,
     bytes: usize,
-    /// What [`Upstream::progress`] has taken out of `calls`.
+    /// A result that [`Upstream::progress`] has taken out of `calls`.
     first: Option<Answered>,
     /// The client's last heartbeat, and whether its signature may matter.
     heartbeat: Option<(OwnedFrame, bool)>,
@@ -59,8 +60,8 @@ impl Upstream {
         }
     }
 
-    /// Takes a heartbeat or an unregistration for the master, now or once there is a connection. It opens none: consumers
-    /// send heartbeats to every member.
+    /// Forwards a heartbeat or unregistration. A heartbeat is also cached for the next connection. Never opens a
+    /// connection, because consumers send heartbeats to every member.
     #[cold]
     pub fn announce(&mut self, frame: &FrameView<'_>, may_be_signed: bool) {
         let is_kept = RequestCode(frame.header.code) == RequestCode::HEART_BEAT
@@ -92,13 +93,13 @@ impl Upstream {
         self.client.clone()
     }
 
-    /// Sends a request. A master that is replaced may answer until `grace` after the request came: after a switchover it
-    /// forwards it in turn.
+    /// Sends a request. A replaced master may still respond until `grace` after the request arrived, because after a
+    /// switchover it forwards the request in turn.
     pub fn forward(&mut self, master: &Client, frame: &OwnedFrame, begun: Instant, grace: Duration) {
         let (request, size) = (frame.view(), frame.size());
         let caller = Caller::of(&request);
-        // One-way requests are answered too, to nobody: so they count against the bounds until they have arrived.
-        // The client's own signature goes along: the master judges again, with the latest rights and the whole log.
+        // One-way requests are sent as two-way, so that they count against the limits until they have arrived. The
+        // client's signature is kept: the master authorizes the request again, with the latest ACLs and the whole log.
         let call = master.start_verbatim(caller.code, &request.header.ext, request.body, PATIENCE);
         let (mut standing, ours) = (self.standing.clone(), self.epoch);
         let replaced = async move {
@@ -115,14 +116,14 @@ impl Upstream {
         });
     }
 
-    /// Returns an answer that has come.
+    /// Returns the next received response, if any.
     pub fn answered(&mut self) -> Option<Released> {
         let (answer, size) = self.first.take().or_else(|| self.calls.try_join_next()?.ok())?;
         self.bytes -= size;
         Some(answer)
     }
 
-    /// Resolves when an answer has come, or an attempt to connect has ended. Safe to cancel.
+    /// Resolves when a response arrives or a connection attempt ends. Cancel safe.
     pub async fn progress(&mut self) {
         tokio::select! {
             Some(done) = self.calls.join_next(), if self.first.is_none() => self.first = done.ok(),
@@ -131,7 +132,7 @@ impl Upstream {
         }
     }
 
-    /// Returns the requests without an answer, and their bytes.
+    /// Returns the number and total bytes of the requests that await a response.
     pub fn load(&self) -> (usize, usize) {
         (self.calls.len() + usize::from(self.first.is_some()), self.bytes)
     }
@@ -139,7 +140,7 @@ impl Upstream {
 
 impl Drop for Upstream {
     fn drop(&mut self) {
-        // A consumer that stops commits its offsets without waiting, and closes.
+        // Let calls finish: a stopping consumer commits its offsets one-way and closes the connection right away.
         self.calls.detach_all();
     }
 }

@@ -1,4 +1,5 @@
-//! Attributes of topics and groups (P§3.6): which exist, and how a request changes them. Pure.
+//! Validates and applies changes to topic and group attributes. See "Attributes of topics and groups" in
+//! docs/protocol.md.
 
 use std::collections::BTreeMap;
 
@@ -39,7 +40,7 @@ pub const GROUP: Schema = Schema(&[
     ("lite.sub.client.max.event.cnt", Values::Between(10, i64::MAX)),
 ]);
 
-/// Keys, each with the values it may have.
+/// Known attribute keys and their allowed values.
 pub struct Schema(&'static [(&'static str, Values)]);
 
 enum Values {
@@ -51,7 +52,7 @@ enum Values {
 }
 
 impl Schema {
-    /// Applies changes as a header has them: `+key=value,-key`.
+    /// Applies changes in the header format: `+key=value,-key`.
     pub fn apply_text(&self, mut attributes: Attributes, changes: &str) -> Result<Attributes, Refusal> {
         for change in changes.split(',').map(str::trim).filter(|change| !change.is_empty()) {
             match change.split_once('=') {

@@ -1,4 +1,4 @@
-//! Who is connected, as their heartbeats say: 203, 204, 328, 345.
+//! Lists connected producers and consumers from their heartbeats, for admin tools.
 
 use std::time::Instant;
 
@@ -29,7 +29,7 @@ pub fn producers(broker: &Broker, r: &ProducerGroup<'_>) -> Result<ProducerConne
     broker.clients.producer_connection(&r.producer_group).ok_or_else(missing)
 }
 
-/// Returns a group's subscription to a topic; it has none while no member is connected.
+/// Returns a group's subscription to a topic, which is empty while no consumer is connected.
 pub fn subscription(broker: &Broker, r: GroupOnTopic<'_>) -> GroupSubscription {
     let connected = broker.clients.consumer_connection(&r.group);
     let subscription_data = connected.and_then(|mut group| group.subscription_table.remove(&*r.topic));

@@ -1,4 +1,5 @@
-//! Requests that consumers answer through the broker: 223, 307, 309.
+//! Admin requests that the broker relays to consumers: their offsets, their running info, and direct consumption of a
+//! message.
 
 use std::time::Duration;
 
@@ -18,8 +19,8 @@ use crate::owed::{Answer, Held, Ticket, Waits};
 use crate::refusal::Refusal;
 use crate::relay::Relayed;
 
-/// How long the members of a group may take to report their offsets. Less than the 5 s that tools wait, so that one
-/// silent member does not hide the others.
+/// Time that consumers have to report their offsets. Shorter than the tools' 5 s timeout, so that one unresponsive
+/// consumer does not hide the others.
 const STATUS_PATIENCE: Duration = Duration::from_secs(4);
 
 /// Asks a consumer what it does; its answer is passed on as it is.
@@ -46,7 +47,7 @@ pub fn consume_directly(broker: &Broker, r: &ConsumeDirectly<'_>) -> Result<Answ
     member.ask(broker, RequestCode::CONSUME_MESSAGE_DIRECTLY, &fields, &record).map(held)
 }
 
-/// Asks the members of a group for their offsets, all at once. Those that do not answer are left out, as in Java.
+/// Requests the offsets of a group's consumers concurrently. Consumers that do not respond are omitted, as in Java.
 pub fn status(broker: &Broker, r: &GetConsumerStatus<'_>) -> Result<Answer, Refusal> {
     let group = &*r.group;
     let mut clients = broker.clients.consumer_ids(group);

@@ -1,4 +1,4 @@
-//! Subscription groups: 200, 201, 207, 225, 352, 353.
+//! Admin requests that create, update, list and delete subscription groups.
 
 use std::sync::Arc;
 
@@ -17,13 +17,13 @@ use crate::refusal::Refusal;
 use crate::tables::groups::check_name;
 use crate::tables::topics::MAX_QUEUES;
 
-/// Makes or changes several groups; all are checked before any is made.
+/// Creates or updates several groups. All are validated before any is stored.
 pub fn put_list(broker: &Broker, list: SubscriptionGroupList) -> Result<(), Refusal> {
     let groups = list.group_config_list.into_iter().map(|group| checked(broker, group));
     broker.put_groups(groups.collect::<Result<_, _>>()?)
 }
 
-/// Makes or changes a group.
+/// Creates or updates a group.
 pub fn put(broker: &Broker, group: SubscriptionGroupConfig) -> Result<(), Refusal> {
     broker.put_group(checked(broker, group)?)
 }
@@ -37,7 +37,7 @@ fn checked(broker: &Broker, mut group: SubscriptionGroupConfig) -> Result<Subscr
     }
     let old = broker.groups.get(&group.group_name).map(Arc::unwrap_or_clone).unwrap_or_default();
     group.attributes = attributes::GROUP.apply_map(old.attributes, &group.attributes)?;
-    // They count towards the size.
+    // Forbidden topics count towards the size limit.
     group.forbidden_topics = old.forbidden_topics;
     let bytes = group.encode().len();
     if bytes > MAX_CONFIG {
@@ -69,7 +69,7 @@ pub fn get(broker: &Broker, r: &GroupName<'_>) -> Result<Arc<SubscriptionGroupCo
     broker.groups.get(&r.group).ok_or_else(missing)
 }
 
-/// Says whether a group may read a topic, after changing that if it is asked for.
+/// Returns whether a group may read a topic, after updating that permission if the request sets it.
 pub fn forbidden(broker: &Broker, r: UpdateGroupForbidden<'_>) -> Result<GroupForbidden, Refusal> {
     if let Some(readable) = r.readable {
         broker.group_or_create(&r.group)?;
@@ -91,7 +91,7 @@ pub fn forbidden(broker: &Broker, r: UpdateGroupForbidden<'_>) -> Result<GroupFo
     Ok(GroupForbidden { group: r.group.into(), readable, topic: r.topic.into() })
 }
 
-/// Deletes a group, with its offsets if that is asked for.
+/// Deletes a group and, if requested, its offsets.
 pub fn delete(broker: &Broker, r: &DeleteSubscriptionGroup<'_>) -> Result<(), Refusal> {
     broker.delete_group(&r.group_name, if r.clean_offset { OffsetsToo::Yes } else { OffsetsToo::No })
 }

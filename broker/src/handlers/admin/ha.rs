@@ -1,5 +1,5 @@
-//! GET_BROKER_HA_STATUS (907): a master's followers, or a slave's own link. GET_BROKER_EPOCH_CACHE (1007): the epochs of
-//! the log.
+//! Handles GET_BROKER_HA_STATUS (907), the replication status of a master or slave, and GET_BROKER_EPOCH_CACHE (1007),
+//! the epochs of the commit log.
 
 use std::time::Instant;
 
@@ -13,7 +13,7 @@ use crate::refusal::Refusal;
 use crate::role::Role;
 use crate::role::slave::LinkState;
 
-/// Returns how far the members of the group are, as this one sees it.
+/// Returns the group's replication progress as seen by this member.
 pub fn status(broker: &Broker) -> HaRuntimeInfo {
     match broker.terms.role() {
         Role::Following(link) => {
@@ -82,7 +82,7 @@ fn of_slave(link: &LinkState, following: &FollowingState, written: u64) -> HaRun
     HaRuntimeInfo { ha_client_runtime_info: Some(client), ..HaRuntimeInfo::default() }
 }
 
-/// A past moment in ms since 1970; 0 for never.
+/// Converts a past instant to ms since the Unix epoch. `None` becomes 0.
 fn wall_clock(at: Option<Instant>) -> i64 {
     at.map_or(0, |at| now_ms() - at.elapsed().as_millis() as i64)
 }

@@ -1,4 +1,4 @@
-//! Single messages: QUERY_MESSAGE (12), VIEW_MESSAGE_BY_ID (33).
+//! Message lookup: QUERY_MESSAGE (12) and VIEW_MESSAGE_BY_ID (33).
 
 use protocol::codes::ResponseCode;
 use protocol::frame::MAX_FRAME;
@@ -9,15 +9,15 @@ use crate::clock::blocking;
 use crate::reads::by_tag::ByTag;
 use crate::refusal::Refusal;
 
-/// Messages one query returns at most, as in Java (`defaultQueryMaxNum`).
+/// Maximum messages per query, as in Java (`defaultQueryMaxNum`).
 const MAX_FOUND: usize = 32;
 
-/// Bytes of a body that still fits a frame.
+/// Maximum size of a response body, leaving room for the header in a frame.
 pub(super) const MAX_BODY: usize = MAX_FRAME - (64 << 10);
 
 /// Finds messages by key, unique key or tag, newest first.
 pub fn by_key(broker: &Broker, r: &QueryMessage<'_>) -> Result<(QueryMessageReply, Vec<u8>), Refusal> {
-    // A unique key names one message, but batches and retries can share it; Java then takes its own maximum.
+    // Batches and retries can share a unique key. Like Java, ignore the requested maximum for such queries.
     let unique = r.unique_key_query.as_deref() == Some("true") || r.index_type.as_deref() == Some("U");
     let max = if unique { MAX_FOUND } else { (r.max_num.max(1) as usize).min(MAX_FOUND) };
     let times = if unique { 0..=i64::MAX } else { r.begin_timestamp..=r.end_timestamp };

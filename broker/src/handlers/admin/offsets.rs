@@ -1,4 +1,4 @@
-//! How far groups are: 43, 208, 300, 308, 317, 343; and having them go on elsewhere: 222, 314.
+//! Admin requests that query, reset and copy consumer offsets.
 
 use std::collections::BTreeMap;
 
@@ -45,7 +45,7 @@ pub fn consume_stats(broker: &Broker, r: &GetConsumeStats<'_>) -> Result<Consume
         let committed = broker.offsets.of(&r.consumer_group, &topic);
         let popped = broker.pop.positions(broker, &topic, &r.consumer_group);
         for id in 0..config.read_queue_nums {
-            // One popped message can hold the committed offset back for hours, and the backlog would look huge.
+            // One in-flight POP message can hold the committed offset back for hours, which would inflate the backlog.
             let position = popped.get(&(id as u32));
             let done = position.map(|at| (at.next - at.in_flight) as i64).or(committed.get(&id).copied());
             let mut offset = queue_stats(broker, &topic, id, done)?;
@@ -68,7 +68,7 @@ fn queue_stats(
     offset.consumer_offset = committed.unwrap_or(0).max(0);
     offset.pull_offset = offset.consumer_offset;
     if let Some(queue) = broker.store.queue(topic, id as u32) {
-        // With what is not confirmed yet: a group is removed when nothing is unread by this count.
+        // Include unconfirmed messages: a broker group is removed once this count shows no backlog.
         offset.broker_offset = queue.next() as i64;
         // When the last consumed message was stored.
         if offset.consumer_offset > 0 {
@@ -147,7 +147,7 @@ pub fn correction(broker: &Broker, r: &QueryCorrectionOffset<'_>) -> CorrectionO
     CorrectionOffsets { correction_offsets: slowest }
 }
 
-/// Has a group go on elsewhere in a topic, from a time or from an offset of one queue, whether its consumers run or not.
+/// Resets a group's offsets in a topic to a timestamp, or one queue to an offset, even while consumers are running.
 /// Returns the new offsets.
 pub fn reset(broker: &Broker, r: &InvokeResetOffset<'_>) -> Result<ResetOffset, Refusal> {
     let (group, topic) = (&*r.group, &*r.topic);
@@ -179,12 +179,12 @@ pub fn reset(broker: &Broker, r: &InvokeResetOffset<'_>) -> Result<ResetOffset, 
     Ok(ResetOffset { offset_table: queues.into_iter().map(|(id, offset)| (queue(id), offset)).collect() })
 }
 
-/// Returns where one queue is to be read on: at the offset that is named, or at the time.
+/// Returns the reset target for one queue: the requested offset, or else the offset at the requested time.
 fn wished_offset(broker: &Broker, r: &InvokeResetOffset<'_>, queue_id: i32) -> Result<i64, Refusal> {
     let Some(offset) = r.offset.filter(|offset| *offset != -1) else { return offset_at(broker, r, queue_id) };
     let bound = QueueBound { topic: r.topic.clone(), queue_id };
     let (min, max) = (queue_offset::min(broker, &bound).offset, queue_offset::max(broker, &bound).offset);
-    // One more than there are, as in Java.
+    // One past the maximum offset is accepted, as in Java.
     if !(min..=max + 1).contains(&offset) {
         let remark = format!("Target offset {offset} not in consume queue range [{min}-{max}]");
         return Err(Refusal::failed(remark));
@@ -192,7 +192,7 @@ fn wished_offset(broker: &Broker, r: &InvokeResetOffset<'_>, queue_id: i32) -> R
     Ok(offset)
 }
 
-/// Returns where a queue was at the time that is asked for.
+/// Returns a queue's offset at the requested time, or its maximum offset if the time is negative.
 fn offset_at(broker: &Broker, r: &InvokeResetOffset<'_>, queue_id: i32) -> Result<i64, Refusal> {
     if r.timestamp < 0 {
         return Ok(queue_offset::max(broker, &QueueBound { topic: r.topic.clone(), queue_id }).offset);
@@ -202,7 +202,7 @@ fn offset_at(broker: &Broker, r: &InvokeResetOffset<'_>, queue_id: i32) -> Resul
     Ok(queue_offset::search(broker, &search)?.offset)
 }
 
-/// Gives a group the offsets of another one, on one topic or on all that it has read.
+/// Copies one group's offsets to another, for one topic or for all that it has consumed.
 pub fn copy(broker: &Broker, r: &CloneGroupOffset<'_>) -> Result<(), Refusal> {
     let (from, to) = (&*r.src_group, &*r.dest_group);
     if !broker.terms.leads() {
@@ -217,7 +217,7 @@ pub fn copy(broker: &Broker, r: &CloneGroupOffset<'_>) -> Result<(), Refusal> {
         None => broker.offsets.topics_of(from),
     };
     for topic in topics.iter().filter(|topic| **topic != names::retry_topic(from)) {
-        // Who is connected and does not read the topic any more has old offsets there.
+        // Skip topics that a connected group has unsubscribed from: their offsets are stale.
         let is_read = r.offline || broker.clients.subscription(from, topic) != Some(None);
         let queues = broker.offsets.of(from, topic);
         if is_read && broker.topics.get(topic).is_some() && !queues.is_empty() {

@@ -1,16 +1,18 @@
-//! Topics (21) and groups (201) in pages, for Apache's clients and tools from 5.3.4 on.
+//! Pagination of topics (GET_ALL_TOPIC_CONFIG) and groups (GET_ALL_SUBSCRIPTIONGROUP_CONFIG) for Apache clients and
+//! tools from 5.3.4 on.
 //!
-//! A client asks for the entries from an index on, and starts over whenever the data version changes between two pages. So
-//! pages are large, whatever size it suggests: most tables fit one, and cannot change while they are read.
+//! A client requests the entries from an index onwards and restarts whenever the data version changes between two
+//! pages. Pages are therefore large, regardless of the requested size: most tables fit in one and are read atomically.
 
 use std::sync::Arc;
 
 use protocol::json::JsonBody;
 
-/// Bytes of entries on one page. Names, and a group's forbidden topics, are written a second time outside the entry.
+/// Maximum size of a page's entries. Leaves room for names and forbidden topics, which are encoded again outside the
+/// entries.
 const PAGE_BYTES: usize = 6 << 20;
 
-/// Returns the page that begins at an index; everything for a client that names none.
+/// Returns the page that starts at index `from`, or all entries if the client does not paginate.
 pub fn page<T: JsonBody>(entries: &[Arc<T>], from: Option<i32>) -> &[Arc<T>] {
     let Some(from) = from else { return entries };
     let rest = entries.get(from.max(0) as usize..).unwrap_or_default();

@@ -1,6 +1,7 @@
 //! What the indexes of queues show: the age of messages (303), the entries themselves (321).
 
 use std::sync::Arc;
+//! Admin requests that read queue indexes: QUERY_CONSUME_TIME_SPAN (303) and QUERY_CONSUME_QUEUE (321).
 
 use protocol::bodies::consume_queue::{QueueEntries, QueueEntry};
 use protocol::bodies::message_queue::MessageQueue;
@@ -15,7 +16,7 @@ use crate::clock::{blocking, now_ms};
 use crate::reads::selector;
 use crate::refusal::Refusal;
 
-/// Entries in one answer at most.
+/// Maximum entries per response.
 const MAX_ENTRIES: i32 = 10_000;
 /// Java's store time of a message that does not exist.
 const NO_TIME: i64 = -1;
@@ -81,7 +82,7 @@ fn time_span(broker: &Broker, r: &GroupOnTopic<'_>, queue_id: i32) -> Result<Que
     })
 }
 
-/// Reads confirmed entries only. Waits for the device.
+/// Reads confirmed entries only. Blocks on disk I/O.
 fn read(queue: &Queue, from: i64, count: u64) -> Result<Vec<Entry>, Refusal> {
     let ((min, max), mut entries) = (queue.bounds(), Vec::new());
     if let Some(from) = u64::try_from(from).ok().filter(|from| (min..max).contains(from)) {

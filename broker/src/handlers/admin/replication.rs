@@ -1,5 +1,6 @@
-//! Between the brokers of a group: EXCHANGE_BROKER_HA_INFO (906), RESET_MASTER_FLUSH_OFFSET (908), GET_LOG_RANGE (19020), and
-//! what Java's slaves ask of every master besides topics, groups and offsets: 45, 60, 61, 402.
+//! Requests between the brokers of a group: EXCHANGE_BROKER_HA_INFO (906), RESET_MASTER_FLUSH_OFFSET (908),
+//! GET_LOG_RANGE (19020), and the state that Java slaves sync besides topics, groups and offsets: the progress of delay
+//! levels and timers.
 
 use protocol::bodies::data_version::DataVersion;
 use protocol::bodies::join::{ElectedLog, JoinReply, LogRange};
@@ -22,9 +23,9 @@ use crate::role::Role;
 use crate::role::elected::history;
 use crate::role::slave::Addresses;
 
-/// Tells a slave of the master, or hears from a master where it is. A Gantry slave has to belong to the group; from its
-/// first coming on changes of the tables go into the log. Only a master says anything, and only to a Gantry slave what
-/// it has to know to join. May wait for the disk.
+/// Returns the master's addresses to a slave, or records the addresses that a master announces. Only a master returns
+/// data. A Gantry slave must belong to this group and also gets what it needs to join; its first request enables
+/// logging of table changes. May block on disk I/O.
 pub fn exchange_ha_info(
     broker: &Broker,
     peer: &Peer,
@@ -38,12 +39,12 @@ pub fn exchange_ha_info(
         return Ok(None);
     }
     let Role::Leading(_) = broker.terms.role() else {
-        // No fields: who asks sees that this is no master.
+        // A response without fields signals that this broker is not the master.
         return Ok(None);
     };
     let mut answer = ExchangeHaInfoReply {
         master_ha_address: Some(broker.ha_address().into()),
-        // As Java's: where the log ended when the broker started.
+        // As in Java: the end of the log at startup.
         master_flush_offset: Some(broker.store.opened().end as i64),
         master_address: Some(broker.address().to_string().into()),
         cluster_name: None,
@@ -57,7 +58,7 @@ pub fn exchange_ha_info(
         }
         answer.cluster_name = Some(broker.config.cluster.clone().into());
         answer.broker_name = Some(broker.config.name.clone().into());
-        // The log's end first: the slave passes over the changes before it, so their deletions must be in the list.
+        // Read the log's end first: the slave skips the changes before it, so their deletions must be in the list.
         let elected = elected_log(broker);
         let (dropped, tables_damaged) = (broker.store.dropped(), !broker.repairs.damaged_tables().is_empty());
         return Ok(Some((answer, Some(JoinReply { dropped, elected, tables_damaged }))));
@@ -65,7 +66,7 @@ pub fn exchange_ha_info(
     Ok(Some((answer, None)))
 }
 
-/// Returns the front of a range of the log to another replica, as far as it is verified and both logs are the same.
+/// Returns to another replica the longest prefix of a log range that is verified and common to both logs.
 pub fn log_range(broker: &Broker, body: &[u8]) -> Result<Vec<u8>, Refusal> {
     let LogRange { cluster, broker_name, begin, end, epochs } =
         LogRange::decode(body).map_err(Refusal::failed)?;
@@ -84,7 +85,7 @@ pub fn log_range(broker: &Broker, body: &[u8]) -> Result<Vec<u8>, Refusal> {
     Ok(bytes)
 }
 
-/// Describes the log of an elected master; `None` unless it has led all the while.
+/// Describes the log of an elected master. `None` unless this broker stayed the master throughout the call.
 fn elected_log(broker: &Broker) -> Option<ElectedLog> {
     let leads = || broker.terms.leader().confirmer()?.with(|set, _| set.epoch());
     let (epoch, store) = (leads()?, &broker.store);
@@ -95,7 +96,7 @@ fn elected_log(broker: &Broker) -> Option<ElectedLog> {
     (leads() == Some(epoch)).then_some(log)
 }
 
-/// Returns how far the queues of delayed messages are, by delay level.
+/// Returns the delivery offset of each delay level.
 pub fn delay_offsets(broker: &Broker) -> Result<DelayOffsetSerializeWrapper, Refusal> {
     let made = blocking(|| broker.delays.progress(broker)).map_err(Refusal::failed)?;
     let by_level = made.next.into_iter().map(|(queue, next)| (queue as i32 + 1, next as i64));
@@ -105,7 +106,7 @@ pub fn delay_offsets(broker: &Broker) -> Result<DelayOffsetSerializeWrapper, Ref
     })
 }
 
-/// Returns how far timers are delivered: a Java slave that takes over goes on from that second.
+/// Returns the timer delivery progress. A Java slave that becomes the master resumes from that second.
 pub fn timer_checkpoint(broker: &Broker) -> Result<TimerCheckpoint, Refusal> {
     let Some(status) = broker.timers.status(broker) else { return Ok(TimerCheckpoint::default()) };
     let done_ms =
@@ -119,7 +120,8 @@ pub fn timer_checkpoint(broker: &Broker) -> Result<TimerCheckpoint, Refusal> {
     })
 }
 
-/// Returns how many timer messages wait, all under the timer topic: the index does not know whom they are for.
+/// Returns the number of pending timer messages, all under the timer topic: the index does not record their target
+/// topics.
 pub fn timer_metrics(broker: &Broker) -> TimerMetrics {
     let mut metrics = TimerMetrics::default();
     if let Some(status) = broker.timers.status(broker) {

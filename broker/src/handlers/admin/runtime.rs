@@ -1,5 +1,5 @@
-//! GET_BROKER_RUNTIME_INFO (28): what tools show of a broker. `mqadmin` and rocketmq-exporter read every key of P§3.5 and
-//! know no default, so those that stand for a part of Java's broker which this one does not have say that it is idle.
+//! Handles GET_BROKER_RUNTIME_INFO (28). `mqadmin` and rocketmq-exporter require every key listed under "Bodies of
+//! clients and tools" in docs/protocol.md, so keys for Java components that Gantry lacks report them as idle.
 
 use std::sync::atomic::Ordering;
 use std::time::Instant;
@@ -12,7 +12,7 @@ use protocol::names::SCHEDULE_TOPIC;
 use crate::broker::Broker;
 use crate::clock::now_ms;
 
-/// Java's words for how long storing messages took, and from how many seconds on each counts.
+/// Java's labels of the store latency buckets, each with its lower bound in seconds.
 const TIMES: [(&str, f64); 13] = [
     ("[<=0ms]", 0.0),
     ("[0~10ms]", 0.001),
@@ -29,8 +29,8 @@ const TIMES: [(&str, f64); 13] = [
     ("[10s~]", 10.0),
 ];
 
-/// Keys of what is not here: threads with queues before them, a buffer between log and indexes, one before the disk, the
-/// lock of Java's page cache. A read is not timed.
+/// Fixed values for what Gantry lacks: thread pool queues, the dispatch and transient store buffers, the page cache
+/// lock, and read timing.
 const IDLE: &[(&str, &str)] = &[
     ("sendThreadPoolQueueSize", "0"),
     ("sendThreadPoolQueueHeadWaitTimeMills", "0"),
@@ -49,15 +49,15 @@ const IDLE: &[(&str, &str)] = &[
     ("EndTransactionThreadPoolQueueCapacity", "0"),
     ("remainHowManyDataToCommit", "0 B"),
     ("dispatchMaxBuffer", "0"),
-    // Index entries are made in the append: nothing is ever behind.
+    // Index entries are written during the append, so there is no dispatch lag.
     ("dispatchBehindBytes", "0"),
     ("pageCacheLockTimeMills", "0"),
     ("getMessageEntireTimeMax", "0"),
-    // What Java says without such a buffer.
+    // Java's value when the transient store pool is disabled.
     ("remainTransientStoreBufferNumbs", "2147483647"),
 ];
 
-/// Returns what tools show of a broker. May wait for the disk.
+/// Returns the runtime statistics that tools display. May block on disk I/O.
 pub fn info(broker: &Broker) -> KvTable {
     let store = &broker.store;
     let mut table = KvTable::default();
@@ -130,14 +130,14 @@ pub fn info(broker: &Broker) -> KvTable {
     put("consumeQueueDiskRatio", used.to_string());
     let (total, free) = store.space().map_or((0, 0), |space| (space.total, space.free));
     put("commitLogDirCapacity", format!("Total : {}, Free : {}.", readable(total), readable(free)));
-    // What Java has no words for: why sends are refused, if they are, and what needs a person.
+    // Gantry-specific keys: why sends are rejected, and warnings for administrators.
     put("diskFull", store.is_full().to_string());
     put("brokerPermission", broker.permission().to_string());
     put("attention", crate::attention::all(broker).join("; "));
     table
 }
 
-/// When the first message of the log was stored; -1 without one.
+/// Returns the store time of the log's first message, or -1 if there is none.
 fn earliest(broker: &Broker) -> i64 {
     if broker.store.is_empty_log() {
         return -1;
@@ -146,12 +146,13 @@ fn earliest(broker: &Broker) -> i64 {
     first.and_then(|record| message::store_timestamp(&record)).unwrap_or(-1)
 }
 
-/// Three numbers: over 10 s, a minute, ten minutes.
+/// Formats the rates over 10 s, 1 min and 10 min.
 fn three(rates: [f64; 3]) -> String {
     format!("{:.1} {:.1} {:.1}", rates[0], rates[1], rates[2])
 }
 
-/// Writes buckets of latencies, each by its upper bound in seconds, under Java's names. Readers take 32 bits.
+/// Formats latency buckets (upper bound in seconds, count) under Java's labels. Counts are capped because readers parse
+/// them as 32-bit integers.
 fn distribution(times: &[(f64, u64)]) -> String {
     let mut counts = [0u64; TIMES.len()];
     let mut from = 0.0;
@@ -171,7 +172,7 @@ fn longest_ms(times: &[(f64, u64)]) -> u64 {
     times.iter().rposition(|(_, count)| *count > 0).map_or(0, |at| bound_ms(times, at).ceil() as u64)
 }
 
-/// Returns the time within which this share of all requests was answered.
+/// Returns the latency within which the given fraction of requests completed.
 fn quantile_ms(times: &[(f64, u64)], share: f64) -> f64 {
     let mut left = share * times.iter().map(|(_, count)| *count as f64).sum::<f64>();
     let reached = times.iter().position(|(_, count)| {

@@ -1,5 +1,6 @@
-//! The broker's own settings: UPDATE_BROKER_CONFIG (25) changes the live ones, GET_BROKER_CONFIG (26) shows all. What is
-//! changed here ends with the process: the lasting place is the configuration or live file, or the manifest.
+//! Handles UPDATE_BROKER_CONFIG (25), which changes live settings, and GET_BROKER_CONFIG (26), which returns all
+//! settings. Changes are lost on restart; to persist them, edit the configuration file, the live settings file or the
+//! manifest.
 
 use daemon::config;
 use protocol::json::JsonBody;
@@ -8,7 +9,7 @@ use protocol::requests::BrokerConfigReply;
 use crate::broker::Broker;
 use crate::refusal::Refusal;
 
-/// Changes settings, all of the text or none.
+/// Atomically applies the settings in a properties text.
 pub fn update(broker: &Broker, text: &[u8]) -> Result<(), Refusal> {
     let wanted = config::parse(&String::from_utf8_lossy(text)).map_err(Refusal::failed)?;
     broker.change_settings(&wanted).map(drop).map_err(Refusal::failed)

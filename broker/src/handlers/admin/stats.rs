@@ -1,4 +1,4 @@
-//! VIEW_BROKER_STATS_DATA (315): what moved lately, by name.
+//! Handles VIEW_BROKER_STATS_DATA (315): recent message statistics by name and key.
 
 use protocol::bodies::broker_stats::BrokerStatsData;
 use protocol::requests::ViewBrokerStats;

@@ -1,4 +1,4 @@
-//! Topics: 17, 18, 21, 202, 215, 305, 351.
+//! Admin requests that create, update, list and delete topics, and return their statistics.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -158,7 +158,7 @@ pub fn stats(broker: &Broker, r: &TopicName<'_>) -> Result<TopicStatsTable, Refu
     Ok(table)
 }
 
-/// Returns the broker's own topics.
+/// Returns the system topics.
 pub fn system(broker: &Broker) -> TopicList {
     let topic_list = broker.topics.system_names().iter().cloned().collect();
     TopicList { topic_list, broker_addr: Some(broker.address().to_string()) }

@@ -1,10 +1,10 @@
-//! Requests for parts of the Java broker that Gantry does not have. Tools print the remark, so it says what to do instead.
+//! Error responses for Java broker features that Gantry lacks. Tools print the remark, so it names the alternative.
 
 use protocol::codes::{RequestCode, ResponseCode};
 
 use crate::refusal::Refusal;
 
-/// Returns the refusal of a request that no handler serves.
+/// Returns the error response for a request code that has no handler.
 pub fn refusal(code: RequestCode) -> Refusal {
     let refuse = |remark| Refusal::new(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, remark);
     let why = match code.0 {

@@ -1,4 +1,4 @@
-//! Users and their rights: 3001 to 3010 (P§2.8).
+//! Admin requests for users and ACLs (request codes 3001 to 3010). See "Users and ACLs" in docs/protocol.md.
 
 use std::time::Duration;
 
@@ -16,10 +16,10 @@ use crate::metadata::Change;
 use crate::owed::{Answer, Held, Ticket, Waits};
 use crate::refusal::Refusal;
 
-/// How long a slave waits for a change that its master was told of too. Tools give a request 3 s and more.
+/// How long a slave waits for a change that was also sent to its master. Tools time out after 3 s or more.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// Makes a change; it is as safe as a send when the answer leaves.
+/// Applies a user or ACL change. It is acknowledged with the same durability as a send.
 pub fn change(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> Result<Answer, Refusal> {
     let keys = broker.access.keys();
     if keys.is_empty() {
@@ -27,7 +27,7 @@ pub fn change(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> Result<Ans
             "there is no access control without an inner user; set innerUserFile",
         ));
     }
-    // In every mode, or anybody could leave a super user behind before rights are enforced.
+    // Authenticate in every mode, or anyone could create a super user before ACLs are enforced.
     let by = broker.access.insist(admission::source(broker, peer), frame)?.account.rank;
     let edit = Edit::read(frame)?;
     if broker.access.gate.configured().contains(&edit.name) {
@@ -56,12 +56,13 @@ pub fn change(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> Result<Ans
     Ok(Answer::done().once(broker.metadata.promise(broker)))
 }
 
-/// Says whether the sender of a change tells masters only, and so takes this broker for one.
+/// Returns whether the client sends this change only to masters, and so assumes that this broker is one.
 pub fn is_for_master(frame: &FrameView<'_>) -> bool {
     frame.header.ext.get(MASTER_ONLY).is_some()
 }
 
-/// GET_USER and LIST_USER. Only super users get passwords, in every mode; nobody gets those of the files.
+/// Handles GET_USER and LIST_USER. Passwords are returned only to super users, in every mode, and never for users from
+/// credential files.
 pub fn users(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> Answer {
     let who = broker.access.identify(admission::source(broker, peer), frame);
     let is_super = who.is_ok_and(|who| who.account.rank >= Rank::Super);
@@ -83,12 +84,12 @@ pub fn users(broker: &Broker, peer: &Peer, frame: &FrameView<'_>) -> Answer {
     listed(names.into_iter().filter_map(info).collect())
 }
 
-/// GET_ACL.
+/// Handles GET_ACL.
 pub fn acl(broker: &Broker, frame: &FrameView<'_>) -> Answer {
     found(acl::user_of(&field(frame, "subject")).and_then(|name| broker.users.get(name)?.acl("")))
 }
 
-/// LIST_ACL.
+/// Handles LIST_ACL.
 pub fn acls(broker: &Broker, frame: &FrameView<'_>) -> Answer {
     let (subject, resource) = (field(frame, "subjectFilter"), field(frame, "resourceFilter"));
     let all = broker.users.all().into_iter().filter_map(|user| user.acl(&resource));
@@ -107,7 +108,7 @@ fn field(frame: &FrameView<'_>, name: &str) -> String {
     frame.header.ext.get(name).unwrap_or_default().into_owned()
 }
 
-/// As in Java, nothing is an answer without a body.
+/// Responds with the body, or without one if nothing was found, as in Java.
 fn found(body: Option<impl JsonBody>) -> Answer {
     body.as_ref().map_or_else(Answer::done, Answer::body)
 }
@@ -123,8 +124,8 @@ fn only_masters() -> Refusal {
     Refusal::new(ResponseCode::SLAVE_NOT_AVAILABLE, "users and rights are changed by the master; ask it")
 }
 
-/// A change that a slave was told of. `mqadmin -c` tells every broker and stops at the first refusal, so a slave must agree
-/// although only its master's word counts.
+/// A change that a slave received and waits to see replicated. `mqadmin -c` sends it to every broker and stops at the
+/// first error, so a slave must accept it although only the master applies it.
 struct Awaited(Edit);
 
 impl Waits for Awaited {
@@ -147,7 +148,7 @@ impl Waits for Awaited {
     }
 
     fn give_up(self: Box<Self>, broker: &Broker) -> Result<Answer, Refusal> {
-        // With the master away, the tool has nobody else to tell, and would report a change that was never made.
+        // If the master is unavailable, the tool would report success for a change that no broker applied.
         if broker.terms.leads() || !broker.terms.link().state().connected {
             return Err(only_masters());
         }

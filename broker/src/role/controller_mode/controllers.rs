@@ -1,4 +1,4 @@
-//! Requests to whichever controller leads. What they mean is not known here.
+//! Client that sends requests to the current controller leader.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,13 +15,13 @@ use tokio::time::{sleep, timeout};
 
 use crate::broker::Broker;
 
-/// While no controller leads, each is asked this often.
+/// Retry interval per controller while there is no leader.
 const RETRY: Duration = Duration::from_millis(100);
 
-/// Why there is no assignment.
+/// Reason why a request to the controllers returned no assignment.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum AskError {
-    /// The request may have been carried out all the same.
+    /// The request may still have taken effect.
     #[error("no controller of controllerAddr={0} answers as their leader")]
     NoLeader(String),
     #[error("the controllers do not know this process")]
@@ -30,10 +30,10 @@ pub(super) enum AskError {
     Refused(String),
 }
 
-/// The way to the controllers.
+/// Connection to the controller leader.
 pub(super) struct Controllers {
     options: ClientOptions,
-    /// The one that answered last. It takes the end of this connection for a sign that the broker has died.
+    /// The controller that responded last. It treats the loss of this connection as a sign that the broker has died.
     leader: Option<Client>,
 }
 
@@ -44,17 +44,18 @@ struct Request {
     patience: Duration,
 }
 
-/// What a leader says.
+/// Response of the controller leader.
 type Verdict = Result<Assignment, AskError>;
 
 impl Controllers {
-    /// `pushed` is notified when a controller wants a heartbeat at once.
+    /// Creates a client. `pushed` is notified when a controller requests an immediate heartbeat.
     pub fn new(broker: &Broker, pushed: Arc<Notify>) -> Controllers {
         let on_request = Some(OnRequest::new(move |_| pushed.notify_one()));
         Controllers { options: ClientOptions { on_request, ..broker.client_options() }, leader: None }
     }
 
-    /// Asks the leader; where none is known, all controllers at once, so that a silent one holds up nothing.
+    /// Sends a request to the leader. If none is known, sends it to all controllers concurrently, so that an
+    /// unresponsive one causes no delay.
     pub async fn ask(
         &mut self,
         broker: &Broker,
@@ -64,7 +65,8 @@ impl Controllers {
     ) -> Verdict {
         let request = Arc::new(Request { code, token: token(broker).await?, body, patience });
         let addresses = broker.live.load().controllers.clone();
-        // Stays open until a heartbeat has come by the new connection, or the leader would take this broker for dead.
+        // Keep the old connection open until a heartbeat has arrived on the new one, or the leader would consider this
+        // broker dead.
         let _outdated =
             self.leader.take_if(|leader| code == RequestCode::BROKER_HEARTBEAT && leader.is_outdated());
         let answered = match self.leader.take() {
@@ -129,7 +131,7 @@ impl EncodeExt for Request {
     }
 }
 
-/// Read for each request, so that a new token counts at once.
+/// Reads the admin token. Done for each request, so that a rotated token applies immediately.
 async fn token(broker: &Broker) -> Result<String, AskError> {
     let Some(path) = &broker.config.admin_token_file else { return Ok(String::new()) };
     match tokio::fs::read_to_string(path).await {

@@ -1,36 +1,38 @@
-//! What a member is to do, by the controllers' word. Pure.
+//! Derives a member's target role from the controllers' assignment.
 
 use protocol::bodies::failover::{Assignment, MemberId};
 
 use crate::role::Duty;
 
-/// What a duty rests on. With another one a new term begins, also for the same duty. All zero without the controllers' word.
+/// The assignment that a target role is based on. A different grant starts a new role generation, even for the same
+/// role. All zero without an assignment.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Mandate {
-    /// The epoch to lead or follow in.
+    /// Epoch in which the member is the master or a slave.
     pub epoch: u64,
-    /// The member's own life.
+    /// The member's own incarnation.
     pub life: u64,
 }
 
-/// Returns a member's id in routes while it does not lead.
+/// Returns the broker id under which a member appears in routes while it is not the master.
 pub fn slave_id(member: MemberId) -> i64 {
     i64::from(member) + 1
 }
 
-/// Decides a member's duty.
+/// Returns a member's target role and the grant that it is based on.
 pub fn decide_duty(member: MemberId, assignment: &Assignment) -> (Duty, Mandate) {
     let id = slave_id(member);
     let duty = match &assignment.group.master {
         Some(master) if master.member != member => Duty::Follow { id },
         Some(master) if master.life == assignment.life => Duty::Lead,
-        // An earlier process of this member was elected; this one may have less of the log.
+        // An earlier incarnation of this member was elected. This one may have a shorter log.
         Some(_) | None => Duty::Wait { id },
     };
     (duty, Mandate { epoch: assignment.group.epoch, life: assignment.life })
 }
 
-/// Says whether an answer is older than one that was acted on: it comes from a controller that leads no more.
+/// Returns whether an assignment is older than one already applied, which means that it comes from a former controller
+/// leader.
 pub fn is_stale(known: &Assignment, answer: &Assignment) -> bool {
     answer.life != known.life || answer.group.version < known.group.version
 }

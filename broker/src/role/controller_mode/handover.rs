@@ -1,5 +1,6 @@
-//! A master's part in a switchover: it takes nothing more, and answers what it has taken before another is elected.
-//! Requests wait meanwhile and are forwarded afterwards, so no send fails. Safety does not rest on any of this.
+//! The master's part of a switchover: it stops accepting requests and acknowledges those it has accepted before a
+//! successor is elected. New requests are queued and forwarded afterwards, so no send fails. Safety does not depend on
+//! this.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -11,10 +12,10 @@ use super::Failover;
 use crate::broker::Broker;
 use crate::clock::blocking;
 
-/// How often it is looked whether connections are through with what they have read.
+/// Interval for polling whether connections have appended what they have read.
 const LOOK: Duration = Duration::from_millis(1);
 
-/// While it lasts, requests for the master wait.
+/// Guard that keeps requests for the master queued until it is dropped.
 pub(super) struct Pause {
     broker: Arc<Broker>,
     failover: Arc<Failover>,
@@ -26,7 +27,8 @@ impl Pause {
         Pause { broker, failover }
     }
 
-    /// Waits until the set has all that clients have sent; says whether that came in time for those who wait.
+    /// Waits until the sync state set has everything that clients have sent. Returns false after half of
+    /// `slaveTimeout`, so that queued requests do not time out.
     pub async fn drained(&self) -> bool {
         let Pause { broker, failover } = self;
         let drained = async {

@@ -1,4 +1,4 @@
-//! Keeps a member's [`Standing`] up to date, and lets time pass for a master's sync state set.
+//! Keeps a member's [`ReplicaState`] up to date and drives the timers of a master's sync state set.
 
 use std::mem::discriminant;
 use std::sync::Arc;
@@ -14,12 +14,12 @@ use super::{Failover, Route, Standing};
 use crate::broker::Broker;
 use crate::role::Duty;
 
-/// How often a master looks at its lease and at how far its followers are.
+/// Interval at which a master checks its lease and its slaves' progress.
 const TICK: Duration = Duration::from_millis(50);
 
 pub(super) const UNREGISTERED: &str = "not registered at the controllers";
 
-/// Watches until it is dropped.
+/// Runs the monitor until the future is dropped.
 pub(super) async fn run(broker: Arc<Broker>, failover: Arc<Failover>) {
     let Some(confirmer) = broker.terms.leader().confirmer() else { return };
     tokio::join!(keep_standing(&broker, &failover, confirmer), confirm_flushes(&broker, confirmer));
@@ -38,7 +38,7 @@ async fn keep_standing(broker: &Broker, failover: &Failover, confirmer: &Confirm
     let mut paused = failover.paused.subscribe();
     let mut wanted = None;
     loop {
-        // First: a handover ends its pause after it has noted the new epoch.
+        // Read this first: a handover ends its pause only after recording the new epoch.
         let is_paused = *paused.borrow_and_update();
         let word = assignment.borrow_and_update().clone();
         let change = confirmer.with(|set, now| {
@@ -131,7 +131,7 @@ fn of_slave(broker: &Broker, failover: &Failover, word: &Assignment) -> Standing
         None => Route::Nowhere(format!("the master of epoch {} is not reached", group.epoch)),
     };
     let is_in_set = group.set.contains(&failover.member) && !group.doubtful.contains(&failover.member);
-    // The floor keeps dead members in the set, so that alone says nothing of a new process.
+    // `minInSyncReplicas` can keep dead members in the set, so membership alone proves nothing about a new process.
     let ready = match is_in_set && failover.is_proven() {
         true => Ok(()),
         false => link.readiness().and(Err("not in the sync state set".to_owned())),

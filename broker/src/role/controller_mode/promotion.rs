@@ -1,4 +1,4 @@
-//! How an elected member begins its epoch. It keeps its whole log: any of it may have been acknowledged.
+//! Starts the epoch of a newly elected master. It keeps its whole log, because any of it may have been acknowledged.
 
 use std::io;
 use std::sync::Arc;
@@ -10,11 +10,11 @@ use store::{Epoch, EpochError};
 use super::confirm;
 use crate::broker::Broker;
 
-/// Notes the epoch before its first record, and lets its sync state set confirm. Does nothing in the fixed modes. Waits for
-/// the disk.
+/// Records the epoch before its first record is written, and starts confirming offsets with its sync state set. Does
+/// nothing in the fixed modes. Blocks on disk I/O.
 ///
 /// # Errors
-/// The disk failed, or this member has followed a later master; it must not lead.
+/// Disk I/O failed, or this member has replicated from the master of a later epoch. It must not become the master then.
 pub fn begin_epoch(broker: &Arc<Broker>, epoch: u64) -> io::Result<()> {
     let (Some(failover), Some(confirmer)) = (&broker.failover, broker.terms.leader().confirmer()) else {
         return Ok(());
@@ -27,7 +27,7 @@ pub fn begin_epoch(broker: &Arc<Broker>, epoch: u64) -> io::Result<()> {
     store.end_deletions()?;
     let epoch = Epoch { epoch, begin: store.written() };
     store.note_epoch(epoch).map_err(io::Error::other)?;
-    // From here on this log and these tables are the group's.
+    // From here on, this log and these tables are authoritative for the group.
     failover.set_caught_up(true);
     broker.terms.link().applied.set_current(true);
     let readers = Arc::downgrade(broker);

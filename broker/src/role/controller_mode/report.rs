@@ -1,5 +1,5 @@
-//! What a member tells the controllers, one request after the other, and what follows from their answers. Duties are
-//! ordered and not waited for: heartbeats go on while a slow disk holds up a change of role.
+//! Sends a member's registration, heartbeats and other requests to the controllers, one at a time, and acts on the
+//! responses. Role changes are requested but not awaited, so heartbeats continue while a slow disk delays one.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -22,18 +22,18 @@ use crate::clock::{self, blocking};
 use crate::disk_health;
 use crate::role::Duty;
 
-/// Between a request that found no leader and the next.
+/// Delay after a request that found no leader.
 const RETRY: Duration = Duration::from_millis(20);
 
 struct Reporter {
     broker: Arc<Broker>,
     failover: Arc<Failover>,
     controllers: Controllers,
-    /// No handover is tried before this: each one that fails is a pause for producers.
+    /// Earliest time for the next handover. Rate-limited, because each failed one pauses producers.
     next_handover: Instant,
 }
 
-/// Reports until it is dropped.
+/// Runs the reporting loop until the future is dropped.
 pub(super) async fn run(broker: Arc<Broker>, failover: Arc<Failover>) {
     let controllers = Controllers::new(&broker, failover.news.clone());
     let mut reporter =
@@ -72,7 +72,7 @@ impl Reporter {
         if retires || (wish.is_some() && Instant::now() >= self.next_handover) {
             self.hand_over(from, wish.filter(|_| !retires)).await?;
         }
-        // A new leader of the controllers elects nobody until it has heard from the other members, so one try is too few.
+        // A new controller leader holds no election until it has heard from the other members, so keep retrying.
         let can_try_again = || self.with_set(|set, now| !set.successors(now).is_empty()) == Some(true);
         if retires && !(self.is_elected() && can_try_again()) {
             self.failover.retirement.send_replace(Retirement::Done);
@@ -127,12 +127,13 @@ impl Reporter {
         Ok(assignment)
     }
 
-    /// Has another member elected, the one that is wished for or any. Does nothing unless this one leads.
+    /// Hands the master role to the requested member, or to any eligible one. Does nothing unless this member is the
+    /// master.
     async fn hand_over(&mut self, from: Sender, wish: Option<MemberId>) -> Result<(), AskError> {
         let (epoch, mut successors) =
             self.with_set(|set, now| (set.epoch(), set.successors(now))).unwrap_or_default();
         successors.retain(|member| wish.is_none_or(|wish| wish == *member));
-        // A handover waits for the disk. Without it the controllers elect another member all the same.
+        // A handover needs the disk. If that has failed, the controllers elect another member anyway.
         if successors.is_empty() || disk_health::fault(&self.broker).is_some() {
             return Ok(());
         }
@@ -202,13 +203,14 @@ impl Reporter {
         }
     }
 
-    /// Controllers that have lost their state elect the longest log, so it must not grow after it was told.
+    /// Stops writing and replicating until this member has registered again. Controllers that lost their state elect
+    /// the longest log, so it must not grow after it is reported.
     async fn stand_still(&self) {
         self.failover.assignment.send_replace(None);
         self.broker.switch(Duty::Wait { id: slave_id(self.failover.member) }).await;
     }
 
-    /// Tells people once what goes wrong.
+    /// Records the result of a request and logs it if it differs from the previous one.
     fn note(&self, error: Option<&AskError>) {
         let trouble = error.map(ToString::to_string);
         if *self.failover.trouble.borrow() == trouble {

@@ -1,6 +1,6 @@
-//! What a member does before it stops, so that no send fails for it: a master hands over, and a slave follows on until
-//! it has left the sync state set. A drained node may take the controllers' leader along; if the member just went, its
-//! group would stand still until they have elected another.
+//! Graceful shutdown of a member without failed sends: a master hands over, and a slave keeps replicating until it has
+//! left the sync state set. A node drain may also take down the controller leader, so a member that just exited would
+//! block its group until a new leader is elected.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -10,12 +10,12 @@ use tokio::time::timeout;
 use super::{Failover, Retirement, Route, Standing};
 use crate::broker::Broker;
 
-/// How long a pod goes on forwarding, so that its Service leads elsewhere by then: connecting to a pod that is gone costs a
-/// client its whole timeout. On a drained node the operator first waits for the answers of other pods that have gone.
+/// How long a stopping pod keeps forwarding, to give the operator time to redirect its Service. Connecting to a deleted
+/// pod costs a client its whole timeout. On a drained node, the operator is delayed by requests to other deleted pods.
 const ADDRESS_TURNS: Duration = Duration::from_secs(10);
 
-/// Returns when the broker may stop: after two election timeouts and `slaveTimeout` at the latest, and in a pod
-/// [`ADDRESS_TURNS`] later.
+/// Returns when the broker may stop. Takes at most two election timeouts plus `slaveTimeout`, and in a pod
+/// [`SERVICE_REDIRECT_WAIT`] more.
 pub async fn retire(broker: &Broker) {
     let Some(failover) = &broker.failover else { return };
     let led = broker.terms.leads();
@@ -38,7 +38,8 @@ pub async fn retire(broker: &Broker) {
     }
 }
 
-/// Resolves when no other member leads. A master that has just been elected is not reached for a moment, which does not count.
+/// Resolves when there is no other master to forward to. Tolerates a gap of `grace`, because a newly elected master is
+/// briefly unreachable.
 async fn nobody_to_forward_to(failover: &Failover, patience: Duration) {
     let mut standing = failover.standing();
     let forwards = |standing: &Standing| matches!(standing.route, Route::To { .. });
@@ -49,7 +50,7 @@ async fn nobody_to_forward_to(failover: &Failover, patience: Duration) {
     }
 }
 
-/// Says whether another member was elected.
+/// Requests a handover and returns whether another member was elected.
 async fn hand_over(broker: &Broker, failover: &Failover) -> bool {
     let epoch = broker.terms.mandate().epoch;
     failover.retirement.send_replace(Retirement::Wanted);
@@ -58,7 +59,8 @@ async fn hand_over(broker: &Broker, failover: &Failover) -> bool {
     failover.assignment().is_some_and(|now| now.group.epoch > epoch)
 }
 
-/// Waits while a master counts on this member and could do without it.
+/// Waits until this member has left the sync state set, the set cannot shrink any further, or the link to the master is
+/// down.
 async fn leave_set(broker: &Broker, failover: &Failover) {
     let (mut link, mut assignment) = (broker.terms.link().changes(), failover.assignment.subscribe());
     let is_out = assignment.wait_for(|word| {

@@ -1,21 +1,21 @@
-//! Where a slave finds its master, of all that it was told. Pure.
+//! Chooses the master's address from the configuration and from what name servers and the master have reported.
 
 use super::LinkState;
 
-/// Where to turn to.
+/// The master that a slave connects to.
 #[derive(Debug, Clone)]
 pub(super) struct Target {
-    /// For requests.
+    /// Address for requests.
     pub address: String,
-    /// For the log, if that is set; else the master says it.
+    /// Configured replication address. If unset, the master provides it.
     pub ha_address: Option<String>,
-    /// How the address is known.
+    /// Source of the address, for log messages.
     pub known_from: &'static str,
 }
 
 impl Target {
-    /// Says whether both are one place, however that is known. Where the log is set to be at one place, only that counts:
-    /// name servers may call the same master by an address of a service in front of it, and it must not be left for that.
+    /// Returns whether both refer to the same master. A configured replication address takes precedence: name servers
+    /// may list the same master under the address of its Service, which must not cause a reconnect.
     pub fn is_at(&self, other: &Target) -> bool {
         match (&self.ha_address, &other.ha_address) {
             (Some(own), Some(others)) => own == others,
@@ -24,8 +24,8 @@ impl Target {
     }
 }
 
-/// Decides where the master is. What name servers and the master itself told last counts; without that, a master that
-/// has the usual ports is one below the one of its log.
+/// Returns the master's address as last reported by a name server or the master. Otherwise assumes the default port
+/// layout: one port below `haMasterAddress`.
 pub(super) fn decide_target(configured_ha: Option<&str>, state: &LinkState, own: &str) -> Option<Target> {
     let ha_address = configured_ha.map(str::to_owned);
     if let Some(address) = state.master_address.as_ref().filter(|address| *address != own) {
@@ -83,7 +83,7 @@ mod tests {
             (Some("[::1]:10912"), None, Some(("[::1]:10911", Some("[::1]:10912")))),
             (Some("h:10912"), Some("m:9"), Some(("m:9", Some("h:10912")))),
             (Some("h:1"), None, None),
-            // A broker that was the master once may be named to itself.
+            // A former master may be given its own address.
             (None, Some("me:1"), None),
             (Some("h:10912"), Some("me:1"), Some(("h:10911", Some("h:10912")))),
         ] {

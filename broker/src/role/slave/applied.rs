@@ -1,11 +1,11 @@
-//! What a slave has taken over of its master's tables: asked for as a whole, or change by change out of the log. The
-//! two must not overtake each other.
+//! Tracks which of the master's table changes a slave has applied. Changes arrive both as full table syncs and as log
+//! records, and neither may overwrite newer data from the other.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use crate::metadata::Change;
 
-/// Counters of what was taken over.
+/// Progress of a slave in applying its master's table changes.
 #[derive(Debug, Default)]
 pub struct Applied {
     /// Changes in records before this physical offset are in the tables already.
@@ -18,7 +18,7 @@ pub struct Applied {
     is_current: AtomicBool,
 }
 
-/// One of the tables.
+/// A replicated table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Table {
     /// Topics.
@@ -27,38 +27,38 @@ pub enum Table {
     Groups,
     /// Consumer offsets.
     Offsets,
-    /// Users and their rights.
+    /// Users and their ACLs.
     Users,
 }
 
 impl Applied {
-    /// The tables have been taken over as they were when the master's log ended at `end`, or later.
+    /// Records that the tables were synced from the master when its log ended at `end` or later.
     pub fn tables_reach(&self, end: u64) {
         self.in_tables_to.store(end, Ordering::SeqCst);
     }
 
-    /// Notes whether the tables hold exactly what the own log says.
+    /// Records whether the tables match the local log exactly.
     pub fn set_current(&self, is_current: bool) {
         self.is_current.store(is_current, Ordering::SeqCst);
     }
 
-    /// Says whether they do. Then the log of the next elected master is enough to keep them up to date, and a failover does
-    /// not wait for tables of any size.
+    /// Returns whether the tables match the local log exactly. If so, the next elected master's log suffices to keep
+    /// them current, and a failover needs no table sync.
     pub fn is_current(&self) -> bool {
         self.is_current.load(Ordering::SeqCst)
     }
 
-    /// Says whether the record at an offset tells nothing that is not in the tables. It is passed over then: an old log
-    /// would make the tables old for a while.
+    /// Returns whether the record at a physical offset is already reflected in the tables. Such records are skipped,
+    /// because replaying them would temporarily revert the tables.
     pub fn is_in_tables(&self, physical: u64) -> bool {
         physical < self.in_tables_to.load(Ordering::SeqCst)
     }
 
-    /// A change out of the log is taken over.
+    /// Counts a change that was applied from the log.
     pub fn count(&self, change: &Change) {
         match change {
             Change::PutTopic(_) => self.add(&[Table::Topics]),
-            // Its offsets go with it.
+            // Deleting a topic also deletes its offsets.
             Change::DeleteTopic { .. } => self.add(&[Table::Topics, Table::Offsets]),
             Change::PutGroup(_) | Change::PutRequestMode(_) => self.add(&[Table::Groups]),
             Change::DeleteGroup { .. } => self.add(&[Table::Groups, Table::Offsets]),
@@ -72,8 +72,8 @@ impl Applied {
         tables.iter().for_each(|table| _ = self.counter(*table).fetch_add(1, Ordering::SeqCst));
     }
 
-    /// Returns how many changes of a table were taken over out of the log. A table that was asked for before the last
-    /// of them is too old.
+    /// Returns how many changes to a table were applied from the log. If this grows while the table is being fetched,
+    /// the fetched copy is stale.
     pub fn changes(&self, table: Table) -> u64 {
         self.counter(table).load(Ordering::SeqCst)
     }
@@ -87,7 +87,7 @@ impl Applied {
         }
     }
 
-    /// Says, once, that something was not understood for the first time.
+    /// Returns true only on the first call, so that unknown changes are logged once.
     pub fn is_first_unknown(&self) -> bool {
         !self.unknown_told.swap(true, Ordering::SeqCst)
     }

@@ -1,5 +1,5 @@
-//! Copies back the old segments that an elected master has and this replica had to delete, newest first, when its disk has
-//! room again.
+//! Restores old segments that this replica had to delete but its elected master still has. Copies them newest first,
+//! once the disk has space again.
 
 use std::convert::Infallible;
 use std::io;
@@ -19,7 +19,7 @@ use crate::clock::blocking;
 use crate::repair;
 
 const LOOK_EVERY: Duration = Duration::from_secs(2);
-/// After a failure.
+/// Delay after a failed copy.
 const RETRY: Duration = Duration::from_secs(30);
 
 /// Runs beside the stream, until it is dropped.
@@ -32,7 +32,7 @@ pub(super) async fn run(
     let (store, size) = (&broker.store, broker.config.segment_bytes);
     loop {
         sleep(LOOK_EVERY).await;
-        // With a segment to spare, or retention would delete it again when the next one is created.
+        // Require space for one more segment, or retention would delete this one when the next is created.
         while let Some(base) = store.begin().checked_sub(size).filter(|base| *base >= link.master_begin())
             && blocking(|| store.has_room(2 * size))
         {

@@ -1,5 +1,5 @@
-//! A slave's log as the stream from its master fills it: appended like any other, and where a change of the tables is
-//! among the records, it is taken over before the record behind it can be seen.
+//! Appends the replication stream to a slave's log. Each table change in the stream is applied before the records after
+//! it become visible.
 
 use std::io;
 use std::sync::LazyLock;
@@ -20,7 +20,7 @@ use crate::metadata::apply;
 use crate::role::elected;
 use crate::settings::live::FlushMode;
 
-/// What a master is made of.
+/// Implementation of the master, which determines how replication starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
     /// Sends all of its log to a slave that reports 0.
@@ -29,14 +29,14 @@ pub(super) enum Kind {
     Java,
 }
 
-/// The log of a slave that follows.
+/// A slave's commit log as the destination of the replication stream.
 pub(super) struct SlaveLog<'a> {
     pub broker: &'a Broker,
     pub link: &'a SlaveLink,
     pub master: Kind,
-    /// Of an elected master.
+    /// Epoch history of the master, in controller mode.
     pub history: Option<&'a History>,
-    /// The last of its epochs that was noted here.
+    /// The latest of those epochs that is recorded in the local store.
     pub noted: AtomicU64,
 }
 
@@ -49,7 +49,7 @@ impl FollowedLog for SlaveLog<'_> {
         let store = &self.broker.store;
         match self.master {
             Kind::Gantry => store.is_empty_log(),
-            // It has no record that could have been fetched before.
+            // Report 0 only if the first record could not be fetched when joining.
             Kind::Java => store.written() == 0,
         }
     }
@@ -57,7 +57,7 @@ impl FollowedLog for SlaveLog<'_> {
     fn start_at(&self, begin: u64) -> io::Result<()> {
         match self.master {
             Kind::Gantry => give_up_log(self.broker, self.link, begin),
-            // Its first file was asked for, this is a later one; joining anew asks for what there is now.
+            // The first file was requested but a later one arrived. Rejoining fetches the master's current bounds.
             Kind::Java => Err(io::Error::other(format!("the master sends its log from {begin} on only"))),
         }
     }
@@ -102,21 +102,21 @@ impl SlaveLog<'_> {
         while !rest.is_empty() {
             let (epoch, next) = history.epoch_at(at);
             if let Some(epoch) = epoch.filter(|epoch| epoch.epoch > self.noted.load(Relaxed)) {
-                // Durable before its first record, or that would pass for an older master's.
+                // Persist the epoch before its first record, or that record would be attributed to an older master.
                 let failed = |e| AppendError::Io { at, source: io::Error::other(e) };
                 blocking(|| store.note_epoch(epoch)).map_err(failed)?;
                 self.noted.store(epoch.epoch, Relaxed);
             }
             let (of_epoch, later) =
                 rest.split_at(next.map_or(rest.len(), |next| rest.len().min((next - at) as usize)));
-            // Pulls are woken when it is confirmed.
+            // Pulls are woken later, when the data is confirmed.
             (at, rest) = (store.append_log(at, of_epoch, &mut |_, _| ())?, later);
         }
         Ok(at)
     }
 }
 
-/// Gives up a slave's log; it is empty and begins at `begin` then. Whoever waits for its messages hears so.
+/// Discards a slave's log and restarts it empty at `begin`. Wakes all suspended pulls.
 pub(super) fn give_up_log(broker: &Broker, link: &SlaveLink, begin: u64) -> io::Result<()> {
     let topics = broker.store.topics();
     let queues: Vec<_> = topics.iter().flat_map(|(topic, _)| broker.queues_of(topic)).collect();
@@ -126,11 +126,10 @@ pub(super) fn give_up_log(broker: &Broker, link: &SlaveLink, begin: u64) -> io::
     blocking(|| apply::take_over_rest(broker, link))
 }
 
-/// Returns the length of whole records up to the end of the first that tells a change of the tables; `None` when none
-/// does.
+/// Returns the length of `records` up to the end of the first metadata record, or `None` if there is none.
 fn through_next_change(records: &[u8]) -> Option<usize> {
     static TOPIC: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(METADATA_TOPIC));
-    // Nearly always there is none, and one look at the bytes says so.
+    // Fast path: there is rarely one, and a substring search rules it out.
     TOPIC.find(records)?;
     let mut len = 0;
     loop {

@@ -1,4 +1,4 @@
-//! What a Java master is asked every few seconds, because its log does not tell: consumer offsets, and its position for a
+//! Polls a Java master for state that is not in its log: consumer offsets, and its position for a
 //! [takeover](crate::takeover).
 
 use client::{Client, replica};
@@ -10,12 +10,12 @@ use crate::broker::Broker;
 use crate::clock::blocking;
 use crate::takeover::position::Position;
 
-/// Keeps the saved position of a Java master recent.
+/// Keeps the saved position of a Java master up to date.
 #[derive(Default)]
 pub(super) struct JavaMaster {
-    /// A position, and how much of the log must be here before it is true of this slave.
+    /// A fetched position, and the log offset that this slave must have flushed before saving it.
     ahead: Option<(Position, u64)>,
-    /// The one that people were told of.
+    /// The last takeover obstacle that was logged.
     obstacle: Option<String>,
 }
 
@@ -47,7 +47,7 @@ impl JavaMaster {
             warn!("this slave could not take over: {why}");
         }
         self.obstacle = obstacle;
-        // A slave that is behind would never reach the newest.
+        // Keep the pending position: a lagging slave would never reach the newest one.
         if self.ahead.is_none() {
             self.ahead = Some((position, replica::log_bounds(client).await?.end));
         }

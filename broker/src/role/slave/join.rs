@@ -1,5 +1,5 @@
-//! How a slave joins a master before it follows: who is it, do the logs fit, what are its tables. The stream itself
-//! checks nothing of that. What the answers mean is decided in [`replication::join`].
+//! The handshake before replication: checks the master's identity, checks that the logs are compatible, and syncs the
+//! tables. The replication stream itself checks none of this. [`replication::join`] decides whether the logs fit.
 
 use std::io;
 use std::sync::atomic::Ordering::Relaxed;
@@ -24,35 +24,35 @@ use crate::member::identity::member;
 use crate::metadata::apply;
 use crate::takeover::position::Position;
 
-/// A master that was joined.
+/// Result of a successful join.
 pub(super) struct Joined {
-    /// What it is made of.
+    /// Whether the master is a Gantry or a Java broker.
     pub kind: Kind,
-    /// How the connection to its main port is protected.
+    /// TLS mode of the connection to the master's main port.
     pub tls: client::tls::Kind,
-    /// Where its log is followed from.
+    /// The master's replication address.
     pub ha_address: String,
-    /// Where its log ended.
+    /// End of the master's log at the time of the join.
     pub end: u64,
-    /// Who wrote its log, if it was elected; its own epoch is the last.
+    /// Epoch history of an elected master. Its own epoch is the last.
     pub history: Option<History>,
-    /// What becomes of table entries that it does not have.
+    /// Treatment of local table entries that the master does not have.
     pub absent: Absent,
 }
 
-/// Why a slave did not join.
+/// Reason why a join failed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum JoinError {
-    /// The master is not there, or goes away; it will be back.
+    /// The master is temporarily unreachable.
     #[error(transparent)]
     Away(RequestError),
-    /// It has not taken over yet, or was replaced.
+    /// The broker is not yet, or no longer, the elected master.
     #[error("it is not the elected master")]
     NotLeading,
-    /// It does not want this slave, or the slave does not want it; a human must do something.
+    /// One side rejects the other. An administrator must intervene.
     #[error("{why}")]
     Refused {
-        /// The kind of reason: while it stays the same, people are told once.
+        /// Identifies the cause, so that it is logged once.
         kind: &'static str,
         /// The reason, with both sides' identities or numbers, and the remedy.
         why: String,
@@ -60,9 +60,9 @@ pub(super) enum JoinError {
     /// The slave's own disk failed.
     #[error("{doing}: {source}")]
     Disk {
-        /// What was being done.
+        /// The operation that failed.
         doing: &'static str,
-        /// Why it failed.
+        /// The underlying error.
         source: io::Error,
     },
 }
@@ -101,7 +101,7 @@ pub(super) async fn join(
     target: &Target,
 ) -> Result<Joined, JoinError> {
     let client = connections.to(&target.address).await?;
-    // Before the tables: what the log tells up to here is in them.
+    // Fetch the bounds before the tables, so that the tables include every change up to this offset.
     let mut bounds = replica::log_bounds(&client).await?;
     let master = introduce(broker, link, &client).await?;
     let kind = if master.gantry.is_some() { Kind::Gantry } else { Kind::Java };
@@ -112,7 +112,7 @@ pub(super) async fn join(
     let history = match (&broker.failover, elected) {
         (None, None) => None,
         (Some(failover), Some(log)) => {
-            // Those above may be of the time before it was elected.
+            // The bounds fetched above may predate its election.
             bounds = LogBounds { begin: log.begin, end: log.end };
             Some(rejoin(broker, failover, link, &client, log, &dropped).await?)
         }
@@ -127,7 +127,7 @@ pub(super) async fn join(
     };
     match decide_join(own_log(broker, &client, bounds).await?, leader_log(bounds)) {
         Join::Continue => {
-            // What follows a hole is copied again, now that the master is known to have it.
+            // Truncate at a hole and replicate the rest again, which the master is now known to have.
             while let Some(hole) = broker.store.first_hole().filter(|hole| *hole >= bounds.begin) {
                 blocking(|| cut_back(broker, link, hole, None, Kept::Tail))
                     .map_err(disk("truncate the log at its damage"))?;
@@ -178,7 +178,7 @@ fn no_master(client: &Client) -> impl FnOnce() -> JoinError {
     }
 }
 
-/// Tells a master who this slave is, and checks who the master is.
+/// Sends this slave's identity to the master and verifies the master's.
 pub(super) async fn introduce(
     broker: &Broker,
     link: &SlaveLink,
@@ -192,7 +192,7 @@ pub(super) async fn introduce(
         store_id: &own.store_id,
     };
     let master = match replica::introduce(client, introduced).await {
-        // Java before 5.0: where its log is, the name servers say.
+        // Java brokers before 5.0 lack this request. Use the replication address from the name servers.
         Err(RequestError::Refused { code: ResponseCode::REQUEST_CODE_NOT_SUPPORTED, .. }) => {
             Master { ha_address: link.state().master_ha_address, ..Master::default() }
         }
@@ -207,7 +207,7 @@ pub(super) async fn introduce(
     if master.ha_address.is_none() {
         return Err(if broker.failover.is_some() { JoinError::NotLeading } else { no_master(client)() });
     }
-    // A Java master does not say who it is: there the group's name at the name server is all there is.
+    // A Java master does not report its identity. Only the group name at the name server links the two.
     if let Some(gantry) = &master.gantry
         && (gantry.cluster != own.cluster || gantry.broker_name != own.broker_name)
     {
@@ -230,7 +230,7 @@ async fn own_log(broker: &Broker, client: &Client, master: LogBounds) -> Result<
         empty: store.is_empty_log(),
         tail_matches: None,
     };
-    // Epochs have shown that the logs are the same, and the last record may be damaged on either side.
+    // The epochs already prove that the logs match, and the last record may be damaged on either side.
     if broker.failover.is_some() {
         return Ok(own);
     }
@@ -242,14 +242,14 @@ async fn own_log(broker: &Broker, client: &Client, master: LogBounds) -> Result<
     let theirs = replica::record_at(client, at).await?;
     own.tail_matches = match theirs {
         Some(theirs) => Some(theirs == record),
-        // Retention may have been faster.
+        // Retention may have deleted the record in the meantime.
         None => (replica::log_bounds(client).await?.begin <= at).then_some(false),
     };
     Ok(own)
 }
 
-/// Gives an empty log the beginning of a Java master's, so that the first report is not 0: to that a Java master sends
-/// its last file only.
+/// Seeds an empty log with the start of a Java master's, so that the first reported offset is not 0. For offset 0, a
+/// Java master sends only its last file.
 async fn begin_like_java(
     broker: &Broker,
     link: &SlaveLink,

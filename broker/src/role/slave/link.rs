@@ -1,5 +1,5 @@
-//! What the rest of the broker knows of a slave's link to its master: addresses, whether it is up, whether the slave is
-//! level with its master, and what happened so far.
+//! State of a slave's link to its master, shared with the rest of the broker: addresses, connectivity, readiness and
+//! counters.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,13 +14,13 @@ use super::applied::Applied;
 use super::taken::Taken;
 use crate::clock::now_ms;
 
-/// The link of a slave to its master, as requests, probes and metrics see it. A broker has one whatever its role is.
+/// A slave's link to its master, as seen by requests, probes and metrics. Every broker has one, regardless of its role.
 pub struct SlaveLink {
     state: watch::Sender<LinkState>,
     following: Arc<Following>,
-    /// Offsets that clients committed here, for the master.
+    /// Offsets committed on this slave that the master does not have yet.
     pub taken: Taken,
-    /// What was taken over of the master's tables.
+    /// Progress in applying the master's table changes.
     pub applied: Applied,
     counts: Counts,
     master_begin: AtomicU64,
@@ -29,17 +29,17 @@ pub struct SlaveLink {
 /// How the link stands.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LinkState {
-    /// `host:port` of the master for requests, the last one told; kept when nobody names one any more.
+    /// Last reported `host:port` of the master for requests. Retained when no master is reported any more.
     pub master_address: Option<String>,
-    /// `host:port` of the master for its log, the last one told.
+    /// Last reported `host:port` of the master for replication.
     pub master_ha_address: Option<String>,
     /// Whether the last registration named a master.
     pub registered_master: bool,
-    /// Whether the master's log is being followed now.
+    /// Whether the replication stream is up.
     pub connected: bool,
-    /// Whether the last attempt to follow found the master gone.
+    /// Whether the last attempt to replicate found the master unreachable.
     pub lost: bool,
-    /// Why the slave is not ready; `None` when it is. It stays as it was at the last contact with the master.
+    /// Reason why the slave is not ready, or `None` if it is. Reflects the last contact with the master.
     pub not_ready: Option<String>,
 }
 
@@ -56,7 +56,7 @@ impl LinkState {
     }
 }
 
-/// What happened since the start.
+/// Link events since startup.
 #[derive(Debug, Default)]
 pub(super) struct Counts {
     pub joins: AtomicU64,
@@ -65,7 +65,7 @@ pub(super) struct Counts {
 }
 
 impl SlaveLink {
-    /// Makes a link that knows no master yet.
+    /// Creates a link with no known master.
     pub fn new(taken: Taken) -> Arc<SlaveLink> {
         Arc::new(SlaveLink {
             state: watch::Sender::new(LinkState::unknown()),
@@ -77,28 +77,28 @@ impl SlaveLink {
         })
     }
 
-    /// Forgets whom it followed, and what it took over of its tables: the next master is another one.
+    /// Clears the master's address and the table sync progress, before replicating from another master.
     pub(in crate::role) fn begin_anew(&self) {
         self.applied.tables_reach(0);
         self.master_begin.store(u64::MAX, Ordering::Relaxed);
         self.change(|state| *state = LinkState::unknown());
     }
 
-    /// Says whether there is a master to send clients to: its log is being followed, or the last registration named it.
+    /// Returns whether there is a master to redirect clients to: replication is up, or the last registration named one.
     pub fn master_is_alive(&self) -> bool {
         let state = self.state.borrow();
         state.connected || state.registered_master
     }
 
-    /// Says whether the slave was level with its master at their last contact.
+    /// Checks that the slave was caught up at its last contact with the master.
     ///
     /// # Errors
-    /// The reason, in words for `/readyz`.
+    /// The reason, as shown by `/readyz`.
     pub fn readiness(&self) -> Result<(), String> {
         self.state.borrow().not_ready.clone().map_or(Ok(()), Err)
     }
 
-    /// Returns how the link stands.
+    /// Returns a snapshot of the link's state.
     pub fn state(&self) -> LinkState {
         self.state.borrow().clone()
     }
@@ -108,23 +108,24 @@ impl SlaveLink {
         self.state.subscribe()
     }
 
-    /// Returns how following goes: offsets, bytes, times.
+    /// Returns the replication progress: offsets, bytes and timestamps.
     pub fn following(&self) -> &Arc<Following> {
         &self.following
     }
 
-    /// Returns where the log of its elected master began at their last contact; `u64::MAX` without one.
+    /// Returns the start of the elected master's log at the last contact, or `u64::MAX` if there is none.
     pub fn master_begin(&self) -> u64 {
         self.master_begin.load(Ordering::Relaxed)
     }
 
-    /// An elected master has told where its log begins. This replica keeps as much, whatever its own clock says.
+    /// Records the start of the elected master's log. This replica retains at least as much, regardless of its own
+    /// clock.
     pub(super) fn on_master_begin(&self, store: &Store, begin: u64) {
         self.master_begin.store(begin, Ordering::Relaxed);
         store.set_keep(Keep::From(begin));
     }
 
-    /// Has the slave look again where its master is.
+    /// Triggers the slave to re-evaluate its master's address.
     pub(in crate::role) fn wake(&self) {
         self.state.send_modify(|_| ());
     }
@@ -134,17 +135,17 @@ impl SlaveLink {
         self.counts.joins.load(Ordering::Relaxed)
     }
 
-    /// Returns how often the slave could not follow for a reason that a human must remove.
+    /// Returns how often replication was blocked by an error that an administrator must fix.
     pub fn refusals(&self) -> u64 {
         self.counts.refusals.load(Ordering::Relaxed)
     }
 
-    /// Returns how often the slave gave up its log and started over.
+    /// Returns how often the slave discarded its log and replicated from the start.
     pub fn start_overs(&self) -> u64 {
         self.counts.start_overs.load(Ordering::Relaxed)
     }
 
-    /// A name server was registered at, and told of the master or of none.
+    /// Records the master, if any, that a name server returned for a registration.
     pub fn on_registered(&self, master: Option<Addresses>) {
         self.change(|state| {
             state.registered_master = master.is_some();
@@ -154,7 +155,7 @@ impl SlaveLink {
         });
     }
 
-    /// The master itself told where it is (906).
+    /// Records the addresses that the master announced with EXCHANGE_BROKER_HA_INFO (906).
     pub fn on_told(&self, master: Addresses) {
         self.change(|state| master.put(state));
     }
@@ -163,7 +164,7 @@ impl SlaveLink {
         &self.counts
     }
 
-    /// Changes the state; who watches it hears only of what is different.
+    /// Modifies the state. Watchers are notified only if it changed.
     pub(super) fn change(&self, change: impl FnOnce(&mut LinkState)) {
         self.state.send_if_modified(|state| {
             let before = state.clone();
@@ -173,8 +174,8 @@ impl SlaveLink {
     }
 }
 
-/// Returns for how long a slave had not had everything there was, at its last contact with its master; since its start
-/// if it never had.
+/// Returns how long the slave had been lagging at its last contact with the master, or the time since startup if it
+/// never caught up.
 pub fn lag_time(following: &FollowingState, boot_ms: i64) -> Duration {
     match (following.last_contact, following.caught_up_at) {
         (Some(contact), Some(caught_up)) => contact.saturating_duration_since(caught_up),
@@ -182,12 +183,12 @@ pub fn lag_time(following: &FollowingState, boot_ms: i64) -> Duration {
     }
 }
 
-/// Where a master is.
+/// Addresses of a master.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Addresses {
-    /// For requests.
+    /// Address for requests.
     pub address: String,
-    /// For its log, if that was told.
+    /// Address for replication, if known.
     pub ha_address: Option<String>,
 }
 

@@ -1,6 +1,6 @@
-//! Offsets that clients committed on this slave, until its master has them. Consumers that read from a slave while the
-//! master is away commit there; the master's older offsets must not win when it is back, even if the slave was restarted
-//! meanwhile.
+//! Offsets that clients committed on this slave, kept until the master has them. Consumers commit to a slave while the
+//! master is unavailable. The master's older offsets must not overwrite these when it returns, even after a restart of
+//! the slave.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -11,10 +11,11 @@ use parking_lot::Mutex;
 use crate::tables::offsets::Queues;
 use crate::tables::persist::{Journal, LoadError};
 
-/// Keys at most: a slave knows only some of the groups that commit to it, and nobody may fill the table with names.
+/// Maximum number of keys. A slave cannot validate every group that commits to it, so this stops clients from filling
+/// the table with arbitrary names.
 const MAX_KEYS: usize = 100_000;
 
-/// What the master has not got yet, under `topic@group`. Kept in `offsets-taken.jsonl`.
+/// Offsets that the master does not have yet, keyed by `topic@group`. Persisted in `offsets-taken.jsonl`.
 pub struct Taken {
     inner: Mutex<Inner>,
     journal: Mutex<Journal>,
@@ -27,15 +28,15 @@ struct Inner {
 }
 
 impl Taken {
-    /// Reads the table from a folder.
+    /// Loads the table from a directory.
     pub fn load(folder: &Path) -> Result<Taken, LoadError> {
         let (journal, table) = Journal::open::<Queues>(&folder.join("offsets-taken.jsonl"))?;
         let inner = Inner { table, dirty: BTreeSet::new() };
         Ok(Taken { inner: Mutex::new(inner), journal: Mutex::new(journal) })
     }
 
-    /// Notes what a client committed; the last word counts, as in the table of all offsets, which `commit` changes. The
-    /// two stay one: what is taken over of the master's waits. Returns false when there is too much already.
+    /// Records a client's commit and runs `commit`, which updates the main offset table, under the same lock. So the
+    /// master's offsets cannot be applied in between. The latest commit wins. Returns false if the table is full.
     #[must_use]
     pub fn set(&self, key: String, queue: i32, offset: i64, commit: impl FnOnce()) -> bool {
         let mut inner = self.inner.lock();
@@ -48,7 +49,8 @@ impl Taken {
         true
     }
 
-    /// Hands over what of a master's offsets is to be taken over: all but those that a client has moved further here.
+    /// Calls `put` with the master's offsets, leaving out the queues for which a client has committed a later offset
+    /// here.
     pub fn take_over(&self, key: &str, masters: &Queues, put: impl FnOnce(Queues)) {
         let inner = self.inner.lock();
         let ours = inner.table.get(key);
@@ -58,7 +60,7 @@ impl Taken {
         put(newer.map(|(queue, offset)| (*queue, *offset)).collect());
     }
 
-    /// The master has no offsets under a key: they are removed, unless clients have committed here.
+    /// Calls `remove` for a key that the master has no offsets for, unless clients have committed to it here.
     pub fn take_over_none(&self, key: &str, remove: impl FnOnce()) {
         let inner = self.inner.lock();
         if !inner.table.contains_key(key) {
@@ -79,17 +81,17 @@ impl Taken {
         if gone.is_empty() { Ok(()) } else { self.persist() }
     }
 
-    /// Says whether there is nothing.
+    /// Returns whether there are no offsets to send to the master.
     pub fn is_empty(&self) -> bool {
         self.inner.lock().table.is_empty()
     }
 
-    /// Returns everything.
+    /// Returns a copy of all offsets.
     pub fn all(&self) -> BTreeMap<String, Queues> {
         self.inner.lock().table.clone()
     }
 
-    /// The master has these, or wants none of them; what was committed since stays.
+    /// Removes offsets that the master has accepted or rejected. Newer commits are kept.
     pub fn forget(&self, done: &BTreeMap<String, Queues>) {
         let mut inner = self.inner.lock();
         let inner = &mut *inner;
@@ -103,7 +105,7 @@ impl Taken {
         }
     }
 
-    /// Writes what changed. Durable on return; on error it stays to be written.
+    /// Persists the changed keys. Durable on return. After an error, the next call retries them.
     pub fn persist(&self) -> io::Result<()> {
         let mut journal = self.journal.lock();
         let changed: Vec<(String, Option<Queues>)> = {

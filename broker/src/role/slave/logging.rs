@@ -1,4 +1,4 @@
-//! What people are told of a slave's life: each change once, however often it is tried.
+//! Logs the state changes of a slave's replication link, each once regardless of the number of retries.
 
 use std::collections::BTreeSet;
 
@@ -9,10 +9,10 @@ use super::address::Target;
 use super::followed_log::Kind;
 use super::join::Joined;
 
-/// The kind of trouble that a master makes that takes a connection and closes it at once.
+/// Error kind for a master that accepts a connection and closes it immediately.
 pub(super) const CLOSED: &str = "closed";
 
-/// What was said last.
+/// The link state that was logged last.
 #[derive(Debug, Default, PartialEq, Eq)]
 enum Said {
     #[default]
@@ -25,15 +25,16 @@ enum Said {
     Level,
 }
 
-/// Says what changes.
+/// Deduplicates the log lines about the link's state.
 #[derive(Default)]
 pub(super) struct Voice {
     said: Said,
-    /// Reasons that were told and have not been overcome, though the master came and went meanwhile.
+    /// Error kinds that were logged and are not resolved yet. They persist across reconnects.
     troubles: BTreeSet<&'static str>,
 }
 
 impl Voice {
+    /// Records that the handshake with the master has succeeded and replication starts at the physical offset `end`.
     pub fn on_joined(&mut self, target: &Target, joined: &Joined, end: u64) {
         let kind = match joined.kind {
             Kind::Gantry => "Gantry",
@@ -45,9 +46,9 @@ impl Voice {
         self.said = Said::Following;
     }
 
-    /// The slave has all that the master has.
+    /// Records that the slave has caught up with the master.
     pub fn on_level(&mut self) {
-        // A master that closes every connection does so to level slaves too.
+        // Being caught up does not resolve this error: such a master closes these connections too.
         if !self.troubles.contains(CLOSED) {
             self.troubles.clear();
             self.once(Said::Level, || info!("level with the master"));
@@ -62,7 +63,7 @@ impl Voice {
             }
             Ended::Away(why) => {
                 let known_from = target.map_or("", |target| target.known_from);
-                // Lost was said already, and that it is tried again.
+                // The loss was already logged, including that the slave retries.
                 if self.said == Said::Lost {
                     self.said = Said::Away;
                 }

@@ -1,5 +1,5 @@
-//! What a slave asks of its master while it follows: where its log ends, so that the slave knows how far it is behind;
-//! its tables; and whether it takes offsets that clients committed here.
+//! Periodic requests from a replicating slave to its master: fetches the log bounds to measure lag, syncs the tables,
+//! and pushes locally committed offsets.
 
 use std::time::{Duration, Instant};
 
@@ -18,15 +18,15 @@ use super::sync_tables::{Absent, SyncError, sync_all, sync_offsets};
 use super::voice::Voice;
 use crate::broker::Broker;
 
-/// How often a master is asked where its log ends.
+/// Interval for fetching the master's log bounds.
 const PROBE: Duration = Duration::from_secs(2);
-/// How often a master is asked for its tables.
+/// Interval for syncing the tables from a Gantry master.
 const TABLES: Duration = Duration::from_secs(60);
-/// Topics and groups up to which that is done although the log keeps the tables current.
+/// Maximum topics plus groups for which tables are synced even though the log keeps them current.
 const MAX_COMPARED: usize = 20_000;
-/// A Java master's log does not tell of changes.
+/// Interval for syncing the tables from a Java master, whose log has no table changes.
 const JAVA_TABLES: Duration = Duration::from_secs(10);
-/// How often offsets that clients committed here are handed to the master, if there are any.
+/// Interval for pushing locally committed offsets to the master.
 const PUSH: Duration = Duration::from_secs(5);
 
 /// Keeps a slave's tables and its readiness up, beside the stream. Ends only when the master turns out to be another.
@@ -86,20 +86,21 @@ pub(super) async fn keep_up(
     }
 }
 
-/// An elected master's log carries every change, so the periodic copy only undoes changes that were never acknowledged. With
-/// large tables it is not worth that: the stream waits while they are compared.
+/// Returns whether the periodic table sync is worthwhile. An elected master's log carries every change, so the sync
+/// only undoes changes that were never acknowledged. It is skipped for large tables, because comparing them blocks the
+/// stream.
 fn needs_tables(broker: &Broker, link: &SlaveLink) -> bool {
     let is_current = broker.failover.is_some() && link.applied.is_current();
     !is_current || broker.topics.len() + broker.groups.len() <= MAX_COMPARED
 }
 
-/// Why asking did not help.
+/// Reason why a periodic request to the master failed.
 enum Asking {
-    /// No answer; the stream ends too if this lasts.
+    /// No response. If this persists, the stream ends too.
     Away(RequestError),
-    /// The answer or the own disk is at fault; it is tried again.
+    /// An invalid response or a local disk error. The request is retried.
     Odd(String),
-    /// Another broker answers than the one that is followed.
+    /// The responding broker is not the master that this slave joined.
     Another(JoinError),
 }
 
@@ -174,7 +175,7 @@ async fn followed_log(broker: &Broker, client: &Client) -> Result<LogBounds, Ask
     Ok(bounds)
 }
 
-/// How far a slave is behind its master, as of the last time the master said where its log ends.
+/// Tracks a slave's lag, based on the log end that the master last reported.
 struct Lag<'a> {
     broker: &'a Broker,
     link: &'a SlaveLink,
@@ -202,7 +203,7 @@ impl<'a> Lag<'a> {
         }
     }
 
-    /// Resolves when the own log reaches the mark; never without one.
+    /// Resolves when the local log reaches `target_end`. Never resolves without one.
     async fn level(&self) {
         let Some(mark) = self.mark else { return std::future::pending().await };
         self.broker.store.reaches(mark).await;
@@ -216,7 +217,7 @@ impl<'a> Lag<'a> {
 
     async fn probe(&mut self, connections: &Connections, target: &Target) -> Result<InSync, Asking> {
         let client = connections.to(&target.address).await.map_err(RequestError::from)?;
-        // The answer tells of a moment after this one.
+        // Take the time first: the response describes a later moment.
         let now = Instant::now();
         let master = followed_log(self.broker, &client).await?;
         self.sync.on_report(self.broker.store.written());
@@ -231,7 +232,7 @@ impl<'a> Lag<'a> {
         Ok(self.tell())
     }
 
-    /// Tells probes whether the slave is level enough.
+    /// Updates the slave's readiness from its lag. Returns whether the slave is in sync.
     fn tell(&self) -> InSync {
         let max_lag = self.broker.live.load().max_slave_lag;
         let behind = self.sync.caught_up_at().unwrap_or(self.since).elapsed();
@@ -260,7 +261,7 @@ mod tests {
 
     use crate::test_slave;
 
-    /// A master that was started anew with an empty disk.
+    /// A master that restarted with an empty disk.
     struct Empty;
 
     impl Handler for Empty {

@@ -1,4 +1,4 @@
-//! Hands a master the offsets that clients committed on its slave while it was away.
+//! Sends the master the offsets that clients committed on this slave while the master was unavailable.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use tracing::debug;
 use crate::broker::Broker;
 use crate::tables::offsets::Queues;
 
-/// An offset that the master is to have.
+/// An offset to send to the master.
 #[derive(Debug, PartialEq, Eq)]
 struct Push<'a> {
     topic: &'a str,
@@ -18,10 +18,10 @@ struct Push<'a> {
     offset: i64,
 }
 
-/// Sends what is larger than what the master has; a fixed master has answered each before this returns.
+/// Sends the offsets that are ahead of the master's. With a fixed (not elected) master, waits for each response.
 ///
 /// # Errors
-/// The master does not answer; all of it may be sent again.
+/// The master did not respond. It is safe to send all offsets again.
 pub(super) async fn push(
     broker: &Broker,
     client: &Client,
@@ -36,7 +36,7 @@ pub(super) async fn push(
         };
         match pushed {
             Ok(()) => {}
-            // The topic or the group is no more: nobody misses the offset.
+            // The topic or group was deleted, so the offset is obsolete.
             Err(e @ RequestError::Refused { .. }) => debug!(?push, "offset not wanted: {e}"),
             Err(e) => return Err(e),
         }
@@ -44,8 +44,8 @@ pub(super) async fn push(
     Ok(())
 }
 
-/// Decides what the master is to have. Offsets only grow that way: what is smaller here was committed to the master
-/// since, or has been reset there.
+/// Selects the offsets that are ahead of the master's. A lower local offset was superseded by a later commit or a reset
+/// on the master.
 fn decide_pushes<'a>(
     taken: &'a BTreeMap<String, Queues>,
     masters: &BTreeMap<String, Queues>,

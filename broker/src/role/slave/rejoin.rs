@@ -1,5 +1,5 @@
-//! What a slave does before it follows an elected master: it promises the epoch, and truncates what the master does not have
-//! or what is damaged here. Whatever is truncated is set aside first.
+//! Prepares a slave to replicate from an elected master: promises the epoch, and truncates data that the master lacks
+//! or that is damaged locally. Truncated data is first copied to the `set-aside` directory.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -21,8 +21,8 @@ use crate::metadata::apply;
 use crate::repair;
 use crate::role::elected::{Failover, history};
 
-/// Makes the own log a prefix of the master's, and returns the master's history. `dropped` are the topics that the master
-/// has deleted.
+/// Makes the local log a prefix of the master's and returns the master's epoch history. `dropped` lists the topics that
+/// the master has deleted.
 pub(super) async fn rejoin(
     broker: &Broker,
     failover: &Failover,
@@ -65,13 +65,14 @@ pub(super) async fn rejoin(
     let suspect = store.first_hole().into_iter().chain(differs).filter(|at| *at >= master.begin);
     let to = blocking(|| store.intact_end(suspect.fold(common, u64::min))).map_err(disk("read the log"))?;
     if to < common {
-        // It may have reported what it truncates now, so it must not be elected before it has that again.
+        // This member may have reported the data that it is about to truncate, so it must not be elected until it has
+        // it again.
         failover.set_caught_up(false);
         if failover.is_proven() {
             return Err(JoinError::NotLeading);
         }
     }
-    // An old master may have deleted a topic without anybody else hearing of it.
+    // A former master may have deleted a topic without replicating the deletion.
     let unknown = store
         .dropped()
         .into_iter()
@@ -82,8 +83,8 @@ pub(super) async fn rejoin(
     Ok(master)
 }
 
-/// Compares the records that had no checksums yet when the last process ended with the master's, once. Returns where they
-/// begin if they differ.
+/// On the first join, compares the records that had no checksums at the last shutdown with the master's. Returns their
+/// start offset if they differ.
 async fn unverified_difference(
     broker: &Broker,
     link: &SlaveLink,
@@ -95,7 +96,7 @@ async fn unverified_difference(
     let (mut at, end) = (from, end.min(broker.store.opened().end));
     while at < end {
         let theirs = match repair::fetch(broker, client, at..end, &own.epochs).await {
-            // A master of an older release.
+            // The master runs an older release that lacks this request.
             Err(e) if e.refusal().is_some() => break,
             fetched => fetched?,
         };
@@ -113,7 +114,7 @@ async fn unverified_difference(
     Ok(None)
 }
 
-/// Sets the log aside from `to` on, or from the last intact place before it, and truncates it. Waits for the disk.
+/// Sets aside and truncates the log from `to`, or from the last intact offset before it. Blocks on disk I/O.
 pub(super) fn cut_back(
     broker: &Broker,
     link: &SlaveLink,
@@ -133,7 +134,7 @@ pub(super) fn cut_back(
     if to == written {
         return Ok(());
     }
-    // Sets the mark of changes back, or those that the new master has in their place would be passed over.
+    // Rewind the applied position, or the new master's changes at the same offsets would be skipped.
     apply::take_over_rest(broker, link)?;
     broker.persist_offsets()
 }

@@ -1,6 +1,8 @@
-//! A master's tables, asked for as a whole by the requests that Java's masters answer too (P§6.4): at every join, and
-//! now and then. What differs is taken over, and what the master does not have goes, unless its tables are damaged. Under a Gantry
-//! master, messages go only for a deletion that it names.
+//! Full sync of the master's tables, at every join and periodically, with requests that Java masters also serve. See
+//! "What slaves copy besides the log" in docs/protocol.md.
+//!
+//! Entries that differ are overwritten. Entries that the master lacks are removed, unless its tables are damaged. With
+//! a Gantry master, messages are deleted only for the topic deletions that it reports.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -19,35 +21,36 @@ use crate::clock::{blocking, now_ms};
 use crate::metadata::apply;
 use crate::tables::offsets;
 
-/// Times a table is asked for again because changes came in the meantime; then the log goes on telling them.
+/// Maximum fetches of a table that the log keeps changing in the meantime. After that, the sync is skipped and the log
+/// alone updates the table.
 const MAX_ATTEMPTS: usize = 3;
 
-/// Why the tables were not taken over.
+/// Reason why a table sync failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SyncError {
-    /// The master does not answer, or not as it should.
+    /// A request to the master failed or its response was invalid.
     #[error(transparent)]
     Request(#[from] RequestError),
-    /// They cannot be written here.
+    /// The tables could not be written locally.
     #[error("write the master's tables: {0}")]
     Disk(#[from] io::Error),
 }
 
-/// What became of a table.
+/// Outcome of syncing one table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Synced {
-    /// It is the master's.
+    /// The table matches the master's.
     TakenOver,
-    /// It was too old every time it came; it is as the log has it.
+    /// Every fetched copy was already stale, so the table was left as the log updated it.
     Overtaken,
 }
 
-/// What becomes of an entry that the other replica does not have.
+/// Treatment of a local entry that the other replica does not have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Absent {
-    /// It was deleted there, and goes.
+    /// Remove it, because it was deleted there.
     Removed,
-    /// The other replica may have lost it, or not got it yet; it stays.
+    /// Keep it, because the other replica may have lost it or not received it yet.
     Kept,
 }
 
@@ -57,8 +60,8 @@ impl Absent {
     }
 }
 
-/// Takes over all tables as they are when the master's log ends at `end` or later. `gantry` is what a Gantry master said
-/// of itself by then.
+/// Syncs all tables to the state at the master's log offset `end` or later. `gantry` is the join response of a Gantry
+/// master.
 pub(super) async fn sync_all(
     broker: &Broker,
     link: &SlaveLink,
@@ -101,7 +104,7 @@ pub(super) fn drop_deleted(broker: &Broker, dropped: &BTreeMap<String, u64>) -> 
     dropped.iter().try_for_each(|(topic, end)| apply::drop_messages(broker, topic, *end))
 }
 
-/// `dropped` are the deletions that the master names; a Java master names none.
+/// Syncs the topic table. `dropped` lists the deletions that a Gantry master reports; a Java master reports none.
 async fn sync_topics(
     broker: &Broker,
     link: &SlaveLink,
@@ -197,7 +200,7 @@ async fn sync_users(
             answer => answer?.map(|all| all.users),
         };
         if link.applied.changes(Table::Users) == before {
-            // Of two users with one name the later counts.
+            // For duplicate names the later entry wins, which is the master's.
             let kept = if absent == Absent::Kept { broker.users.all() } else { Vec::new() };
             masters.map_or(Ok(()), |all| blocking(|| broker.users.replace([kept, all].concat())))?;
             return Ok(Synced::TakenOver);
@@ -206,7 +209,8 @@ async fn sync_users(
     Ok(Synced::Overtaken)
 }
 
-/// Returns the users of a Java master; `None` if it keeps none, or if they could not be sealed here.
+/// Returns the users of a Java master. `None` if it does not support users, or if there is no key here to seal their
+/// passwords.
 async fn java_users(broker: &Broker, client: &Client) -> Result<Option<Vec<StoredUser>>, RequestError> {
     let (keys, configured) = (broker.access.keys(), broker.access.gate.configured());
     if keys.is_empty() {
@@ -231,7 +235,7 @@ async fn java_users(broker: &Broker, client: &Client) -> Result<Option<Vec<Store
     Ok(Some(stored.collect()))
 }
 
-/// Takes over the offsets, and hands the master those that clients have moved further here.
+/// Pushes the local commits that are ahead of the master's offsets, then applies the master's.
 pub(super) async fn sync_offsets(
     broker: &Broker,
     link: &SlaveLink,
@@ -258,14 +262,14 @@ pub(super) async fn sync_offsets(
     Ok(Synced::Overtaken)
 }
 
-/// What makes a table the master's.
+/// The changes that make a local table equal to the master's.
 #[derive(Debug, PartialEq, Eq)]
 struct Difference<T> {
     put: Vec<T>,
     remove: Vec<String>,
 }
 
-/// Decides what to put and what to remove; `stays` is what every broker has of its own.
+/// Computes the entries to store and to remove. Names for which `keep` returns true are never removed.
 fn decide_difference<T: PartialEq>(
     ours: &BTreeMap<String, T>,
     theirs: BTreeMap<String, T>,
@@ -295,7 +299,7 @@ mod tests {
         TopicConfig { topic_name: name.to_owned(), ..TopicConfig::default() }
     }
 
-    /// A master that makes a topic, and whose stream brings it to the slave, while its first answer is on the way.
+    /// A master that creates and replicates a topic while its first response is still in flight.
     struct Slow {
         slave: Arc<Broker>,
         asked: Arc<AtomicUsize>,

@@ -1,4 +1,5 @@
-//! All settings of a broker as text, as GET_BROKER_CONFIG (26) shows them and [`Config::from_properties`] reads them.
+//! Serializes all broker settings as properties, which GET_BROKER_CONFIG (26) returns and [`Config::from_properties`]
+//! parses.
 
 use std::path::Path;
 use std::time::Duration;
@@ -16,7 +17,8 @@ fn ms(duration: Duration) -> String {
 }
 
 impl Config {
-    /// Returns every setting as [`Config::from_properties`] reads it, the live ones as they were at the start.
+    /// Returns every setting in the form that [`Config::from_properties`] parses. Live settings have their startup
+    /// values.
     pub fn to_properties(&self) -> Vec<(String, String)> {
         let hours: Vec<String> = self.delete_when.iter().map(|hour| format!("{hour:02}")).collect();
         let format = LOG_FORMATS.iter().find(|(_, f)| *f == self.log_format).map_or("text", |(word, _)| word);
@@ -157,7 +159,7 @@ mod tests {
 
     #[test]
     fn every_setting_is_written_as_it_was_given() {
-        // Each with a value that is not its default: one that is forgotten would come back as the default.
+        // Every value differs from its default, so a setting that is not parsed or written shows up.
         let given = "accessMessageInMemoryMaxRatio=41 adminPort=7 adminTokenFile=/t brokerPermission=4 expectedStoreId=s \
             controllerAddr=c:1;d:2 enableControllerMode=true haAddress=h:2 memberAddress=h:3 \
             listeners=internal=h:1 podIP=::2 autoCreateSubscriptionGroup=false autoCreateTopicEnable=false \

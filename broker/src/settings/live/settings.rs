@@ -1,4 +1,5 @@
-//! The settings that take effect while the broker runs: their manual, how they are read and how they are written.
+//! The settings that can be changed at run time, as typed values. Defaults, ranges and descriptions are in
+//! [`settings::broker::live`].
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -11,26 +12,26 @@ use store::retention::RetentionPolicy;
 /// Copies of a message at most that an acknowledgement may wait for, the master's among them.
 pub const MAX_IN_SYNC_REPLICAS: usize = 5;
 
-/// Stands for the number of members in the sync state set, whichever that is at the time.
+/// Sentinel for the required replicas: all current members of the sync state set.
 const WHOLE_SET: usize = usize::MAX;
 
-/// What a broker is within its group.
+/// The configured `brokerRole`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BrokerRole {
-    /// Acknowledges what it has stored itself.
+    /// Acknowledges a message once it is stored locally.
     AsyncMaster,
-    /// Acknowledges what `inSyncReplicas` members have stored, itself among them.
+    /// Acknowledges a message once `inSyncReplicas` members, including itself, have stored it.
     SyncMaster,
-    /// Follows the master and takes no messages.
+    /// Replicates from the master and accepts no messages.
     Slave,
 }
 
 /// When a message counts as stored by this member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FlushMode {
-    /// When it is written: it survives the death of the process, not of the machine.
+    /// Once it is written. It survives a process crash, but not a machine failure.
     Async,
-    /// When it is on the disk.
+    /// Once it is flushed to disk.
     Sync,
 }
 
@@ -209,7 +210,7 @@ impl LiveSettings {
         settings
     }
 
-    /// Returns the settings as [`crate::Config::from_properties`] reads them.
+    /// Returns the settings in the form that [`crate::Config::from_properties`] parses.
     pub fn to_properties(&self) -> [(&'static str, String); Self::KEYS.len()] {
         let ms = |duration: Duration| duration.as_millis().to_string();
         let values = [
@@ -243,8 +244,8 @@ impl LiveSettings {
         values.map(|value| (keys.next().unwrap_or_default(), value))
     }
 
-    /// Returns how many members must have stored a message before it is acknowledged, this one among them. One that is set
-    /// to follow may lead some day.
+    /// Returns how many members, including this one, must store a message before it is acknowledged. Also defined for a
+    /// slave, which may be promoted later.
     pub fn required_acks(&self) -> usize {
         match self.role {
             _ if self.elected => WHOLE_SET,
@@ -260,12 +261,12 @@ impl LiveSettings {
         self.external_name_servers.iter().filter(move |name| has_address && !self.name_servers.contains(name))
     }
 
-    /// Says whether the process begins as a slave. What the broker is now, [`crate::role::terms`] says.
+    /// Returns whether the process starts as a slave. For the current role, see [`crate::role::state`].
     pub fn is_slave(&self) -> bool {
         self.elected || self.role == BrokerRole::Slave
     }
 
-    /// Returns when segments may go; `delete_hours` is `deleteWhen`.
+    /// Returns the retention policy for segments. `delete_hours` is `deleteWhen`.
     pub fn retention(&self, delete_hours: &[u8]) -> RetentionPolicy {
         RetentionPolicy {
             reserved_ms: i64::from(self.file_reserved_hours) * 3_600_000,
@@ -286,7 +287,7 @@ fn read_addresses(text: &str) -> Option<Vec<String>> {
     addresses.map(|address| is_address(address).then(|| address.to_owned())).collect()
 }
 
-/// Says whether a text is `host:port`.
+/// Returns whether a text has the form `host:port`.
 pub(crate) fn is_address(text: &str) -> bool {
     text.rsplit_once(':')
         .is_some_and(|(host, port)| !host.is_empty() && port.parse::<u16>().is_ok_and(|p| p > 0))

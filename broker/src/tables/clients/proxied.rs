@@ -1,6 +1,6 @@
-//! The clients behind proxies. Each stands in the tables under a number that no connection has. Producers stand among all
-//! others and are asked about transactions like them. Consumers stand apart: consumers that pull would leave queues to
-//! them, and would have their subscriptions replaced.
+//! Clients behind proxies, each registered under a synthetic connection id. Producers share the table of direct
+//! producers and get transaction checks like them. Consumers have a separate table: otherwise pull consumers would
+//! leave queues to them in a rebalance, and have their subscriptions overwritten.
 
 use std::collections::HashMap;
 use std::time::Instant;
@@ -13,13 +13,13 @@ use remoting::Peer;
 use super::{Clients, Inner, Member};
 use crate::refusal::Refusal;
 
-/// The highest `maxClients` of a proxy.
+/// Upper bound for a proxy's `maxClients`.
 const MAX_PER_PROXY: usize = 100_000;
 
 #[derive(Default)]
 pub(super) struct Proxied {
     consumers: Inner,
-    /// Per connection of a proxy: the number of each client id.
+    /// Synthetic connection id of each client id, per proxy connection.
     numbers: HashMap<u64, HashMap<String, u64>>,
     issued: u64,
 }
@@ -75,7 +75,7 @@ impl Clients {
         }
     }
 
-    /// Reads both tables, that of direct connections first.
+    /// Runs `read` on the tables of direct and proxied clients, in that order.
     pub(super) fn with_all<T>(&self, read: impl FnOnce([&Inner; 2]) -> T) -> T {
         let proxied = self.proxied.lock();
         read([&self.inner.lock(), &proxied.consumers])

@@ -14,7 +14,7 @@ pub(super) struct Table {
     entries: HashMap<String, Queues>,
     by_topic: Index,
     by_group: Index,
-    /// Offsets in all entries.
+    /// Total number of offsets across all entries.
     pub count: Arc<AtomicUsize>,
 }
 
@@ -31,7 +31,7 @@ impl Table {
         self.entries.len()
     }
 
-    /// Sets an offset, and says whether that changed anything.
+    /// Sets an offset and returns whether it changed.
     pub fn set(&mut self, key: &str, queue: i32, offset: i64) -> bool {
         let Some(queues) = self.entries.get_mut(key) else {
             self.insert(key.to_owned(), Queues::from([(queue, offset)]));

@@ -1,5 +1,5 @@
-//! What must hold, read off the log alone: every record is looked at once, in order, as soon as it is there. When a log
-//! is cut, what was behind the cut is forgotten, and everything must hold of the rest.
+//! Checks the invariants using only the commit log. Each record is examined once, in order, as soon as it is written.
+//! When the log is truncated, the removed records are forgotten and the invariants must hold for the rest.
 
 mod timers;
 
@@ -14,67 +14,67 @@ use protocol::names::{
 use protocol::properties::{self, names};
 use store::Store;
 
-/// Its messages tell the time.
+/// Topic whose messages advance the log's store time.
 pub const CLOCK: &str = "Clock";
 
-/// What a producer decides about its transaction; it never says anything else.
+/// A producer's decision about its transaction, which never changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Decision {
     Commit,
     RollBack,
-    /// It does not know, however often it is asked.
+    /// The producer responds "unknown" to every check.
     None,
 }
 
-/// The decision about the message with an id.
+/// Returns the decision for a message id.
 pub fn decision(id: u64) -> Decision {
     [Decision::Commit, Decision::RollBack, Decision::Commit, Decision::None][id as usize % 4]
 }
 
-/// A message that waits, or did.
+/// A scheduled or half message, pending or already delivered.
 #[derive(Debug, Clone)]
 pub struct Parked {
     pub id: u64,
     pub topic: String,
     pub stored_at: i64,
-    /// Its delay level, from 1 on; 0 for half of a transaction.
+    /// The delay level, starting at 1, or 0 for a half message.
     pub level: usize,
-    /// Where the record is that was made of it.
+    /// Physical offset of the delivered record.
     pub made: Option<u64>,
 }
 
-/// Half of a transaction.
+/// The state of a half message.
 #[derive(Debug, Clone)]
 pub struct Half {
     pub offset: i64,
     pub group: String,
-    /// Where a record is that lists its verdict,
+    /// Physical offset of the op record that resolves it.
     pub listed: Option<u64>,
-    /// and where it is kept for people, when nobody decided.
+    /// Physical offset of its record in the topic of discarded transactions.
     pub given_up: Option<u64>,
 }
 
 #[derive(Default)]
 pub struct Judge {
-    /// Delays of the levels, ms.
+    /// Delay of each level, in milliseconds.
     pub delays: Vec<i64>,
-    /// Questions that a producer gets about one message.
+    /// Number of checks that a producer gets for one message.
     pub checks: usize,
-    /// Where records end, in order.
+    /// End offsets of all records, in order.
     pub ends: Vec<u64>,
     pub parked: BTreeMap<u64, Parked>,
     pub halves: BTreeMap<u64, Half>,
     pub timers: BTreeMap<u64, timers::Timer>,
-    /// Messages that wait for nothing: where they are, and their ids.
+    /// Ids of immediately visible messages, by physical offset.
     pub plain: BTreeMap<u64, u64>,
-    /// What the log tells of topics, and where.
+    /// Metadata changes in the log, with their physical offsets.
     pub topics: Vec<(u64, Change)>,
-    /// How often producers were asked about each message, ever.
+    /// Total number of checks sent for each message id.
     pub asked: BTreeMap<u64, usize>,
 }
 
 impl Judge {
-    /// Looks at what is new in the log.
+    /// Checks the records appended since the last call.
     pub fn read(&mut self, store: &Store, now: i64) {
         let from = self.ends.last().copied().unwrap_or(0).max(store.begin());
         if from < store.written() {
@@ -88,8 +88,8 @@ impl Judge {
         }
     }
 
-    /// The log ends here now: power was lost, or another broker goes on with a part of it. Returns what nobody tells of
-    /// topics any more.
+    /// Forgets the records after `end`, following a power loss or a promotion. Returns the metadata changes that were
+    /// removed.
     pub fn cut(&mut self, end: u64) -> Vec<Change> {
         let is_there = |at: &mut Option<u64>| *at = at.filter(|at| *at < end);
         self.ends.retain(|known| *known <= end);
@@ -107,7 +107,7 @@ impl Judge {
         self.topics.split_off(from).into_iter().map(|(_, change)| change).collect()
     }
 
-    /// Says whether there was a topic when the log was as long as this.
+    /// Returns whether the topic existed when the log ended at `end`.
     pub fn had_topic(&self, name: &str, end: u64) -> bool {
         let mut told =
             self.topics.iter().filter(|(at, _)| *at < end).filter_map(|(_, change)| match change {
@@ -151,7 +151,7 @@ impl Judge {
         self.parked.insert(record.physical_offset as u64, parked);
     }
 
-    /// Something came of what waited at `source`.
+    /// Checks the delivery of the pending message at `source`.
     fn make(&mut self, record: &Record<'_>, source: u64, now: i64) {
         let physical = record.physical_offset as u64;
         let parked = self.parked.get(&source).unwrap_or_else(|| panic!("{record:?} names nothing")).clone();
@@ -194,14 +194,14 @@ impl Judge {
         half.given_up = Some(record.physical_offset as u64);
     }
 
-    /// Says whether the topic was deleted for which this waited.
+    /// Returns whether the message's target topic was deleted after the message was stored.
     pub fn is_dropped(&self, physical: u64, parked: &Parked) -> bool {
         self.topics.iter().any(|(_, change)| {
             matches!(change, Change::DeleteTopic { topic, end } if *topic == parked.topic && physical < *end)
         })
     }
 
-    /// What must still be there: nothing has come of it, and it was not dropped for a reason.
+    /// Returns the messages that are still pending: not delivered, not resolved, and not dropped with their topic.
     pub fn waiting(&self) -> impl Iterator<Item = (u64, &Parked)> {
         let waits = |(physical, parked): &(&u64, &Parked)| {
             let is_settled = self.halves.get(physical).is_some_and(Half::is_settled);
@@ -210,7 +210,7 @@ impl Judge {
         self.parked.iter().filter(waits).map(|(physical, parked)| (*physical, parked))
     }
 
-    /// Everything has had its time.
+    /// Asserts that no message is pending and that every transaction has the right outcome.
     pub fn assert_all_has_come(&self) {
         let left: Vec<_> = self.waiting().collect();
         assert!(left.is_empty(), "still waiting: {left:?}");
@@ -234,7 +234,7 @@ impl Half {
     }
 }
 
-/// The id that a body begins with.
+/// Parses a body as a message id.
 pub fn id(body: &[u8]) -> u64 {
     std::str::from_utf8(body).ok().and_then(|text| text.parse().ok()).unwrap_or(u64::MAX)
 }

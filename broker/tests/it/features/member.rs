@@ -1,5 +1,5 @@
-//! A broker without sockets and threads: its log is on a disk in memory that can lose power and be copied, and its clients
-//! call it in this thread.
+//! Runs a broker without sockets or threads. Its log is on an in-memory disk that can lose power and be copied, and
+//! clients call it on the current thread.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -19,12 +19,12 @@ use store::disk::Disk;
 use store::retention::RetentionPolicy;
 use store::{Store, StoreConfig};
 
-/// Segments are small, so that a short life fills several.
+/// Segments are small, so that a short run fills several.
 const SEGMENT: u64 = 8 << 10;
 const SETTINGS: &[(&str, &str)] = &[
     ("messageDelayLevel", "1s 10s 5m 2h"),
     ("transactionCheckMax", "3"),
-    // Longer than any life.
+    // Longer than any run.
     ("fileReservedTime", "720"),
 ];
 
@@ -35,18 +35,18 @@ pub fn set_clock(now_ms: i64) {
     CLOCK_MS.set(now_ms);
 }
 
-/// Opens a broker on what is there.
+/// Opens a broker on the existing contents of a directory and disk.
 pub fn open(dir: &Path, disk: Arc<dyn Disk>) -> Arc<Broker> {
     open_with(dir, disk, |_| ())
 }
 
-/// The same with other settings.
+/// Opens a broker with a config adjusted by `tune`.
 pub fn open_with(dir: &Path, disk: Arc<dyn Disk>, tune: fn(&mut Config)) -> Arc<Broker> {
     let dir_entry = [("storePathRootDir", dir.to_str().unwrap())];
     let settings: Vec<_> =
         SETTINGS.iter().chain(&dir_entry).map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
     let mut config = Config::from_properties(&settings).unwrap();
-    // Handlers read the real clock, which is decades behind that of a life.
+    // Handlers read the real clock, which is decades behind the simulated one.
     config.timers.max_delay *= 1_000;
     config.timers.entries_in_memory = 4;
     tune(&mut config);
@@ -68,12 +68,13 @@ pub fn open_with(dir: &Path, disk: Arc<dyn Disk>, tune: fn(&mut Config)) -> Arc<
     apply::recover(&broker).unwrap();
     // Before anything is removed.
     hold::look(&broker);
-    // As if a slave had joined, so that the log tells of topics.
+    // Acts as if a slave had joined, so that topic changes are written to the log.
     broker.metadata.switch_on(&broker.offsets);
     broker
 }
 
-/// Lets a new broker lead whose log is that of another up to `end`. `topics` are those that there were where the log begins.
+/// Creates a master whose log is a copy of `old` up to `end`. `topics` are the topics that existed at the start of that
+/// log.
 pub fn promote(dir: &Path, disk: Arc<dyn Disk>, old: &Store, end: u64, topics: &[&str]) -> Arc<Broker> {
     let broker = open(dir, disk);
     topics.iter().for_each(|name| _ = broker.topics.put(topic(name), 1).unwrap());
@@ -85,13 +86,13 @@ pub fn promote(dir: &Path, disk: Arc<dyn Disk>, old: &Store, end: u64, topics: &
         broker.store.start_over(begin).unwrap();
     }
     broker.store.append_log(begin, &log, &mut |_, _| ()).unwrap();
-    // It has followed, and has taken over nothing of what the log tells.
+    // Acts as a slave that has applied none of the metadata records yet.
     broker.offsets.set(METADATA_GROUP, METADATA_TOPIC, 0, 0);
     apply::prepare_to_lead(&broker).unwrap();
     broker
 }
 
-/// Does all that there is to do for timers at a time; returns false when the disk was in the way.
+/// Runs all timer work that is due at `now`. Returns false if a disk error prevented it.
 pub fn deliver_timers(broker: &Broker, now: i64) -> bool {
     loop {
         let next = broker.timers.work(broker, broker.store.term(), now).unwrap();
@@ -105,7 +106,7 @@ pub fn topic(name: &str) -> TopicConfig {
     TopicConfig { topic_name: name.to_owned(), ..TopicConfig::default() }
 }
 
-/// What a broker answers.
+/// A decoded broker response.
 #[derive(Debug)]
 pub struct Answer {
     pub code: ResponseCode,
@@ -168,7 +169,7 @@ impl Client {
         self.call(RequestCode::RECALL_MESSAGE, &[("topic", topic), ("recallHandle", handle)], b"")
     }
 
-    /// Takes the questions about transactions that have come, each as its fields.
+    /// Takes the transaction checks received so far, each as its header fields.
     pub fn questions(&mut self) -> Vec<Vec<(String, String)>> {
         let (mut came, mut tokens, mut questions) = (Vec::new(), Vec::new(), Vec::new());
         self.mailbox.take(&mut came, &mut tokens);

@@ -1,4 +1,4 @@
-//! What waits stays in the log also when the disk does not say what does.
+//! Tests that retention keeps pending messages even when disk read errors hide which ones are pending.
 
 use std::sync::Arc;
 
@@ -41,7 +41,7 @@ fn no_segment_goes_after_a_start_while_it_is_not_known_what_waits() {
     let broker = member::open(dir.path(), Arc::new(disk.clone()));
     disk.begin(Fault::FailedRead);
     hold::look(&broker);
-    // So full that everything goes that may.
+    // Makes the disk so full that every deletable segment is deleted.
     memory.set_capacity(1);
     broker.store.look_after_space(i64::MAX / 2);
     assert_eq!(broker.store.begin(), 0);

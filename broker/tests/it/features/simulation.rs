@@ -1,5 +1,5 @@
-//! One life: a user, producers that answer questions, a clock that jumps, a disk that fills, and brokers that end in every
-//! way and are followed by others.
+//! One simulation run: a client, producers that respond to transaction checks, a clock that jumps, a disk that fills
+//! up, and brokers that stop, crash or are replaced.
 
 mod timers;
 
@@ -23,10 +23,11 @@ use testkit::random::Random;
 use crate::features::judge::{CLOCK, Decision, Judge, decision};
 use crate::features::member::{self, Client, field};
 
-/// Later than any real clock: what the broker appends by its own clock has the time of the record before it.
+/// Later than any real clock, so records that the broker stamps with its own clock inherit the time of the previous
+/// record.
 pub const BEGIN: i64 = 4_000_000_000_000;
 const TOPICS: [&str; 2] = ["A", "B"];
-/// Those of the consumer group.
+/// The consumer group's retry and dead-letter topics.
 const OF_GROUP: [&str; 2] = ["%RETRY%G", "%DLQ%G"];
 const GROUPS: [&str; 2] = ["P", "Q"];
 const DELAYS: [i64; 4] = [1_000, 10_000, 300_000, 7_200_000];
@@ -51,31 +52,31 @@ pub struct Life {
     seed: u64,
     random: Random,
     now: i64,
-    /// What the log knows of it.
+    /// The latest time recorded in the log.
     told: i64,
     dir: TempDir,
     disk: MemoryDisk,
     broker: Arc<Broker>,
-    /// Both go on a while after the broker serves.
+    /// Like transaction checking, starts some time after the broker begins to serve.
     maker: Option<Maker>,
     is_checking: bool,
     user: Client,
     producers: [Option<Client>; 2],
     clients: u64,
     ids: u64,
-    /// What the consumer has got, sometimes of a broker that is no more: where it was, and which.
+    /// Physical offset and id of the messages consumed, possibly from an earlier broker.
     got: Vec<(u64, u64)>,
-    /// Halves whose producers may still say something, sometimes long after they should have.
+    /// Half messages that producers may still resolve, sometimes much too late.
     sent: Vec<Sent>,
-    /// Questions about a message that the log knows of.
+    /// Number of checks per message that are recorded in the log.
     counted: BTreeMap<u64, usize>,
     /// Timers as their producer knows them: id, topic, handle.
     handles: Vec<(u64, &'static str, String)>,
-    /// No slave's log ends before this: one that lacked the copies of timers would have kept their sources.
+    /// Minimum log end of a promoted slave. A slave without the timer copies would have retained their sources.
     shortest: u64,
     turn: usize,
     judge: Judge,
-    /// Stands in for the broker while there is none.
+    /// Placeholder while the broker is being replaced.
     nobody: Arc<Broker>,
     _nowhere: TempDir,
 }
@@ -153,7 +154,7 @@ impl Life {
         self.judge.read(&self.broker.store, self.now);
     }
 
-    /// Nothing goes wrong any more, and all that is due has to come.
+    /// Removes all faults and asserts that every due message is delivered.
     pub fn settle(&mut self) {
         self.disk.set_capacity(ROOM);
         self.look_after_space();
@@ -202,7 +203,7 @@ impl Life {
         (self.ids, self.user.call(RequestCode::SEND_MESSAGE_V2, &fields, body(self.ids).as_bytes()))
     }
 
-    /// A consumer fails on a message that it got, now or before.
+    /// Simulates a consumer that fails on a message it received now or earlier.
     fn send_back(&mut self) {
         let begin = self.broker.store.begin();
         let delivered = self.judge.parked.values().filter_map(|parked| Some((parked.made?, parked.id)));
@@ -252,7 +253,7 @@ impl Life {
         }
     }
 
-    /// A producer says what it has decided: for the first time, once more, or long after its message was lost.
+    /// Sends a producer's commit or rollback: for the first time, repeated, or long after its half message was lost.
     fn end_some(&mut self) {
         let Some(half) = self.random.one_of(&self.sent) else { return };
         let verdict = verdict(half.id);
@@ -267,7 +268,7 @@ impl Life {
         }
         self.judge.read(&self.broker.store, self.now);
         if !is_lost && self.judge.halves[&physical].is_settled() {
-            // Whatever is said now comes too late.
+            // The transaction is resolved, so the opposite request must be rejected.
             let other = if verdict == "8" { "12" } else { "8" };
             let answer = end(&mut self.user, &half, other);
             assert!(!answer.is_ok(), "a second verdict about {half:?} was taken");
@@ -291,7 +292,7 @@ impl Life {
         self.did(format!("{} is {:?}, twice at once", half.id, decision(half.id)));
     }
 
-    /// Waits for the next round of questions, and answers most of them.
+    /// Advances to the next round of transaction checks, and responds to most of them.
     fn check(&mut self) {
         self.advance(INTERVAL);
         if !self.is_checking {
@@ -336,7 +337,7 @@ impl Life {
             assert!(*count <= CHECKS, "asked about {half:?} {count} times");
         }
         if !is_noted {
-            // What is not written down is asked again after a crash, and more than one round may be lost.
+            // Checks that were not checkpointed are repeated after a crash, and more than one round may be lost.
             self.counted.clear();
         }
         let open =
@@ -368,7 +369,7 @@ impl Life {
         self.did(format!("{} has a producer: {is_there}", GROUPS[at]));
     }
 
-    // ---- the clock, the maker and the disk ----
+    // ---- the clock, the scheduler and the disk ----
 
     fn advance(&mut self, ms: i64) {
         self.now += ms;
@@ -376,7 +377,7 @@ impl Life {
         self.did(format!("{ms} ms later"));
     }
 
-    /// Has a message tell the log what time it is, unless the disk is full.
+    /// Appends a message that records the current time in the log, unless the disk is full.
     fn tell_time(&mut self) {
         member::set_clock(self.now);
         let mut batch = Batch::default();
@@ -409,7 +410,7 @@ impl Life {
         self.did(format!("the log begins at {begin}, {used} percent used"));
     }
 
-    /// Fills the disk to a share, or makes room.
+    /// Sets the disk usage to a random percentage, or frees space.
     fn change_disk(&mut self) {
         let space = self.disk.space(Path::new("/")).unwrap();
         let used = space.total - space.free;
@@ -418,9 +419,9 @@ impl Life {
         self.look_after_space();
     }
 
-    // ---- the ends of brokers ----
+    // ---- broker restarts and failovers ----
 
-    /// Ends the broker as a stop or a kill does, and starts it again.
+    /// Stops or kills the broker and starts it again.
     fn end_and_open(&mut self) {
         let is_clean = self.random.percent(30);
         if is_clean {
@@ -432,7 +433,7 @@ impl Life {
         }
         self.did(if is_clean { "stopped" } else { "killed" });
         self.judge.read(&self.broker.store, self.now);
-        // The last round may not be written down.
+        // The last round may not have been checkpointed.
         self.counted.values_mut().for_each(|count| *count = count.saturating_sub(1));
         self.replace(|life| member::open(life.dir.path(), Arc::new(life.disk.clone())));
     }
@@ -454,7 +455,7 @@ impl Life {
             }
         }
         self.tell_time();
-        // Slaves that join ask for the tables, which are as they were.
+        // Joining slaves request the tables, which still contain the changes that the log lost.
         let tell = |changes: &mut Vec<Change>| {
             changes.extend(forgotten);
             Ok(())
@@ -464,7 +465,7 @@ impl Life {
         self.did("the log goes on");
     }
 
-    /// Another broker goes on, with the log up to behind one of its records.
+    /// Replaces the broker with one whose log ends after a random record.
     fn promote(&mut self) {
         let (old, begin) = (self.broker.clone(), self.broker.store.begin());
         let ends: Vec<u64> =
@@ -492,7 +493,7 @@ impl Life {
         }
     }
 
-    /// Has `open` make another broker when nobody uses this one any more.
+    /// Drops all references to the broker and replaces it with the one that `open` returns.
     fn replace(&mut self, open: impl FnOnce(&mut Life) -> Arc<Broker>) {
         let had: Vec<bool> = self.producers.iter().map(Option::is_some).collect();
         (self.maker, self.is_checking, self.producers) = (None, false, [None, None]);
@@ -506,12 +507,12 @@ impl Life {
     }
 }
 
-/// A folder for the tables of a broker, in memory where that is possible: power loss is not tried on them.
+/// Creates a directory for a broker's tables, in memory if possible. Power loss is not simulated for it.
 fn folder() -> TempDir {
     tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap()
 }
 
-/// A disk on which something else takes a part, so that there is room between nearly full and full.
+/// Creates a disk that is partly used by another file, so that there is room between nearly full and full.
 fn disk() -> MemoryDisk {
     let disk = MemoryDisk::new(ROOM);
     let other = disk.open(Path::new("/other"), Create::Fresh).unwrap();
@@ -523,7 +524,7 @@ fn disk() -> MemoryDisk {
     disk
 }
 
-/// What is said about a message: 8 commits, 12 rolls back, 0 does not know.
+/// Returns the `commitOrRollback` value for a message: 8 is commit, 12 rollback, 0 unknown.
 fn verdict(id: u64) -> &'static str {
     match decision(id) {
         Decision::Commit => "8",
@@ -545,7 +546,7 @@ fn end(client: &mut Client, half: &Sent, verdict: &str) -> member::Answer {
     client.call(RequestCode::END_TRANSACTION, &fields, b"")
 }
 
-/// All of one length, so that a message that was lost and another one can have the same place.
+/// All bodies have the same length, so that a new message can get the offset of a lost one.
 fn body(id: u64) -> String {
     format!("{id:08}")
 }
@@ -554,7 +555,7 @@ fn uniq_key(id: u64) -> String {
     format!("{id:032X}")
 }
 
-/// Where a message is, from the id in its sender's answer.
+/// Extracts the physical offset from the `msgId` of a send response.
 fn physical(id: &str) -> u64 {
     u64::from_str_radix(&id[id.len() - 16..], 16).unwrap()
 }

@@ -1,4 +1,4 @@
-//! Stories of timers that random lives are too short or too small for.
+//! Timer scenarios that need more time or more messages than a random run has.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -72,7 +72,7 @@ impl Story {
         )
     }
 
-    /// Returns its handle.
+    /// Sends a timer message and returns its recall handle.
     fn timer(&self, id: u64, due: i64) -> String {
         field(&self.send(id, &format!("TIMER_DELIVER_MS\u{1}{due}")).fields, "recallHandle")
     }
@@ -88,12 +88,12 @@ impl Story {
         store.append(&mut batch, now).unwrap();
     }
 
-    /// Appends so many KiB of other traffic, which tells the log the time.
+    /// Appends `kib` KiB of other traffic, which advances the log's time.
     fn fill(&self, kib: usize, now: i64) {
         (0..=kib).for_each(|_| self.append(&NewRecord::of(CLOCK, 0, &[7; 920]), now));
     }
 
-    /// Returns the ids that come by a time.
+    /// Delivers the timers that are due at `now` and returns their ids.
     fn deliver(&self, now: i64) -> Vec<u64> {
         let from = self.broker.store.written();
         assert!(member::deliver_timers(&self.broker, now));
@@ -137,7 +137,7 @@ fn timers_of_40_days_come_on_their_millisecond_from_a_log_of_3() {
         story.run_retention(now);
         let store = &story.broker.store;
         let oldest = protocol::message::store_timestamp(&store.read_record(store.begin()).unwrap()).unwrap();
-        // Segments go once a day, and one spans four hours.
+        // Segments are deleted once a day, and each spans four hours.
         assert!(now - oldest.max(BEGIN) <= 4 * DAY + 5 * HOUR, "the log is held back at hour {hour}");
         if hour % 101 == 0 {
             story = story.kill();

@@ -1,4 +1,4 @@
-//! A broker with a topic `T` on a disk in memory, and what its clients do.
+//! Test fixture: a broker with a topic `T` on an in-memory disk, and helpers for client operations.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -34,7 +34,7 @@ pub struct Rig {
     settings: Settings,
 }
 
-/// A delivery.
+/// A popped message and its handle.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Got {
     pub id: usize,
@@ -135,13 +135,13 @@ impl Rig {
         new.broker.store.append_log(0, &log, &mut |_, _| ()).unwrap();
         new.broker.offsets.set(METADATA_GROUP, METADATA_TOPIC, 0, 0);
         apply::prepare_to_lead(&new.broker).unwrap();
-        // Slaves also ask for the whole table.
+        // Slaves also fetch the whole table.
         new.broker.topics.put_all(self.broker.topics.all().0.into_values().collect(), 1).unwrap();
         new.broker.store.flush_now();
         Rig { now: self.now, ..new }
     }
 
-    /// Returns every place from `from` on at which the log could be cut.
+    /// Returns every offset, starting at `from`, at which the log could be truncated.
     pub fn cuts(&self, from: u64) -> Vec<u64> {
         let mut cuts = vec![self.broker.store.written()];
         self.broker.store.records_from(from, &mut |record| cuts.push(record.physical_offset as u64)).unwrap();

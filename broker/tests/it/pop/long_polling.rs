@@ -1,4 +1,4 @@
-//! Long polling, on connections that are served only when the test says so.
+//! Tests POP long polling, on connections that the test drives manually.
 
 use std::sync::Arc;
 
@@ -37,7 +37,7 @@ impl Client {
         Client::asks(rig, id, RequestCode::POP_MESSAGE, r)
     }
 
-    /// Serves the connection, and returns the code of its answer if there is one.
+    /// Processes the connection's wake-ups and returns the response code, if there is a response.
     fn answer(&mut self) -> Option<ResponseCode> {
         let mut tokens = Vec::new();
         self.mailbox.take(&mut Vec::new(), &mut tokens);

@@ -1,25 +1,25 @@
-//! Random lives of a plain and an orderly group. The broker is killed, loses power, finds its disk full, or is replaced by one
-//! whose log ends behind any record; offsets are reset, the topic is deleted.
+//! Randomized model test of a plain and an orderly consumer group. The broker is killed, loses power, runs out of disk
+//! space, or is replaced by one whose log ends after any record. Offsets are reset and the topic is deleted.
 //!
-//! - What was never acknowledged with its newest handle comes, in the end.
-//! - A message that is acknowledged or invisible does not come, and a handle whose time runs is accepted, unless a crash came
-//!   before the next checkpoint.
-//! - The orderly group has one batch per queue, and gets no message before those in front of it are acknowledged. When a
-//!   message comes again, so do those behind it.
+//! - A message that was never acknowledged with its newest handle is eventually delivered.
+//! - An acknowledged or invisible message is not delivered, and an unexpired handle is accepted, unless a crash
+//!   occurred before the next checkpoint.
+//! - The orderly group has one batch in flight per queue, and gets no message before the earlier ones are acknowledged.
+//!   When a message is redelivered, so are those after it.
 //!
-//! | Broken on purpose | Lives of 100 that notice |
+//! | Injected bug | Runs of 100 that detect it |
 //! |---|---|
 //! | the consumer offset passes a gap | 63 |
 //! | the consumer offset moves before the log is flushed | 12 |
 //! | an old handle acknowledges | 27 |
 //! | an orderly pop does not wait for the batch before it | 96 |
-//! | a message is done though its copy was not stored | 24 |
-//! | a checkpoint leaves out changes of older leases | 39 |
+//! | a message is completed although its retry copy was not stored | 24 |
+//! | a checkpoint omits changes to older in-flight messages | 39 |
 //! | no snapshot follows a checkpoint that failed | 11 |
 //! | checkpoints are not read | 84 |
-//! | shares outlive a reset | 26 |
+//! | a queue's POP state survives a reset | 26 |
 //!
-//! `POP_SEEDS=10000` runs more lives, `POP_SEED=7` just one.
+//! `POP_SEEDS=10000` runs more seeds, `POP_SEED=7` just one.
 
 use std::collections::BTreeMap;
 use std::panic::catch_unwind;
@@ -61,17 +61,18 @@ fn live(seed: u64) {
     life.drain(rig);
 }
 
-/// What has become of a message in one group.
+/// The expected state of a message in one consumer group.
 #[derive(Debug, Default)]
 struct Fate {
     queue: u32,
-    /// Where its record ends.
+    /// Physical offset of the end of its record.
     stored: u64,
     newest: Option<Got>,
     is_acked: bool,
-    /// Where the log must reach for all of that to survive; `u64::MAX` before the next checkpoint.
+    /// The log end needed for this state to survive a crash, or `u64::MAX` until the next checkpoint.
     saved: u64,
-    /// A crash has undone something, or an orderly pop its early acknowledgement, so it may come at any time.
+    /// The message may be redelivered at any time, because a crash lost state or an orderly pop undid its early
+    /// acknowledgement.
     may_repeat: bool,
 }
 
@@ -91,7 +92,7 @@ struct Life {
     random: Random,
     fates: BTreeMap<(String, usize), Fate>,
     handles: Vec<Got>,
-    /// No log ends before this.
+    /// Minimum log end after a promotion.
     floor: u64,
 }
 
@@ -224,7 +225,7 @@ impl Life {
         self.confirm(rig);
     }
 
-    /// What an administrator was answered has reached the slaves.
+    /// Models that an acknowledged admin change has reached the slaves.
     fn confirm(&mut self, rig: &Rig) {
         rig.broker.store.flush_now();
         self.floor = rig.broker.store.written();

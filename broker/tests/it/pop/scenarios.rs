@@ -1,4 +1,4 @@
-//! Retries, bounds, filters, checkpoints, and what tools see.
+//! Tests POP retries, limits, filters, checkpoints and admin statistics.
 
 use broker::broker::OffsetsToo;
 use broker::handlers::admin::offsets::consume_stats;

@@ -1,4 +1,4 @@
-//! A broker as an operator runs it: with a live file, and an admin port behind a token.
+//! Runs a broker as the operator does: with a live settings file and a token-protected admin port.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ use super::{Wire, pairs, soon};
 
 const TOKEN: &str = "secret";
 
-/// A process, and the folder of its pod: `store`, `live.properties`, `token`.
+/// A running broker and its pod directory, which holds `store`, `live.properties` and `token`.
 pub struct Operated {
     pub addr: SocketAddr,
     admin: SocketAddr,
@@ -56,7 +56,7 @@ impl Operated {
         write_live(&self.folder, text);
     }
 
-    /// Brings live settings to the admin port.
+    /// Sends live settings to the admin port. Returns the HTTP status and body.
     pub async fn push(&self, text: &str) -> (u16, String) {
         request(self.admin, "PUT /admin/v1/config", text).await
     }
@@ -67,7 +67,7 @@ impl Operated {
         serde_json::from_str(&body).unwrap()
     }
 
-    /// Waits until the status says something.
+    /// Polls the status until it meets a condition.
     pub async fn status_until(&self, what: &str, holds: impl Fn(&AdminStatus) -> bool) -> AdminStatus {
         let mut last = None;
         let wait = async {
@@ -101,7 +101,7 @@ impl Operated {
     }
 }
 
-/// Replaces the live file in the folder of a pod, as a whole.
+/// Atomically replaces the live settings file in a pod directory.
 pub fn write_live(folder: &Path, text: &str) {
     let temp = folder.join("live.new");
     std::fs::write(&temp, text).unwrap();

@@ -1,5 +1,5 @@
-//! A member of a group made of its parts, so that a test can look inside: a master that serves slaves, or a slave that
-//! follows. It has no name server; the test tells the slave where its master is.
+//! A master or slave assembled from its components, so that tests can inspect its state. There is no name server: the
+//! test gives the slave its master's address.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -22,14 +22,14 @@ use tokio::task::JoinHandle;
 
 use super::{DEADLINE, Wire, soon, until, until_unlocked};
 
-/// A member that runs.
+/// A running member of a broker group.
 pub struct Member {
     pub broker: Arc<Broker>,
     pub addr: SocketAddr,
-    /// Where slaves connect; a slave turns them away.
+    /// The replication address. A slave rejects connections to it.
     pub ha: SocketAddr,
     pub dir: PathBuf,
-    /// How many connections clients have made.
+    /// Client connection statistics.
     pub stats: Arc<Stats>,
     stop: watch::Sender<bool>,
     clients: JoinHandle<()>,
@@ -83,14 +83,14 @@ impl Member {
         }
     }
 
-    /// Starts a slave and tells it where its master is.
+    /// Starts a slave and gives it its master's address.
     pub async fn follow(dir: &Path, settings: &[(&str, &str)], master: &Member) -> Member {
         let slave = Member::start(dir, &[&SLAVE, settings].concat()).await;
         slave.told(master.addr, master.ha);
         slave
     }
 
-    /// The slave hears where its master is.
+    /// Gives the slave its master's addresses.
     pub fn told(&self, addr: SocketAddr, ha: SocketAddr) {
         let ha_address = Some(ha.to_string());
         self.link().on_told(Addresses { address: addr.to_string(), ha_address });
@@ -104,7 +104,7 @@ impl Member {
         Wire::connect(self.addr, Serialization::Json).await
     }
 
-    /// Waits until something about the slave's link holds.
+    /// Waits until a condition on the slave's link to its master is true.
     pub async fn link_until(&self, what: &str, holds: impl Fn(&Member) -> bool) {
         let mut changes = self.link().changes();
         soon(what, async {
@@ -115,11 +115,11 @@ impl Member {
         .await
     }
 
-    /// Waits until the slave has all that its master has, and has told so.
+    /// Waits until the slave has its master's whole log, is ready, and has applied all metadata records.
     pub async fn level_with(&self, master: &Member) {
         self.has_log_up_to(master.broker.store.written()).await;
         self.link_until("the slave is ready", |m| m.link().readiness().is_ok()).await;
-        // The last record may be a change: it is in the log before it is taken over.
+        // The last record may be a metadata change, which is written to the log before it is applied.
         let changes = self.broker.store.queue(METADATA_TOPIC, 0).map_or(0, |q| q.bounds().1 as i64);
         let taken_over = || self.broker.offsets.get(METADATA_GROUP, METADATA_TOPIC, 0);
         until("the changes are taken over", || taken_over() >= Some(changes)).await;
@@ -142,13 +142,13 @@ impl Member {
         })
     }
 
-    /// Stops it as its program does.
+    /// Stops the member cleanly.
     pub async fn stop(self) {
         self.broker.persist_offsets().unwrap();
         self.end(|broker| broker.store.close()).await;
     }
 
-    /// Ends it with nothing put in order.
+    /// Stops the member without persisting anything, like a crash.
     pub async fn kill(self) {
         self.role.1.abort();
         self.end(|_| {}).await;

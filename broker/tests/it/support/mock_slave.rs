@@ -1,4 +1,4 @@
-//! A slave's end of the stream, driven by the test: it reports what the test says, whatever it has.
+//! A mock slave on the replication stream. It reports whatever offsets the test chooses.
 
 use std::net::SocketAddr;
 
@@ -8,7 +8,7 @@ use tokio::net::TcpStream;
 
 use super::{soon, until};
 
-/// A connected follower.
+/// A mock slave's connection to a master.
 pub struct Follower {
     pub stream: TcpStream,
     /// The log was received up to here.
@@ -16,7 +16,7 @@ pub struct Follower {
 }
 
 impl Follower {
-    /// Connects to a master's HA port and reports where to go on.
+    /// Connects to a master's HA port and reports the offset to resume from.
     pub async fn connect(ha: SocketAddr, report: u64) -> Follower {
         let stream = soon("connect", TcpStream::connect(ha)).await.unwrap();
         let mut follower = Follower { stream, received: report };
@@ -29,7 +29,7 @@ impl Follower {
         soon("report", self.stream.write_all(&offset.to_be_bytes())).await.unwrap();
     }
 
-    /// Reports an offset and waits until the master knows.
+    /// Reports an offset and waits until the master has recorded it.
     pub async fn acknowledge(&mut self, broker: &Broker, offset: u64) {
         self.report(offset).await;
         let own = self.stream.local_addr().unwrap();

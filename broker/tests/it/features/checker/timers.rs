@@ -1,4 +1,4 @@
-//! What must hold of timers, their copies and their recalls.
+//! Checks the invariants of timers, their copies and their recalls.
 
 use protocol::message::Record;
 use protocol::properties::{self, names};
@@ -8,11 +8,11 @@ use super::{Judge, Parked, id};
 /// A record of the timer queue.
 #[derive(Debug, Clone)]
 pub struct Timer {
-    /// `made` is where its delivery or its copy is.
+    /// Its delivery offset is that of the delivered message or of the timer's copy.
     pub parked: Parked,
     pub due: i64,
     pub is_recall: bool,
-    /// Where it was first stored.
+    /// Physical offset of the original timer, before any copies.
     pub origin: u64,
 }
 
@@ -50,7 +50,7 @@ impl Judge {
         assert!(earlier.is_none(), "{timer:?} comes before {earlier:?}");
     }
 
-    /// Returns the timer that a record names; no other may name it.
+    /// Returns the timer that a record refers to, and asserts that no earlier record did.
     fn use_up(&mut self, record: &Record<'_>) -> Timer {
         let source = self.timers.get_mut(&(record.prepared_transaction_offset as u64)).unwrap();
         assert_eq!(
@@ -67,7 +67,7 @@ impl Judge {
         !is_recalled && !self.is_dropped(timer.origin, &timer.parked)
     }
 
-    /// The timers that still have to come.
+    /// Returns the timers that are still to be delivered.
     pub fn waiting_timers(&self) -> impl Iterator<Item = (&u64, &Timer)> {
         self.timers.iter().filter(|(_, timer)| timer.parked.made.is_none() && self.is_wanted(timer))
     }

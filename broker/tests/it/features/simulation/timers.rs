@@ -1,16 +1,16 @@
-//! A life with timers among all the rest.
+//! Simulation steps that add timers.
 
 use super::{Life, TOPICS};
 use crate::features::member::field;
 
 const DAY: i64 = 86_400_000;
-/// How far ahead timers are. Those behind the clock are what a slow sender or a clock that goes back leaves.
+/// Timer delays. The negative one models a slow sender or a clock that goes back.
 const AHEAD: [i64; 10] = [-20_000, 0, 1, 500, 10_000, 300_000, 7_200_000, 7_200_000, 20_000_000, 40 * DAY];
 
 impl Life {
     pub fn step_with_timers(&mut self) {
         self.tell_time();
-        // The first step may cut off the topics, which the judge has to know of.
+        // The first step may truncate the topic records, so the checker must read them first.
         self.judge.read(&self.broker.store, self.now);
         let begin = self.broker.store.begin();
         match self.random.below(100) {
@@ -36,7 +36,7 @@ impl Life {
             74..76 => self.end_and_open(),
             76..78 => self.change_topic(),
             78..80 => self.change_disk(),
-            // Whatever else waits holds the log back, so half of the lives go without.
+            // Other pending messages block retention, so half of the runs have none.
             _ if self.seed.is_multiple_of(2) => self.send(""),
             _ => self.step(),
         }
