@@ -1,4 +1,4 @@
-//! Bounded amounts: what is taken comes back when its permit is dropped.
+//! Resource limits. A permit reserves an amount and releases it when dropped.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -6,11 +6,13 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use crate::refusal::Refusal;
 
+/// A limit on a resource, such as bytes or connections, and its current usage.
 pub struct Budget {
+    /// The name of the setting that defines the limit, for error messages.
     setting: &'static str,
     limit: usize,
     used: AtomicUsize,
-    /// The budget that this one is a share of.
+    /// The budget that this one also counts against.
     whole: Option<Arc<Budget>>,
 }
 
@@ -24,7 +26,7 @@ impl Budget {
         Arc::new(Budget { setting, limit, used: AtomicUsize::new(0), whole: None })
     }
 
-    /// Returns a budget that counts in this one too.
+    /// Creates a child budget whose usage also counts against this one.
     pub fn share(self: &Arc<Self>, setting: &'static str, limit: usize) -> Arc<Budget> {
         Arc::new(Budget { setting, limit, used: AtomicUsize::new(0), whole: Some(self.clone()) })
     }
@@ -41,7 +43,7 @@ impl Budget {
         spent.map_or(Ok(permit), |budget| Err(Refusal::over(budget.setting, budget.limit)))
     }
 
-    /// Counts what it is too late to refuse.
+    /// Reserves `amount` regardless of the limit, for resources that are already in use.
     pub fn charge(self: &Arc<Self>, amount: usize) -> Permit {
         self.levels().for_each(|budget| _ = budget.used.fetch_add(amount, Relaxed));
         Permit { budget: self.clone(), amount }
@@ -51,6 +53,7 @@ impl Budget {
         self.used.load(Relaxed)
     }
 
+    /// Returns this budget, followed by its parents.
     fn levels(&self) -> impl Iterator<Item = &Budget> {
         std::iter::successors(Some(self), |budget| budget.whole.as_deref())
     }

@@ -1,6 +1,6 @@
-//! The cluster as a front end sees it: who the masters are, and calls to them that outlast a failover.
+//! A frontend's view of the cluster: tracks the masters and retries calls to them across a failover.
 //!
-//! - `server`: the connections to one address; `cache`: answers that are kept; `metadata`: topics and groups
+//! - `server`: the connections to one address; `cache`: cached responses; `metadata`: topics and groups
 
 pub mod cache;
 pub mod metadata;
@@ -31,22 +31,22 @@ use cache::{Cache, Caching};
 use metadata::Topic;
 use server::{Failure, Request, Server};
 
-/// How long a server may take for what no client's deadline bounds.
+/// Timeout of calls that have no client deadline.
 pub const CALL_TIMEOUT: Duration = Duration::from_secs(5);
-/// How often name servers are asked for the masters: usually, and while calls fail.
+/// Intervals for polling the name servers for masters: normally, and while calls fail.
 const POLL: Duration = Duration::from_secs(1);
 const URGENT_POLL: Duration = Duration::from_millis(100);
-/// How long a server may be silent before the next one is asked as well.
+/// How long to wait for a server before also querying the next one.
 const HEDGE: Duration = Duration::from_millis(300);
-/// How long a broker group is remembered that the name servers no longer list.
+/// How long a broker group is retained after the name servers stop listing it.
 const FORGET_AFTER: Duration = Duration::from_secs(600);
 
 pub struct Cluster {
     options: ClientOptions,
     name_servers: Vec<Server>,
-    /// By broker name. While a group has no master its last one stays: it may come back, or forward.
+    /// By broker name. A group without a master keeps its last one, which may return or forward requests.
     masters: RwLock<BTreeMap<String, Master>>,
-    /// Changes with the masters; true once a name server has returned its broker list.
+    /// Notifies when a master changes. True once a name server has returned its broker list.
     pub changes: watch::Sender<bool>,
     doubted: Notify,
     pub topics: Cache<Topic>,
@@ -87,7 +87,7 @@ impl Cluster {
         self.masters()
     }
 
-    /// Says whether a broker group is a good choice for whoever has one.
+    /// Returns whether a broker group has a master that has not failed recently.
     pub fn is_healthy(&self, broker: &str) -> bool {
         self.masters.read().get(broker).is_some_and(|master| !master.server.is_avoided())
     }
@@ -106,7 +106,7 @@ impl Cluster {
         answer.inspect_err(|_| self.doubted.notify_one())
     }
 
-    /// Sends a request that may be carried out twice, until a master answers; only success is `Ok`.
+    /// Sends an idempotent request, retrying until a master responds. Only a success response is `Ok`.
     pub async fn insist(
         &self,
         broker: &str,
@@ -194,7 +194,7 @@ impl Backoff<'_> {
         Ok(())
     }
 
-    /// Waits a little longer each time, or for a new master; says whether time is left.
+    /// Waits for an exponentially growing delay or a new master. Returns whether the deadline is still ahead.
     pub async fn pause(&mut self) -> bool {
         let changes = self.changes.get_or_insert_with(|| self.cluster.changes.subscribe());
         let _ =

@@ -1,10 +1,11 @@
-//! What a client is told instead of an answer, and the code for each code of a broker. Pure.
+//! Error responses to clients, and the mapping from broker response codes. No I/O.
 
 use std::fmt::Display;
 
 use protocol::codes::ResponseCode;
 use remoting::Response;
 
+/// An error for a client. Each protocol maps `code` to its own codes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refusal {
     pub code: Code,
@@ -20,13 +21,13 @@ impl Refusal {
         Refusal::new(Code::InternalServerError, message)
     }
 
-    /// A bound is reached; clients back off and try again.
+    /// Creates the error for a reached limit. Clients back off and retry.
     pub fn over(setting: &str, limit: usize) -> Refusal {
         let message = format!("this server is at its limit of {limit} ({setting}); raise it or add replicas");
         Refusal::new(Code::TooManyRequests, message)
     }
 
-    /// Passes on what a server refused.
+    /// Converts a server's error response.
     pub fn of(response: &Response) -> Refusal {
         let code = match response.code {
             ResponseCode::SYSTEM_BUSY | ResponseCode::POLLING_FULL | ResponseCode::FLOW_CONTROL => {
@@ -51,7 +52,7 @@ impl Refusal {
     }
 }
 
-/// Refuses unless a condition holds; the message is formatted only then.
+/// Returns an error unless a condition holds. The message is formatted only on failure.
 #[macro_export]
 macro_rules! require {
     ($holds:expr, $code:ident, $($message:tt)+) => {
@@ -67,7 +68,7 @@ pub fn success(response: Response) -> Result<Response, Refusal> {
     if response.code == ResponseCode::SUCCESS { Ok(response) } else { Err(Refusal::of(&response)) }
 }
 
-/// The status codes of RocketMQ 5's API. From 50000 on, the fault is the server's.
+/// The status codes of RocketMQ 5's API. Codes from 50000 are server errors.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Code {
     MultipleResults = 30000,

@@ -1,4 +1,3 @@
-//! A delivered message, and the requests that end or extend its invisible time.
 
 use protocol::codes::RequestCode;
 use protocol::pop::Handle;
@@ -31,7 +30,8 @@ impl Lease {
         self.call(cluster, RequestCode::ACK_MESSAGE, &[], deadline).await.map(drop)
     }
 
-    /// Returns the new handle. With `suspend`, this delivery does not count as an attempt.
+    /// Changes the invisible time and returns the new handle. With `suspend`, this delivery does not count as an
+    /// attempt.
     pub async fn change(
         &self,
         cluster: &Cluster,
@@ -75,7 +75,8 @@ impl Lease {
         cluster
             .insist(handle.broker_name, Request::new(RequestCode::CONSUMER_SEND_MSG_BACK, &fields), deadline)
             .await?;
-        // With a void handle the message comes again. On an error, clients would store another dead letter every second, for ever.
+        // If the handle is invalid, the message is redelivered. Returning that error would make clients store another
+        // dead letter every second, indefinitely.
         self.ack(cluster, deadline)
             .await
             .or_else(|refusal| if refusal.code == Code::ProxyTimeout { Err(refusal) } else { Ok(()) })

@@ -1,11 +1,13 @@
-//! What the proxy and the gateway share: both serve another protocol by calling brokers, and keep no state.
+//! Code shared by the proxy and the gateway. Both are *frontends*: servers without durable state that serve another
+//! protocol by calling brokers.
 //!
-//! - [`cluster`]: masters, topics and groups, and calls that outlast a failover; [`send`]: storing messages
-//! - [`receipt`], [`lease`]: a popped message, and what is done with it
-//! - [`users`]: users and rights from the brokers; [`origin`]: a client's address behind a load balancer
-//! - [`names`]: what clients may name; [`budget`]: bounds; [`refusal`]: why something is not done
+//! - [`config`]: common settings; [`run`]: startup and shutdown; [`accept`]: the accept loop
+//! - [`cluster`]: masters, topics and consumer groups, and retries across a failover; [`send`]: storing messages
+//! - [`receipt`]: receipt handles; [`in_flight`]: acknowledging, renewing and dead-lettering a popped message
+//! - [`users`]: users and ACLs from the brokers; [`origin`]: a client's address behind a load balancer
+//! - [`names`]: name validation; [`budget`]: resource limits; [`error`]: error responses
 //!
-//! Nothing here knows gRPC, MQTT or AMQP, or how a broker works inside.
+//! This crate does not depend on gRPC, MQTT, AMQP or broker internals.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod budget;

@@ -1,4 +1,4 @@
-//! The topics, groups and properties that a client may name. Pure.
+//! Validation of the topic, group and property names that clients use. No I/O.
 
 use protocol::names::{self, AUTO_CREATE_TOPIC, BENCHMARK_TOPIC, MAX_GROUP, NOT_SENDABLE, TRACE_TOPIC};
 
@@ -30,7 +30,7 @@ pub fn is_legal(name: &str, longest: usize) -> bool {
     (1..=longest).contains(&name.len()) && names::illegal_character(name).is_none()
 }
 
-/// Says whether producers may not set a property and consumers do not see it.
+/// Returns whether a property is reserved: producers may not set it and consumers do not see it.
 #[rustfmt::skip]
 pub fn is_reserved(name: &str) -> bool {
     matches!(name,

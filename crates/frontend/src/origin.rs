@@ -1,4 +1,4 @@
-//! Where a new connection comes from: its peer, or the client that a load balancer's PROXY header names.
+//! Determines a connection's source address: the TCP peer, or the client in a load balancer's PROXY header.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -9,18 +9,19 @@ use remoting::Networks;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 
-/// Bytes of a PROXY header with all its extensions.
+/// Maximum size in bytes of a PROXY header, including extensions.
 const MAX_PROXY_HEADER: usize = 4096;
 
+/// The networks from which a PROXY header is accepted (`proxyProtocolFrom`).
 pub struct Balancers {
     networks: Networks,
-    /// By default any private address may send a PROXY header, which is too many for rights to go by it.
+    /// By default any private address may send a PROXY header, which is too permissive to base ACL checks on.
     are_trusted: bool,
 }
 
 pub struct Origin {
     pub addr: SocketAddr,
-    /// The address that rights go by.
+    /// The address used for ACL checks.
     pub source: IpAddr,
     /// The client's first byte, still unread.
     pub first: u8,
@@ -31,7 +32,7 @@ impl Balancers {
         Balancers { networks: networks.clone(), are_trusted: *networks != Networks::private() }
     }
 
-    /// Waits for the client; the caller bounds the time.
+    /// Reads the PROXY header, if any, and waits for the client's first byte. The caller must apply a timeout.
     pub async fn origin(&self, socket: &mut TcpStream) -> io::Result<Origin> {
         socket.set_nodelay(true)?;
         let peer = socket.peer_addr()?;
@@ -46,7 +47,7 @@ impl Balancers {
     }
 }
 
-/// Only peeks until it is sure: HTTP/2 begins with `PR` too.
+/// Consumes a PROXY header. Only peeks until the header is complete, because HTTP/2 also begins with `PR`.
 async fn take_proxy_header(socket: &mut TcpStream) -> io::Result<Option<SocketAddr>> {
     let mut front = vec![0; MAX_PROXY_HEADER];
     loop {

@@ -1,5 +1,4 @@
-//! What clients hand back: receipt handles and transaction ids. Both say all that a broker needs, so any proxy can serve
-//! them. Pure.
+//! Receipt handles and transaction ids. Both contain everything a broker needs, so any proxy can process them. No I/O.
 
 use std::fmt;
 
@@ -18,7 +17,7 @@ pub fn record_at(body: &[u8], position: usize) -> Result<Record<'_>, Refusal> {
     }
 }
 
-/// A broker's handle and the record's position in the log, written as Java's proxy does.
+/// A broker's handle and the record's physical offset, in the format of Java's proxy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Receipt<'a> {
     pub handle: Handle<'a>,
@@ -35,7 +34,8 @@ impl<'a> Receipt<'a> {
         let (source, queue, offset) = (Source::of(record.topic), record.queue_id, record.queue_offset);
         let place = format!("{} {queue} ", source as u8);
         let start = entry(&reply.start_offset_info, &place);
-        // A retry comes under the original topic and brings its handle along. One from another pop was sent by a producer.
+        // A retry carries the original topic and its own handle. A handle with a different pop time was set by a
+        // producer.
         let brought = properties::get(record.properties, names::POP_HANDLE).and_then(Handle::parse);
         let handle = brought.filter(|handle| handle.popped_ms == reply.pop_time).unwrap_or(Handle {
             start_offset: start.unwrap_or(offset) as u64,
@@ -50,7 +50,7 @@ impl<'a> Receipt<'a> {
         (Receipt { handle, physical: record.physical_offset }, earlier)
     }
 
-    /// The same for the record at `index` in the answer to a pop of lite topics.
+    /// Returns the receipt and number of prior deliveries of the record at `index` in a lite topic pop response.
     pub fn popped_lite(
         reply: &PopMessageReply,
         broker_name: &'a str,
@@ -92,7 +92,7 @@ fn entry(list: &Option<String>, prefix: &str) -> Option<i64> {
     list.as_ref()?.split(';').find_map(|entry| entry.strip_prefix(prefix)?.parse().ok())
 }
 
-/// Where a half message is.
+/// The location of a half message.
 #[derive(Debug, PartialEq, Eq)]
 pub struct TransactionId<'a> {
     pub broker_name: &'a str,

@@ -1,4 +1,4 @@
-//! Stores messages. A send that a broker has not taken is tried again; one without an answer is left to the caller.
+//! Stores messages. Retries a send that a broker did not accept; a send without a response is left to the caller.
 
 use std::sync::Arc;
 
@@ -17,14 +17,14 @@ use crate::refusal::{Code, Refusal};
 /// One or more messages for one queue; all are stored or none.
 pub struct Batch<'a> {
     pub topic: &'a str,
-    /// Chooses the queue. Without one, any healthy queue will do.
+    /// Selects the queue. Without a key, any healthy queue is used.
     pub key: Option<&'a str>,
     pub sys_flag: i32,
     pub born_ms: i64,
     pub items: &'a [BatchItem<'a>],
 }
 
-/// Returns the broker group that has stored the batch, and its answer.
+/// Stores a batch. Returns the name of the broker group that stored it, and its response.
 pub async fn store(
     cluster: &Arc<Cluster>,
     mut topic: Arc<Topic>,

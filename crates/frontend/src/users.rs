@@ -1,4 +1,4 @@
-//! Users and their rights, fetched from the brokers and put in force in this process's gate.
+//! Fetches users and their ACLs from the brokers and applies them to this process's authorizer.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use crate::refusal::{Code, Refusal};
 
 pub const MAX_USER_NAME: usize = 256;
 
-/// A user as the brokers have it; `None` if they have none of that name with a password.
+/// A user and ACL as stored on the brokers; `None` if there is no such user with a password.
 type Stored = Option<(UserInfo, Option<AclInfo>)>;
 
 pub struct Rights {

@@ -1,5 +1,5 @@
-//! Answers of the cluster by name. Callers share one fetch; a value in use is refreshed in the background, and stays while
-//! nobody answers.
+//! Cache of cluster responses by name. Callers share one fetch. A value in use is refreshed in the background and is
+//! retained while no server responds.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::refusal::{Code, Refusal};
 
-/// How long callers wait for the successor of a value that was not used for a while.
+/// How long callers wait for the refresh of a long-unused value before they get the stale one.
 const STALE_WAIT: Duration = Duration::from_millis(500);
 
 type Fetched<V> = Result<Arc<V>, Refusal>;
@@ -38,7 +38,7 @@ struct Entry<V> {
     fetch: Option<Fetch<V>>,
 }
 
-/// When it began, and its result.
+/// Start time and result of a running fetch.
 type Fetch<V> = (Instant, watch::Receiver<Option<Fetched<V>>>);
 
 impl<V: Send + Sync + 'static> Cache<V> {
@@ -46,7 +46,8 @@ impl<V: Send + Sync + 'static> Cache<V> {
         Cache { entries: Arc::default(), refresh, capacity }
     }
 
-    /// Returns the value. `fetch` gets the old one and must end by itself; its refusals below 50000 remove the value.
+    /// Returns the cached or fetched value. `fetch` receives the old value and must enforce its own timeout. An error
+    /// with a code below 50000 evicts the value.
     pub async fn get(
         &self,
         name: &str,
@@ -86,7 +87,7 @@ impl<V: Send + Sync + 'static> Cache<V> {
         }
     }
 
-    /// Has the next caller start a refresh.
+    /// Marks a value as stale, so that the next caller starts a refresh.
     pub fn doubt(&self, name: &str) {
         if let Some(entry) = self.entries.lock().get_mut(name) {
             entry.fresh_until = entry.fresh_until.min(Instant::now());

@@ -1,4 +1,4 @@
-//! Topics and consumer groups: where they are, and their settings.
+//! Routes and settings of topics and consumer groups.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -18,11 +18,11 @@ use super::{CALL_TIMEOUT, Cluster, first_success};
 use crate::refusal::{Code, Refusal};
 
 pub struct Topic {
-    /// In the order of their names, also those without a master.
+    /// Broker groups sorted by name, including those without a master.
     pub brokers: Vec<QueueData>,
-    /// Its `message.type`, or empty.
+    /// The topic's `message.type` attribute, or empty.
     pub kind: String,
-    /// Index in `brokers` and id of each queue that takes messages.
+    /// Index in `brokers` and queue id of each writable queue.
     writable: Vec<(usize, i32)>,
     sends: AtomicUsize,
     receives: AtomicUsize,
@@ -44,12 +44,12 @@ impl Topic {
             .map(|queue| self.named(queue))
     }
 
-    /// Returns the queues that take messages, beginning with another one each time.
+    /// Returns the writable queues, starting at the next one on each call.
     pub fn queues_in_turn(&self) -> impl Iterator<Item = (&str, i32)> + Clone {
         rotated(&self.writable, &self.sends).map(|queue| self.named(queue))
     }
 
-    /// The same for the broker groups that can be read.
+    /// Returns the readable broker groups, starting at the next one on each call.
     pub fn readable_in_turn(&self) -> impl Iterator<Item = &str> + Clone {
         rotated(&self.brokers, &self.receives)
             .filter(|broker| is_readable(broker))
@@ -181,7 +181,7 @@ impl Cluster {
 mod tests {
     use super::*;
 
-    /// The figures are those of Guava's `Hashing.consistentHash`.
+    /// The expected values come from Guava's `Hashing.consistentHash`.
     #[test]
     fn message_groups_keep_their_queues_behind_either_proxy() {
         let bucket = |key| jump_hash(java_hash(key).into(), 100);

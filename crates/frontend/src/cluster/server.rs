@@ -1,4 +1,4 @@
-//! The connections to one broker or name server, and what became of a request to it.
+//! Connections to one broker or name server, and classification of request failures.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,13 +14,13 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::refusal::{Code, Refusal};
 
-/// Half of what a broker holds per connection.
+/// Half of a broker's limit of suspended requests per connection.
 const POPS_PER_CONNECTION: usize = 8192;
-/// How long a failure to connect stands for all callers.
+/// How long a connect failure is returned to all callers before reconnecting.
 const RECONNECT_AFTER: Duration = Duration::from_millis(50);
-/// How long a former master may still answer. A frozen one would keep its callers until their deadlines.
+/// Grace period for responses from a former master. Without it, a frozen one would block callers until their deadlines.
 const LAST_ANSWERS: Duration = Duration::from_secs(1);
-/// How long other groups are preferred after a failure: ten times what it cost, within these bounds.
+/// Bounds on how long other broker groups are preferred after a failure: ten times the failed call's duration.
 const AVOID: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
 
 #[derive(Clone, Copy)]
@@ -45,14 +45,14 @@ impl EncodeExt for Request<'_> {
     }
 }
 
-/// Why a request was not served.
+/// The reason why a request failed.
 #[derive(Debug, Clone)]
 pub enum Failure {
-    /// It was not sent, or the server said to try again.
+    /// The request was not sent, or the server responded with a retryable error.
     Unavailable(String),
-    /// It may have been carried out.
+    /// No response arrived; the request may have been executed.
     Unanswered(String),
-    /// Too much waits to be sent.
+    /// The send buffer is full or the request is too large.
     Full(String),
 }
 
@@ -81,16 +81,17 @@ impl From<CallError> for Failure {
 pub struct Server {
     pub addr: String,
     options: ClientOptions,
-    /// Sends have their own connection: a broker stops reading one whose writes wait for slaves.
+    /// Sends use a separate connection, because a broker stops reading from a connection whose writes await
+    /// replication.
     sends: Arc<Lane>,
     others: Arc<Lane>,
-    /// Each waiting pop or pull holds a reference to its lane.
+    /// Each pending pop or pull holds a reference to its connection, so the reference count measures the load.
     pops: Mutex<Vec<Arc<Lane>>>,
     avoided_until: Mutex<Option<Instant>>,
     retired: watch::Sender<bool>,
 }
 
-/// A connection that is made when it is needed, by one caller at a time.
+/// A connection that is opened on demand, by one caller at a time.
 #[derive(Default)]
 struct Lane {
     /// Java reads codes above 32,767 only in JSON headers.
@@ -118,7 +119,7 @@ impl Server {
         }
     }
 
-    /// Returns the answer, unless it says to try again.
+    /// Sends a request and returns the response. A retryable error response becomes a failure.
     pub async fn call(&self, request: Request<'_>, deadline: Instant) -> Result<Response, Failure> {
         let (begun, mut retired) = (Instant::now(), self.retired.subscribe());
         let answer = tokio::select! {
@@ -137,13 +138,13 @@ impl Server {
         self.avoided_until.lock().is_some_and(|until| Instant::now() < until)
     }
 
-    /// Ends the calls that still wait here, now that another member is the master.
+    /// Fails the pending calls after a grace period. Called when another member has become the master.
     pub async fn retire(self: Arc<Self>) {
         sleep(LAST_ANSWERS).await;
         self.retired.send_replace(true);
     }
 
-    /// Opens a connection of the caller's own.
+    /// Opens a dedicated connection for the caller.
     pub async fn connect(&self, serialization: Serialization) -> Result<Client, Failure> {
         Ok(Client::connect(&self.addr, ClientOptions { serialization, ..self.options.clone() }).await?)
     }
@@ -168,7 +169,7 @@ impl Server {
         let remark = response.remark.as_deref().unwrap_or("");
         let is_temporary = match response.code {
             ResponseCode::SERVICE_NOT_AVAILABLE => true,
-            // What a slave says to a send.
+            // A slave's response to a send.
             ResponseCode::SYSTEM_BUSY => remark.starts_with("[REJECTREQUEST]"),
             _ => false,
         };
