@@ -1,4 +1,5 @@
-//! Load for any RocketMQ gRPC endpoint; each scenario prints one line of JSON. `tests/compat/grpc/bars` runs them.
+//! Load generator for any RocketMQ gRPC endpoint. Each scenario prints one line of JSON. `tests/compat/grpc/bars` runs
+//! them.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -41,7 +42,7 @@ struct Arguments {
 enum Scenario {
     /// Sends 1 KiB messages to the topic Load.
     Send { in_flight: usize, seconds: u64 },
-    /// The same with one in flight, to an endpoint that is a broker.
+    /// Sends 1 KiB messages to the topic Load, one at a time, directly to a broker.
     Direct { seconds: u64 },
     /// Keeps receives waiting on the empty topic Idle, 500 per connection and group, and sends over the same connections.
     Wait { receives: usize, seconds: u64 },
@@ -135,7 +136,7 @@ async fn wait(endpoint: &str, pid: u32, receives: usize, seconds: u64) -> Result
         }
         let channel = channels[number / PER_GROUP].clone();
         if number % 20 == 0 {
-            // Spread out as real consumers are, and never ahead of the proxy.
+            // Stagger the receives like real consumers. The send keeps the loop from outpacing the proxy.
             send(&channel, "Load", 0).await?;
             tokio::time::sleep_until(begun + Duration::from_secs(15) * number as u32 / receives as u32).await;
         }

@@ -1,4 +1,5 @@
-//! Access control for gRPC calls. Users and their rights come from the brokers; `access` decides as it does there.
+//! Access control for gRPC calls. Users and ACLs come from the brokers, and the `access` crate applies the same rules
+//! as on a broker.
 
 use std::sync::Arc;
 
@@ -9,7 +10,8 @@ use crate::call::Call;
 use crate::refusal::{Code, Refusal};
 use crate::time::now_ms;
 
-/// `MQv2-HMAC-SHA1 Credential=NAME, SignedHeaders=x-mq-date-time, Signature=HEX`, and what it signs.
+/// The parsed header `MQv2-HMAC-SHA1 Credential=NAME, SignedHeaders=x-mq-date-time, Signature=HEX`, and the date that
+/// it signs.
 #[derive(Debug, PartialEq)]
 pub struct Signature {
     user: String,

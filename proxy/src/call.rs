@@ -1,4 +1,4 @@
-//! One call: who makes it and until when, and how its requests are read within the bounds.
+//! The context of one gRPC call: caller, deadline, and reading requests within the size limits.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,25 +18,25 @@ use crate::rights::Signature;
 use crate::server::Connection;
 use crate::state::Proxy;
 
-/// The time of a call that names none, or more.
+/// Maximum timeout of a call, also used if the client sends none.
 const LONGEST: Duration = Duration::from_secs(70);
 /// A call ends this much before its deadline, so that the client learns why it failed.
 const MARGIN: Duration = Duration::from_millis(200);
 const MAX_CLIENT_ID: usize = 255;
-/// Bytes of a request besides the bodies of messages.
+/// Maximum size in bytes of a request, excluding message bodies.
 pub const MAX_REQUEST: usize = 1 << 20;
-/// Messages, handles or names in a request. Each takes far more memory than its bytes on the wire.
+/// Maximum number of messages, handles or names in a request. Each uses far more memory than its encoded size.
 const MAX_ENTRIES: usize = 16_384;
 
 pub struct Call {
     pub connection: Arc<Connection>,
     pub client_id: String,
-    /// What the client allows.
+    /// The client's timeout.
     pub timeout: Duration,
-    /// When to stop trying.
+    /// When to stop retrying.
     pub deadline: Instant,
     pub signature: Option<Box<Signature>>,
-    /// `None` while rights are not enforced and nobody is known.
+    /// The authenticated user; `None` if there is none and ACLs are not enforced.
     pub account: Option<Arc<Account>>,
 }
 
@@ -102,7 +102,7 @@ impl Call {
         Ok(Some((R::decode(bytes).map_err(|error| Refusal::new(Code::BadRequest, error))?, permit)))
     }
 
-    /// Admits a call that has one request, and reads it.
+    /// Authenticates a call with a single request and reads that request.
     pub async fn only_request<R: Message + Default>(
         &mut self,
         mut reader: Reader,
@@ -116,7 +116,7 @@ impl Call {
         Ok(request)
     }
 
-    /// Encodes responses; they count as buffered until they are written.
+    /// Encodes the complete body of a response. It counts as buffered until it is written.
     pub fn encode<M: Message>(&self, responses: &[M]) -> Bytes {
         let bytes = grpc::encode(responses);
         let permit = self.connection.bytes.charge(bytes.len());

@@ -1,4 +1,4 @@
-//! Refusals as the `status` of an ordinary response. Pure.
+//! Converts errors to the `status` field of an ordinary response. No I/O.
 
 pub use frontend::refusal::{Code, Refusal, require, success};
 
@@ -14,7 +14,7 @@ pub fn ok() -> Option<Status> {
     Some(Status { code: v2::Code::Ok.into(), message: "OK".to_owned() })
 }
 
-/// Returns the status of a response whose entries have these.
+/// Combines the statuses of a response's entries into its overall status.
 pub fn overall<'a>(mut entries: impl Iterator<Item = &'a Status>) -> Option<Status> {
     let first = entries.next()?;
     Some(match entries.all(|entry| entry.code == first.code) {

@@ -1,4 +1,5 @@
-//! gRPC over HTTP/2: length-prefixed messages, the status in trailers, the timeout header. Knows no RPC.
+//! gRPC over HTTP/2: length-prefixed messages, the status in trailers, the timeout header. Independent of specific
+//! RPCs.
 //! See <https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md>.
 
 pub mod client;
@@ -18,13 +19,13 @@ use tokio::sync::mpsc;
 
 use crate::budget::Permit;
 
-/// What the path of every RPC begins with.
+/// The path prefix of every RPC.
 pub(crate) const SERVICE: &str = "/apache.rocketmq.v2.MessagingService/";
 pub(crate) const CONTENT_TYPE: HeaderValue = HeaderValue::from_static("application/grpc");
-/// A flag for compression, and the length.
+/// Size of a message prefix: the compression flag and the length.
 const PREFIX: usize = 5;
 
-/// The status codes of gRPC itself that calls end with here.
+/// The gRPC status codes that the proxy fails calls with.
 #[derive(Clone, Copy)]
 pub(crate) enum Error {
     InvalidArgument = 3,
@@ -33,21 +34,21 @@ pub(crate) enum Error {
     Internal = 13,
 }
 
-/// Why no message could be read.
+/// An error while reading a message.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    /// The stream or its connection broke.
+    /// The stream or its connection failed.
     #[error(transparent)]
     Broken(#[from] hyper::Error),
     /// The stream ended too early.
     #[error("the stream ended before a whole message")]
     Cut,
-    /// No SDK does this.
+    /// The message is compressed, which no SDK does.
     #[error("gRPC compression is not supported")]
     Compressed,
 }
 
-/// The messages of one stream. Not safe to cancel.
+/// Reads the messages of one stream. Not cancel safe.
 pub(crate) struct Reader {
     body: Incoming,
     rest: Bytes,
@@ -96,7 +97,7 @@ impl Reader {
     }
 }
 
-/// Encodes messages, each behind its prefix.
+/// Encodes messages, each after its length prefix.
 pub(crate) fn encode<M: Message>(messages: &[M]) -> Vec<u8> {
     let mut out = Vec::with_capacity(messages.iter().map(|message| PREFIX + message.encoded_len()).sum());
     for message in messages {
@@ -123,11 +124,11 @@ pub(crate) fn counted(bytes: Vec<u8>, permit: Permit) -> Bytes {
     Bytes::from_owner(Counted { bytes, _permit: permit })
 }
 
-/// One direction of a call: its fields are sent in this order.
+/// The body of a request or response. Its fields are sent in declaration order.
 #[derive(Default)]
 pub(crate) struct Body {
     pub first: Option<Bytes>,
-    /// Trailers among these end the stream.
+    /// Further frames. A trailers frame ends the stream.
     pub more: Option<mpsc::Receiver<Frame<Bytes>>>,
     /// Whether it ends with the status OK, as responses do.
     pub ends_ok: bool,

@@ -1,4 +1,4 @@
-//! What comes before HTTP/2 on a connection: perhaps a PROXY header, perhaps TLS.
+//! Handles the optional PROXY header and optional TLS that precede HTTP/2 on a connection.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -21,7 +21,7 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
 pub struct Handshake {
     pub acceptor: Acceptor,
-    /// Most SDKs use TLS unless told otherwise, and accept any certificate. This serves them while TLS is not configured.
+    /// Serves TLS clients while TLS is not configured. Most SDKs use TLS by default and accept any certificate.
     self_signed: TlsAcceptor,
     balancers: Balancers,
 }
@@ -53,7 +53,7 @@ impl Handshake {
         })
     }
 
-    /// Waits for the client; the caller bounds the time.
+    /// Performs the handshake. The caller must apply a timeout.
     pub async fn accept(&self, mut socket: TcpStream) -> io::Result<Accepted> {
         let Origin { addr, source, first } = self.balancers.origin(&mut socket).await?;
         if first == TLS_HANDSHAKE && self.acceptor.mode() == Mode::Disabled {

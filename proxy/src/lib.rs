@@ -1,14 +1,16 @@
-//! The proxy: serves RocketMQ's 5.x SDKs over gRPC by calling brokers. It keeps nothing that may not be lost.
+//! The proxy: serves RocketMQ's 5.x SDKs over gRPC by calling brokers. It holds no durable state.
 //!
-//! - [`run`]: start to stop; [`config`]: the settings; `metrics`; `state`: what all calls share
-//! - `server`: connections; `handshake`: PROXY header and TLS; [`grpc`]: gRPC over HTTP/2; [`v2`]: generated
-//! - `router`: the one match from path to handler; `call`: who calls, until when; `rights`; `service`: the handlers
-//! - `message`, `names`, `refusal`: pure translations between the two protocols
-//! - `sessions`: clients by id; `announce`: telling brokers of them; `relay`: what brokers ask of them
-//! - `renew`: keeping a delivered message invisible while a push consumer has it
+//! - [`run`]: startup and shutdown; [`config`]: the settings; `metrics`; `state`: state shared by all calls
+//! - `server`: connections; `handshake`: PROXY header and TLS; [`grpc`]: gRPC over HTTP/2; [`v2`]: generated types
+//! - `router`: dispatch by path; `call`: caller and deadline; `acl`: access control; `service`: the handlers
+//! - `message`, `names`, `error`: conversions between the two protocols, without I/O
+//! - `sessions`: clients by id; `registration`: registers clients with brokers; `relay`: forwards broker requests to
+//!   clients
+//! - `connection`: state of one connection; `stream`: commands on a telemetry stream; [`time`]: protobuf times
+//! - `renew`: keeps a delivered message invisible while a push consumer processes it
 //!
-//! Calls to brokers, users and bounds are in the crate `frontend`.
-//! Nothing here knows how a broker works inside: the same code serves Java brokers.
+//! Broker calls, users and resource limits are in the `frontend` crate. The proxy does not depend on broker internals
+//! and also works with Java brokers.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 #![warn(missing_docs)]
 

@@ -1,4 +1,4 @@
-//! Messages between the two protocols: `inbound` from producers, `outbound` to consumers. Pure.
+//! Message conversion between gRPC and remoting: `inbound` from producers, `outbound` to consumers. No I/O.
 
 pub mod inbound;
 mod md5;
@@ -15,7 +15,7 @@ const BORN_HOST: &str = "__BORNHOST";
 const BORN_TIMESTAMP: &str = "BORN_TIMESTAMP";
 const TRACE_CONTEXT: &str = "TRACE_CONTEXT";
 
-/// Returns the one type that a topic takes; `None` if it takes all.
+/// Returns the message type that a topic accepts, or `None` if it accepts all.
 pub fn accepted_type(topic: &Topic) -> Option<MessageType> {
     (topic.kind != "MIXED").then(|| MessageType::from_str_name(&topic.kind).unwrap_or(MessageType::Normal))
 }

@@ -1,4 +1,4 @@
-//! What a proxy shows to Prometheus; the table is in `docs/proxy.md`.
+//! Prometheus metrics of the proxy, listed in `docs/proxy.md`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! The topics, groups and filters that a client may name. Pure. As in Java's proxy, a resource's namespace is ignored.
+//! Validation of the topics, groups and filters in client requests. No I/O. As in Java's proxy, a resource's namespace
+//! is ignored.
 
 pub use frontend::names::topic_name;
 use frontend::names::{group_name, is_legal};
@@ -6,7 +7,7 @@ use frontend::names::{group_name, is_legal};
 use crate::refusal::{Refusal, require};
 use crate::v2::{FilterExpression, FilterType, Resource};
 
-/// Bytes of a lite topic's name.
+/// Maximum size in bytes of a lite topic's name.
 pub const MAX_LITE_TOPIC: usize = 64;
 
 pub fn topic(resource: &Option<Resource>) -> Result<&str, Refusal> {
@@ -26,7 +27,7 @@ pub fn lite_topic(name: &str) -> Result<&str, Refusal> {
     Ok(name)
 }
 
-/// A filter in the broker's words.
+/// A filter expression in the broker's format.
 pub struct Filter {
     /// `TAG` or `SQL92`.
     pub kind: &'static str,
@@ -50,7 +51,7 @@ impl Filter {
         Ok(filter)
     }
 
-    /// Brokers compare only the hashes of tags.
+    /// Returns whether a tag passes the filter. Needed because brokers compare only tag hashes.
     pub fn admits(&self, tag: Option<&str>) -> bool {
         self.tags().is_none_or(|mut tags| tags.any(|wanted| Some(wanted) == tag))
     }

@@ -1,5 +1,6 @@
-//! Tells each master of the clients that use its topics, so that tools list them and transactions are checked. A Java
-//! broker hears only of producer groups: it would count the proxy among the consumers that share queues.
+//! Registers with each master the clients that use its topics, so that admin tools list them and transactions are
+//! checked. Only producer groups are registered with a Java broker, which would otherwise include the proxy when
+//! rebalancing queues among consumers.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -24,16 +25,16 @@ use crate::refusal::{Code, Refusal, success};
 use crate::sessions::Profile;
 use crate::state::Proxy;
 
-/// The time between two rounds, at least and at most.
+/// Minimum and maximum interval between two rounds.
 const SOONEST: Duration = Duration::from_millis(500);
 const LATEST: Duration = Duration::from_secs(10);
-/// So many clients with the largest settings fit a frame.
+/// Number of clients that fit in one frame even with the largest settings.
 const PER_REQUEST: usize = 8;
 
-/// A connection to a master, and what was said on it. The master forgets that when it ends.
+/// A connection to a master and the clients registered over it. The master drops them when the connection closes.
 struct Link {
     client: Client,
-    /// False once the broker has refused PROXIED_CLIENTS as unknown.
+    /// False once the broker has rejected PROXIED_CLIENTS as unsupported.
     lists_clients: bool,
     clients: HashMap<String, Arc<Profile>>,
     producer_groups: BTreeSet<String>,
@@ -62,7 +63,7 @@ pub async fn run(proxy: Arc<Proxy>) {
     }
 }
 
-/// Returns the topics that can be found in time.
+/// Returns the routes of the clients' topics, omitting those whose lookup fails or times out.
 async fn topics_of(proxy: &Proxy, clients: &[Arc<Profile>]) -> HashMap<String, Arc<Topic>> {
     let names: BTreeSet<String> =
         clients.iter().flat_map(|client| client.topics()).map(str::to_owned).collect();
@@ -72,7 +73,8 @@ async fn topics_of(proxy: &Proxy, clients: &[Arc<Profile>]) -> HashMap<String, A
     stream::iter(names).map(find).buffer_unordered(256).filter_map(std::future::ready).collect().await
 }
 
-/// After any failure the next round starts anew, on a new connection.
+/// Updates the clients registered with one master. After any failure, the next round registers all of them on a new
+/// connection.
 async fn tell(
     link: Option<Link>,
     server: Arc<Server>,

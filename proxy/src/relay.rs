@@ -1,5 +1,5 @@
-//! What brokers ask of clients, passed on over telemetry: checks of transactions (39), running info (307), a trial
-//! delivery (309), and the loss of a lite topic (200073).
+//! Forwards broker requests to clients over their telemetry streams: transaction checks (39), running info (307),
+//! direct consumption (309), and lite topic unsubscription (200073).
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ use crate::v2::{
     VerifyMessageCommand,
 };
 
-/// Brokers repeat the one-way requests, so one that cannot be passed on is dropped.
+/// Handles a broker's request. Brokers repeat one-way requests, so one that cannot be forwarded is dropped.
 pub fn on_request(proxy: &Arc<Proxy>, request: ServerRequest) {
     match request.code() {
         RequestCode::CHECK_TRANSACTION_STATE => _ = check_transaction(proxy, &request),
@@ -39,7 +39,7 @@ fn check_transaction(proxy: &Proxy, request: &ServerRequest) -> Option<()> {
     let (body, fields) = (request.body(), request.fields());
     let stored = Stored::at(&body, 0).ok()?;
     let (topic, property) = (stored.record.topic, |name| properties::get(stored.record.properties, name));
-    // A remoting producer's group may be named like a topic; its transactions are not for gRPC producers to decide.
+    // A remoting producer's group may be named like a topic; gRPC producers must not resolve its transactions.
     property(names::PRODUCER_GROUP).filter(|group| *group == topic)?;
     let (broker, _) =
         proxy.cluster.masters().into_iter().find(|(_, master)| master.addr == request.server())?;

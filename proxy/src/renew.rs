@@ -1,5 +1,6 @@
-//! Keeps messages invisible while push consumers work on them. A renewal replaces the handle at the broker; the client
-//! keeps the first one, so only this proxy can acknowledge a renewed message. Without it, the message comes again.
+//! Renews the invisible time of messages while push consumers process them. A renewal replaces the receipt handle at
+//! the broker, but the client keeps the original, so only this proxy can acknowledge a renewed message. If the proxy
+//! fails, the message is redelivered.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -17,10 +18,10 @@ use crate::refusal::Code;
 use crate::server::Connection;
 use crate::state::Proxy;
 
-/// Renewals in progress.
+/// Maximum number of concurrent renewals.
 const AT_ONCE: usize = 1024;
 
-/// By the lease as the client knows it.
+/// The messages being renewed, keyed with the original handle that the client has.
 #[derive(Default)]
 pub struct Renewals(Mutex<HashMap<Lease, Held>>);
 
@@ -28,9 +29,9 @@ struct Held {
     client_id: Arc<str>,
     connection: Weak<Connection>,
     delivered: Instant,
-    /// The client is done with it, though the broker may not have heard yet.
+    /// Whether the client has finished with the message. The broker may not have been notified yet.
     is_released: bool,
-    /// Locked while a renewal is under way, so that nobody uses the handle that it voids.
+    /// Locked during a renewal, so that no request uses the handle being invalidated.
     current: Arc<tokio::sync::Mutex<Current>>,
 }
 
@@ -59,7 +60,7 @@ impl Renewals {
         self.0.lock().extend(leases.into_iter().map(|lease| (lease, held())));
     }
 
-    /// Stops renewing a lease and returns it as the broker knows it.
+    /// Stops renewing a message and returns it with its current handle.
     pub async fn release(&self, lease: Lease) -> Lease {
         let current = {
             let mut all = self.0.lock();
@@ -68,7 +69,7 @@ impl Renewals {
                 all.remove(&lease);
                 return lease;
             }
-            // It stays until it expires: the client may have to repeat its request.
+            // Retain the entry until it expires, since the client may retry its request.
             held.is_released = true;
             held.current.clone()
         };
@@ -76,7 +77,7 @@ impl Renewals {
         Lease { handle: handle.unwrap_or(lease.handle), ..lease }
     }
 
-    /// Returns what a client has not released.
+    /// Returns the messages that a client has not released.
     pub fn held_by(&self, client_id: &str, group: &str) -> Vec<Lease> {
         let all = self.0.lock();
         let held = all.iter().filter(|(lease, held)| {
@@ -91,7 +92,7 @@ impl Renewals {
         self.0.lock().values().any(|held| std::ptr::eq(held.connection.as_ptr(), connection) && is_slow(held))
     }
 
-    /// Forgets what has expired, and returns what is in the last third of its time.
+    /// Removes expired entries and returns the messages in the last third of their invisible time.
     fn due(&self, proxy: &Proxy, now: Instant) -> Vec<Lease> {
         let mut due = Vec::new();
         self.0.lock().retain(|lease, held| {
@@ -110,7 +111,8 @@ impl Renewals {
 }
 
 impl Held {
-    /// A connection that broke may have taken the message with it, so a client that is back does not count.
+    /// Returns whether to keep renewing. A failed connection may have lost the message, so a client that has
+    /// reconnected does not count.
     fn is_wanted(&self, proxy: &Proxy, now: Instant) -> bool {
         let is_connected =
             self.connection.upgrade().is_some_and(|connection| !connection.closing.is_triggered());

@@ -1,4 +1,4 @@
-//! From path to handler: the one match. Requests are decoded before a handler runs; responses are counted and encoded after.
+//! Dispatches calls to handlers by path. Decodes requests before a handler runs, then counts and encodes responses.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! One proxy from its start to its stop. The caller brings sockets and the stop signal.
+//! Startup and shutdown of a proxy. The caller provides the sockets and the shutdown signal.
 
 use std::io;
 use std::sync::Arc;
@@ -38,14 +38,14 @@ pub enum RunError {
 
 /// The sockets of a proxy.
 pub struct Listeners {
-    /// For clients.
+    /// The listener for gRPC clients.
     pub grpc: TcpListener,
-    /// For probes and metrics.
+    /// The listener for probes and metrics.
     pub http: Option<TcpListener>,
 }
 
 impl Listeners {
-    /// Binds what the settings name.
+    /// Binds the configured ports.
     ///
     /// # Errors
     /// [`RunError::Bind`] with address and setting.
@@ -58,7 +58,7 @@ impl Listeners {
 /// Runs a proxy until `shutdown`, then lets open calls finish.
 ///
 /// # Errors
-/// [`RunError`]; nothing runs any more.
+/// [`RunError`]; all tasks have stopped by then.
 pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Result<(), RunError> {
     for unknown in &config.unknown {
         warn!("{unknown}");

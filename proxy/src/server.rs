@@ -1,4 +1,4 @@
-//! Connections from their acceptance to their GOAWAY. Knows HTTP/2, and no RPC.
+//! Accepts HTTP/2 connections and manages them until GOAWAY. Independent of specific RPCs.
 
 use std::convert::Infallible;
 use std::hash::{BuildHasher, RandomState};
@@ -70,7 +70,7 @@ pub async fn serve(listener: TcpListener, proxy: Arc<Proxy>, handshake: Arc<Hand
     let closed = async { while connections.join_next().await.is_some() {} };
     let _ = timeout(proxy.config.shutdown_timeout, closed).await;
     if proxy.receives.used() > 0 {
-        // For messages that are on their way to receives that have ended: they are given back.
+        // Allow time to release messages that arrive for receives that have already ended.
         sleep(NOTICE).await;
     }
 }
@@ -104,7 +104,7 @@ async fn drive(Accepted { stream, kind, addr, source }: Accepted, proxy: &Arc<Pr
         router::answer(connection.clone(), request).map(Ok::<_, Infallible>)
     });
     let mut serving = pin!(http2_settings(config).serve_connection(TokioIo::new(stream), service));
-    // A task of its own, so that these are not polled with every frame.
+    // A separate task, so that these futures are not polled on every frame.
     let mut leave = JoinSet::new();
     let (own, acceptor) = (connection.clone(), handshake.acceptor.clone());
     leave.spawn(async move {

@@ -1,5 +1,5 @@
-//! The RPCs of `apache.rocketmq.v2.MessagingService`. A unary handler takes a request and returns a response or a refusal;
-//! a response without a status is OK.
+//! The RPCs of `apache.rocketmq.v2.MessagingService`. A unary handler takes a request and returns a response or an
+//! error; a response without a status is OK.
 
 pub mod ack;
 pub mod heartbeat;

@@ -1,5 +1,5 @@
-//! Clients by id: what they said of themselves, and their telemetry streams. Sends and receives need none of this, because
-//! a client may send them to another proxy.
+//! Client sessions by id: their reported settings and telemetry streams. Sends and receives do not depend on a session,
+//! because a client may send them to another proxy.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
@@ -15,19 +15,20 @@ use crate::call::Call;
 use crate::refusal::{Code, Refusal, require};
 use crate::service::telemetry::Stream;
 
-/// How long a client is remembered that has no stream and sends no heartbeats.
+/// How long a session without a stream or heartbeats is retained.
 const LINGER: Duration = Duration::from_secs(30);
-/// Topics of one client.
+/// Maximum number of topics per client.
 pub const MAX_TOPICS: usize = 1024;
 
+/// The description of a client, derived from the settings that it reported.
 #[derive(Clone, PartialEq)]
 pub struct Profile {
-    /// Its label in metrics.
+    /// The client's `kind` label in metrics.
     pub kind: &'static str,
     pub is_lite: bool,
     pub is_orderly: bool,
     pub started_ms: i64,
-    /// What brokers are told.
+    /// The data registered with brokers.
     pub listing: ProxiedClient,
 }
 
@@ -58,13 +59,14 @@ pub struct Sessions {
 struct Session {
     profile: Arc<Profile>,
     user: Option<String>,
-    /// The newest last. A client has one for each address under which it knows this proxy.
+    /// Oldest first. A client has one stream for each address under which it knows this proxy.
     streams: Vec<Arc<Stream>>,
     seen: Instant,
 }
 
 impl Session {
-    /// Clients choose their ids, so another user's must not be usable.
+    /// Returns whether the caller owns this session. Clients choose their own ids, so a user must not be able to use
+    /// another's.
     fn belongs_to(&self, call: &Call) -> bool {
         let user = call.account.as_ref().map(|account| &account.name);
         self.user.is_none() || self.user.as_ref() == user || !call.proxy().rights.are_enforced()
@@ -96,7 +98,7 @@ impl Sessions {
                 call.client_id
             );
         } else if by_id.len() >= limit {
-            // Streams have the same limit, so this makes room.
+            // Streams have the same limit, so this frees at least one entry.
             by_id.retain(|_, session| !session.streams.is_empty());
         }
         streams.push(stream.clone());
@@ -117,7 +119,7 @@ impl Sessions {
         }
     }
 
-    /// A producer has begun a transaction, so it can be asked about those of that topic.
+    /// Records that a producer has begun a transaction, so that it receives the topic's transaction checks.
     pub fn on_transaction(&self, call: &Call, topic: &str) {
         if let Some(session) = self.by_id.lock().get_mut(&call.client_id)
             && !session.profile.produces(topic)
@@ -165,7 +167,8 @@ impl Sessions {
             .and_then(|session| Some((session.profile.clone(), session.streams.last()?.clone())))
     }
 
-    /// Returns any producer of a topic. By chance and not in turn, or a transaction could always meet the one that cannot tell.
+    /// Returns a random producer of a topic. With round-robin, a transaction could always be checked with the same
+    /// producer, which may be unable to resolve it.
     pub fn producer_of(&self, topic: &str) -> Option<Arc<Stream>> {
         let (by_id, chance) = (self.by_id.lock(), RandomState::new());
         let streams = by_id

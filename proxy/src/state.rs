@@ -1,4 +1,4 @@
-//! What all calls of a proxy share.
+//! State shared by all calls of a proxy.
 
 use std::sync::{Arc, Weak};
 
@@ -27,7 +27,7 @@ pub struct Proxy {
     pub bytes: Arc<Budget>,
     pub receives: Arc<Budget>,
     pub streams: Arc<Budget>,
-    /// Set off when clients are to leave.
+    /// Triggered when clients must disconnect for shutdown.
     pub stopping: Shutdown,
 }
 

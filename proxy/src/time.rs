@@ -1,4 +1,4 @@
-//! Milliseconds, as brokers count, to and from the time types of protobuf. Values out of range saturate.
+//! Conversion between milliseconds, which brokers use, and protobuf time types. Out-of-range values saturate.
 
 pub use frontend::now_ms;
 use prost_types::{Duration, Timestamp};

@@ -1,4 +1,4 @@
-//! The calling side, for tests and the load program: one plaintext connection, no retries.
+//! A minimal gRPC client for tests and the load generator: one plaintext connection, no retries.
 
 use std::io;
 use std::time::Duration;
@@ -21,14 +21,14 @@ pub struct Channel {
     origin: String,
     /// Sent with each call.
     pub metadata: HeaderMap,
-    /// Sent as the deadline of each call but streams; not enforced here.
+    /// Sent as the deadline of each call except bidirectional streams; not enforced locally.
     pub timeout: Duration,
 }
 
 /// The responses to one call. Dropping it cancels the call.
 pub struct Responses(Reader);
 
-/// Further requests of a call. Dropping it ends them.
+/// Sends further requests of a call. Dropping it ends the request stream.
 pub struct Requests(mpsc::Sender<Frame<Bytes>>);
 
 impl Channel {
@@ -84,21 +84,21 @@ impl Channel {
         let mut request = request.body(body).map_err(io::Error::other)?;
         request.headers_mut().extend(self.metadata.clone());
         let response = self.sender.clone().send_request(request).await.map_err(io::Error::other)?;
-        // A call that fails at once has its status among the headers.
+        // A call that fails immediately has its status in the headers.
         let (head, body) = response.into_parts();
         Ok(Responses(Reader { trailers: Some(Box::new(head.headers)), ..Reader::new(body) }))
     }
 }
 
 impl Requests {
-    /// Sends one more.
+    /// Sends another request on the stream.
     pub async fn send(&self, request: impl Message) -> io::Result<()> {
         self.0.send(Frame::data(encode(&[request]).into())).await.map_err(io::Error::other)
     }
 }
 
 impl Responses {
-    /// Returns the next one; `None` when the call has ended with OK.
+    /// Returns the next response, or `None` when the call has ended with OK.
     pub async fn next<R: Message + Default>(&mut self) -> io::Result<Option<R>> {
         if let Some(length) = self.0.length().await.map_err(io::Error::other)? {
             return Ok(Some(R::decode(self.0.take(length).await.map_err(io::Error::other)?)?));
@@ -113,7 +113,7 @@ impl Responses {
         }
     }
 
-    /// Returns all that are left.
+    /// Returns all remaining responses.
     pub async fn all<R: Message + Default>(mut self) -> io::Result<Vec<R>> {
         let mut all = Vec::new();
         while let Some(response) = self.next().await? {

@@ -1,4 +1,4 @@
-//! A producer's message, checked and put into the broker's words.
+//! Validates a producer's message and converts it to the broker's format.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use crate::v2::{Encoding, Message, MessageType, SystemProperties};
 
 const MAX_USER_PROPERTIES: usize = 128;
 const MAX_USER_BYTES: usize = 16 * 1024;
-/// Leaves room for what brokers add on the way to a retry or the dead letters.
+/// Leaves room for the properties that brokers add for a retry or a dead letter.
 const MAX_ALL_BYTES: usize = MAX_PROPERTIES - 2048;
 const MAX_MESSAGE_GROUP: usize = 63;
 const MAX_RECOVERY_SECONDS: i64 = 3600;
@@ -24,7 +24,7 @@ const SYS_PREPARED: i32 = 4;
 pub struct Inbound {
     pub id: String,
     pub kind: MessageType,
-    /// Message group or lite topic: what decides the queue.
+    /// The message group or lite topic, which selects the queue.
     pub sharding_key: Option<String>,
     pub sys_flag: i32,
     pub born_ms: i64,
@@ -177,7 +177,8 @@ fn is_label(text: &str) -> bool {
     !text.trim().is_empty() && is_printable(text)
 }
 
-/// Two control characters separate stored properties, so a value with them could set any other.
+/// Returns whether `text` has no control characters. Two of them delimit stored properties, so they could inject
+/// another property.
 fn is_printable(text: &str) -> bool {
     !text.contains(char::is_control)
 }

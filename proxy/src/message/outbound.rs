@@ -1,4 +1,4 @@
-//! A stored record as the SDKs read it.
+//! Converts a stored record to the message format of the SDKs.
 
 use bytes::Bytes;
 use frontend::receipt::record_at;
@@ -23,7 +23,7 @@ impl<'a> Stored<'a> {
         Ok(Stored { record, bytes: body.slice(position..position + record.total_size) })
     }
 
-    /// Translates it as a message of `topic`, which differs from the record's for a retry.
+    /// Converts the record to a message of `topic`, which differs from the record's topic for a retry.
     pub fn message(&self, topic: &str, receipt_handle: Option<String>) -> Message {
         let record = &self.record;
         let (body, encoding, checksum) = match self.content() {
@@ -61,7 +61,8 @@ impl<'a> Stored<'a> {
         Message { topic: Some(topic), system_properties: Some(system), ..message }
     }
 
-    /// Returns `None` if the body is damaged. gRPC names only gzip, so what remoting producers compress is inflated here.
+    /// Returns the body and its encoding, or `None` if it is corrupt. The gRPC API supports only gzip, so other
+    /// compression by remoting producers is decompressed here.
     fn content(&self) -> Option<(Bytes, Encoding)> {
         let encoding = match self.record.body {
             _ if self.record.sys_flag & SYS_COMPRESSED == 0 => Encoding::Identity,

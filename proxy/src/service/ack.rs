@@ -1,4 +1,4 @@
-//! AckMessage, ChangeInvisibleDuration and ForwardMessageToDeadLetterQueue: what a consumer does with a receipt handle.
+//! The RPCs that take a receipt handle: AckMessage, ChangeInvisibleDuration and ForwardMessageToDeadLetterQueue.
 
 use futures::{StreamExt, stream};
 
@@ -14,7 +14,8 @@ use crate::v2::{
     ForwardMessageToDeadLetterQueueResponse, Resource,
 };
 
-/// Acknowledgements of one call that are under way at once. The broker's batch request would hide which of them failed.
+/// Maximum concurrent acknowledgements per call. The broker's batch request is not used because it hides which ones
+/// failed.
 const AT_ONCE: usize = 64;
 
 pub async fn ack(call: &Call, request: AckMessageRequest) -> Result<AckMessageResponse, Refusal> {
@@ -38,7 +39,7 @@ pub async fn change(
     };
     Ok(match changed.await {
         Ok(receipt_handle) => ChangeInvisibleDurationResponse { status: None, receipt_handle },
-        // Java's client takes the handle before it looks at the status.
+        // Java's client stores the receipt handle before it checks the status.
         Err(refusal) => ChangeInvisibleDurationResponse {
             status: Some(refusal.into()),
             receipt_handle: request.receipt_handle,

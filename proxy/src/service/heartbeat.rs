@@ -14,7 +14,7 @@ pub async fn heartbeat(call: &Call, _: HeartbeatRequest) -> Result<HeartbeatResp
     call.proxy().sessions.on_heartbeat(call).map(|_| HeartbeatResponse::default())
 }
 
-/// What the client still holds goes to the rest of its group at once.
+/// Ends the client's session and immediately releases its in-flight messages to the rest of its group.
 pub async fn terminate(
     call: &Call,
     _: NotifyClientTerminationRequest,

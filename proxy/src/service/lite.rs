@@ -1,4 +1,4 @@
-//! SyncLiteSubscription. Every broker of the parent topic is told, since any may hold a lite topic.
+//! The SyncLiteSubscription RPC. Updates every broker of the parent topic, since any of them may store a lite topic.
 
 use futures::future::join_all;
 use protocol::bodies::lite::{LiteAction, LiteSubscription, LiteSubscriptionCtl, OffsetKind, OffsetOption};
@@ -14,7 +14,7 @@ use crate::refusal::{Refusal, require};
 use crate::v2::offset_option::OffsetType;
 use crate::v2::{LiteSubscriptionAction, SyncLiteSubscriptionRequest, SyncLiteSubscriptionResponse};
 
-/// Clients keep to the quota themselves, and may overshoot it while subscriptions are under way.
+/// Tolerance above the quota. Clients enforce it themselves and may exceed it while subscriptions are in progress.
 const QUOTA_SLACK: usize = 300;
 
 pub async fn sync(

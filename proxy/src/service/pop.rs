@@ -1,5 +1,5 @@
-//! ReceiveMessage: the broker's side. It pops until there is something to deliver, at whoever is the master, and gives back
-//! what no client takes.
+//! The broker-facing half of ReceiveMessage. Pops from the current master until there are messages to deliver, and
+//! releases those that no client accepts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,9 +28,9 @@ use crate::v2::Message;
 
 /// A new group starts near the end, as with Java's proxy.
 const INIT_MODE_MAX: i32 = 1;
-/// With less time left, an empty answer is final.
+/// With less time remaining, an empty response ends the receive.
 const LAST_POLL: Duration = Duration::from_millis(200);
-/// Bytes of bodies in one response. Only inflated ones get there; the rest is given back.
+/// Maximum total body size of one response, which only decompressed bodies can reach. Further messages are released.
 const MAX_DELIVERY: usize = 16 << 20;
 
 pub struct Pop {
@@ -49,16 +49,16 @@ pub struct Pop {
     pub _permits: [Permit; 2],
 }
 
-/// Messages for a client. They go back to the group if this is dropped.
+/// Messages for a client. Dropping this releases them to the group.
 pub struct Delivery {
     cluster: Arc<Cluster>,
     messages: Vec<Message>,
     leases: Vec<Lease>,
 }
 
-/// What becomes of a message that is not delivered.
+/// The action for a popped message that is not delivered.
 enum Fate {
-    /// Its tag only has the hash of a wanted one.
+    /// Acknowledge it: its tag only has the same hash as a subscribed one.
     Skip,
     DeadLetter,
     GiveBack,
@@ -67,7 +67,7 @@ enum Fate {
 type Answer = oneshot::Sender<Result<Delivery, Refusal>>;
 
 impl Pop {
-    /// Drops `answer` if there is no message.
+    /// Pops until there is a result to send. Drops `result_tx` if no message arrives in time.
     pub async fn run(self: Box<Self>, call: Arc<Call>, answer: Answer) {
         loop {
             let (delivery, others) = match self.poll(&call, &answer).await {
@@ -110,7 +110,7 @@ impl Pop {
             };
             was_reached |= matches!(failure, None | Some(Failure::Unanswered(_)));
             match failure {
-                // A master that steps down answers early.
+                // A master that steps down responds early.
                 None if self.until - Instant::now() > LAST_POLL && backoff.pause().await => {}
                 None => break,
                 Some(failure) => match backoff.after(failure).await {
@@ -154,7 +154,7 @@ impl Pop {
             Some(_) => Request { more: &lite, ..Request::new(RequestCode::POP_LITE_MESSAGE, &fields) },
             None => Request::new(RequestCode::POP_MESSAGE, &fields),
         };
-        // Beyond the client's deadline, so that late messages can be given back.
+        // Wait beyond the client's deadline, so that late messages can be released.
         call.cluster().attempt(broker, request, self.until + CALL_TIMEOUT).await
     }
 
@@ -192,12 +192,13 @@ impl Pop {
         Ok((delivery, others))
     }
 
-    /// Dead letters keep their count of attempts, and would never reach whoever reads them.
+    /// Returns whether messages over the retry limit are dead-lettered. Never for a dead letter topic: its messages
+    /// retain their attempt count and would never reach its consumers.
     fn may_give_up(&self) -> bool {
         self.group.retry_max_times >= 0 && !self.topic_name.starts_with(protocol::names::DLQ_PREFIX)
     }
 
-    /// Also puts the attempts and, for a lite topic, the offset into the record.
+    /// Builds the in-flight message. Also sets the attempt count and, for a lite topic, the offset in the record.
     fn lease(
         &self,
         reply: &PopMessageReply,

@@ -1,4 +1,4 @@
-//! RecallMessage: a delayed message is not to be delivered.
+//! The RecallMessage RPC, which cancels a scheduled message.
 
 use protocol::codes::RequestCode;
 use protocol::requests::RecallMessage;

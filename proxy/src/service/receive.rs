@@ -1,4 +1,5 @@
-//! ReceiveMessage: the client's side. It checks the request, waits for the task in `pop.rs`, and writes the response.
+//! The client-facing half of ReceiveMessage. Validates the request, waits for the task in `pop.rs`, and writes the
+//! response.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -21,9 +22,10 @@ use crate::v2::receive_message_response::Content;
 use crate::v2::{Message, ReceiveMessageRequest, ReceiveMessageResponse};
 
 const MAX_INVISIBLE_MS: i64 = 12 * 3_600_000;
-/// Left of a call's time for the broker's answer.
+/// Part of a call's timeout that is reserved for the broker's response.
 const MARGIN: Duration = Duration::from_millis(700);
-/// Bytes of a request. Its texts go into a header, where a broker would drop the shared connection over too many.
+/// Maximum request size. Its strings go into a remoting header, and an oversized header would make the broker close the
+/// shared connection.
 const LARGEST: usize = MAX_REQUEST / 16;
 
 pub async fn receive(mut call: Call, reader: Reader, rpc: Rpc) -> Body {
@@ -100,7 +102,7 @@ fn decide_polling(wish_ms: Option<i64>, timeout: Duration, config: &Config) -> R
         IllegalPollingTime,
         "the call's deadline leaves {timeout:.1?}, long polling needs {least:?}; raise the await duration"
     );
-    // Older clients name no wish; their deadline is the wish plus a request timeout of 3 s.
+    // Older clients send no polling timeout; their deadline is that timeout plus a request timeout of 3 s.
     let wish = wish_ms.map_or(timeout.saturating_sub(Duration::from_millis(1500)), |ms| {
         Duration::from_millis(ms.max(0) as u64)
     });

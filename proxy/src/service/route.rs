@@ -1,5 +1,6 @@
-//! QueryRoute and QueryAssignment. Every queue is at the endpoints that the client named, so the proxy needs no address of
-//! its own. Groups without a master stay in: a consumer would drop what it holds of them.
+//! The QueryRoute and QueryAssignment RPCs. Every queue is reported at the endpoints that the client sent, so the proxy
+//! needs no advertised address. Groups without a master stay listed, or a consumer would drop its cached messages from
+//! them.
 
 use access::{Actions, Need};
 use prost::Message;
@@ -17,7 +18,7 @@ use crate::v2::{
     QueryRouteRequest, QueryRouteResponse, Resource,
 };
 
-/// Bytes of the topic and the endpoints, which are repeated for each queue.
+/// Maximum encoded size of the topic and endpoints, which are repeated for each queue.
 const MAX_ECHOED: usize = 4096;
 
 pub async fn route(call: &Call, request: QueryRouteRequest) -> Result<QueryRouteResponse, Refusal> {
@@ -49,7 +50,7 @@ pub async fn assignment(
         } else {
             -1..0
         };
-        // Always the same permission: to a client, a queue whose broker stops taking messages would be another queue.
+        // The permission is constant, because a client would treat a queue that becomes read-only as a different queue.
         let assigned = |id| MessageQueue { permission: Permission::ReadWrite.into(), ..queue(broker, id) };
         assignments.extend(ids.map(|id| Assignment { message_queue: Some(assigned(id)) }));
     }

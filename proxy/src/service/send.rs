@@ -1,5 +1,5 @@
-//! SendMessage. A send that a broker has not taken is tried again here. One without an answer is left to the client, which
-//! knows whether it wants to risk a duplicate.
+//! The SendMessage RPC. Retries a send that a broker did not accept. A send without a response is left to the client,
+//! which decides whether to risk a duplicate.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -43,7 +43,7 @@ pub async fn send(call: &Call, request: SendMessageRequest) -> Result<SendMessag
         messages.chunks(if is_batch(&messages, config.max_message_size) { messages.len() } else { 1 })
     {
         if let Err(refusal) = store(call, &name, topic.clone(), batch, &mut entries).await {
-            // Those behind it are not tried: they would overtake it.
+            // Later messages are not sent, which preserves the order.
             let failed = SendResultEntry { status: Some(refusal.into()), ..SendResultEntry::default() };
             let rest = messages[entries.len()..].iter();
             entries.extend(
@@ -55,7 +55,7 @@ pub async fn send(call: &Call, request: SendMessageRequest) -> Result<SendMessag
     Ok(SendMessageResponse { status: overall(entries.iter().flat_map(|entry| &entry.status)), entries })
 }
 
-/// Says whether a broker takes these as one request, for one queue.
+/// Returns whether a broker accepts these messages as one batch request for one queue.
 fn is_batch(messages: &[Inbound], limit: usize) -> bool {
     let is_plain = |message: &Inbound| {
         matches!(message.kind, MessageType::Normal | MessageType::Fifo) && message.sys_flag == 0

@@ -1,4 +1,4 @@
-//! A client's settings: what it says of itself, and what the proxy fills in.
+//! Validates the settings that a client reports and adds the proxy's values.
 
 use access::{Account, Actions, Need};
 use protocol::bodies::connection::Connection;
@@ -110,7 +110,7 @@ fn consumer(subscription: &Subscription) -> Result<ConsumerData, Refusal> {
         consumer.subscription_data_set.push(SubscriptionData {
             topic: names::topic(&entry.topic)?.to_owned(),
             expression_type: filter.kind.to_owned(),
-            // Only tools read it; each receive brings its own filter.
+            // Only admin tools read this; each receive carries its own filter.
             sub_string: filter
                 .expression
                 .chars()
@@ -155,7 +155,7 @@ fn language(agent: &Ua) -> &'static str {
     }
 }
 
-/// Returns the number by which tools show a version: 5.0.0 for one that has none.
+/// Returns the numeric version code that admin tools display. Unknown versions map to 5.0.0.
 fn version(text: &str) -> i32 {
     const V5_0_0: i32 = 413;
     match text.trim_start_matches('v').as_bytes() {

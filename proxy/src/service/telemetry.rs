@@ -1,4 +1,5 @@
-//! Telemetry: a client's stream for its settings and for what brokers ask of it. The one RPC that ends with errors of gRPC.
+//! The Telemetry RPC: a stream that carries a client's settings and broker requests to it. The only RPC that fails with
+//! gRPC status codes.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -21,7 +22,7 @@ use crate::refusal::{Code, Refusal, ok};
 use crate::v2::telemetry_command::Command;
 use crate::v2::{TelemetryCommand, ThreadStackTrace, VerifyMessageResult};
 
-/// Commands that a client has not read; brokers check transactions in bursts.
+/// Maximum number of commands that a client has not read. Large, because brokers check transactions in bursts.
 const MAX_UNREAD: usize = 16_384;
 
 /// The way to a client.

@@ -1,4 +1,4 @@
-//! EndTransaction. OK means that the broker has stored the verdict; Java's proxy does not wait for that.
+//! The EndTransaction RPC. OK means that the broker has stored the resolution; Java's proxy does not wait for that.
 
 use protocol::codes::RequestCode;
 use protocol::message::{SYS_COMMITTED, SYS_TRANSACTION};
@@ -27,7 +27,7 @@ pub async fn end(call: &Call, request: EndTransactionRequest) -> Result<EndTrans
     let commit_or_rollback = match request.resolution() {
         TransactionResolution::Commit => SYS_COMMITTED,
         TransactionResolution::Rollback => SYS_TRANSACTION,
-        // The broker asks again.
+        // The broker will check the transaction again.
         TransactionResolution::Unspecified => return Ok(Default::default()),
     };
     let fields = EndTransaction {

@@ -1,4 +1,5 @@
-//! A proxy in this process between a bare gRPC client and scripted servers. Real SDKs and brokers: `tests/compat/grpc`.
+//! Tests of an in-process proxy between a minimal gRPC client and scripted servers. For real SDKs and brokers, see
+//! `tests/compat/grpc`.
 
 mod clients;
 mod connections;

@@ -1,4 +1,4 @@
-//! Users and rights, as brokers report them.
+//! Tests of access control with users and ACLs fetched from brokers.
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::signature::{Key, Secret};

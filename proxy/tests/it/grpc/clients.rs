@@ -1,4 +1,4 @@
-//! What brokers hear of clients, and clients of brokers.
+//! Tests of client registration with brokers and of broker requests to clients.
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::NewRecord;
@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use crate::grpc::scripted::{Asked, Scripted};
 use crate::grpc::world::*;
 
-/// Answers requests up to the first that has this text.
+/// Responds to requests until one contains `text`, and returns that one.
 async fn told(broker: &mut Scripted, text: &str) -> Asked {
     soon(async {
         loop {

@@ -1,4 +1,4 @@
-//! Bounds of connections and requests, TLS, and the stop.
+//! Tests of connection and request limits, TLS and shutdown.
 
 use proxy::grpc::client::Channel;
 use proxy::v2::*;

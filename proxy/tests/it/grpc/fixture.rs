@@ -1,4 +1,5 @@
-//! A proxy, a name server and two brokers, with topic T and group G. Calls run in tasks while the test plays the brokers.
+//! Test fixture: a proxy, a scripted name server and two scripted brokers, with topic T and group G. Calls run in tasks
+//! while the test responds as the brokers.
 
 use std::time::Duration;
 
@@ -26,7 +27,7 @@ pub const STORED: &[(&str, &str)] =
     &[("msgId", "7F00000100002A9F0000000000000384"), ("queueId", "0"), ("queueOffset", "5")];
 
 pub struct World {
-    /// The master of group a at first.
+    /// The initial master of group a.
     pub one: Scripted,
     pub two: Scripted,
     pub facts: Facts,
@@ -78,7 +79,7 @@ impl World {
         self.facts.lock().insert(code, (with, String::new()));
     }
 
-    /// Has the name server list these masters, each with one queue.
+    /// Makes the name server list these masters, each with one queue.
     pub fn list(&self, masters: &[(&str, &Scripted)]) {
         let group = |(name, master): &(&str, &Scripted)| {
             (name.to_string(), json!({"brokerName": name, "brokerAddrs": {"0": master.addr}}))
@@ -142,7 +143,7 @@ impl World {
         })
     }
 
-    /// Opens a telemetry stream and waits for the answer to the settings.
+    /// Opens a telemetry stream and waits for the response to the settings.
     pub async fn introduce(&self, pub_sub: settings::PubSub) -> std::io::Result<(Requests, Responses)> {
         let command = Some(Command::Settings(Settings { pub_sub: Some(pub_sub), ..Default::default() }));
         let (requests, mut responses) =
@@ -151,7 +152,7 @@ impl World {
         Ok((requests, responses))
     }
 
-    /// Returns once the proxy has read all that was sent before.
+    /// Returns once the proxy has read all earlier requests.
     pub async fn sync(&self) {
         for _ in 0..2 {
             self.code("Heartbeat", HeartbeatRequest::default()).await.unwrap();
@@ -175,7 +176,7 @@ pub async fn connect(addr: &str) -> Channel {
     channel
 }
 
-/// Shorter than any call's deadline, so that nothing passes by waiting for that.
+/// Shorter than any call's deadline, so that no test passes merely because a call times out.
 const DEADLINE: Duration = Duration::from_secs(45);
 
 pub async fn soon<T>(work: impl Future<Output = T>) -> T {
@@ -231,7 +232,7 @@ pub fn stored(record: NewRecord<'_>) -> Vec<u8> {
     bytes
 }
 
-/// Answers a pop or a change, and returns the broker's handle.
+/// Responds to a pop or a change of invisible time, and returns the broker's handle.
 pub fn hand_out(asked: &Asked, body: &[u8]) -> String {
     let now = now_ms().to_string();
     asked.succeed(

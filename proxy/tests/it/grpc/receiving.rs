@@ -1,4 +1,4 @@
-//! Receives, acknowledgements, renewals and dead letters.
+//! Tests of receives, acknowledgements, renewals and dead letters.
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::NewRecord;

@@ -1,4 +1,4 @@
-//! A server that answers questions about the cluster by itself, and hands all other requests to the test.
+//! A mock server that responds to metadata requests with canned responses and passes all other requests to the test.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use crate::grpc::world::soon;
 
-/// The standing answer to each kind of request.
+/// The canned response for each request code.
 pub type Facts = Arc<Mutex<BTreeMap<RequestCode, (ResponseCode, String)>>>;
 
 pub struct Scripted {

@@ -1,4 +1,4 @@
-//! Sends and transactions, with brokers that refuse, vanish and change.
+//! Tests of sends and transactions with brokers that reject requests, disconnect or are replaced.
 
 use std::time::Duration;
 
