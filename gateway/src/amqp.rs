@@ -1,11 +1,12 @@
-//! AMQP 1.0 as JMS clients use it. The manual is `docs/jms.md`, the reasons are in `docs/decisions/0034-jms.md`.
+//! AMQP 1.0 as JMS clients use it. See `docs/jms.md` for the manual and `docs/decisions/0034-jms.md` for the rationale.
 //!
-//! - Pure: `value`, `encode`, `frame`, `error`: the wire; `endpoint`: sessions, links and credit; `terminus`: what a link
-//!   asks for; `message`: to and from stored messages; `selector`
-//! - `handshake`: SASL and open; `connection`: the socket's loop; `links`: what the endpoint's events cause
+//! - No I/O: `value`, `encode`, `frame`, `error`: the wire format; `endpoint`: sessions, links and credit; `terminus`:
+//!   link sources and targets; `message`: conversion to and from stored messages; `selector`
+//! - `handshake`: SASL and open; `connection`: the socket loop; `links`: handling of endpoint events
 //! - Sending: `sender`, `transaction`
-//! - Receiving: each subscription has an `owner`, which keeps its `group` on the brokers and starts its `reader`s. They fill
-//!   its `feed`, from which each `consumer` takes. A `hold` keeps a popped message invisible until it is settled.
+//! - Receiving: each subscription has an `owner` task, which maintains its `group` on the brokers and starts its
+//!   `reader`s. They fill its `feed`, from which each `consumer` takes messages. `in_flight` keeps a popped message
+//!   invisible until it is settled.
 
 mod config;
 mod connection;
@@ -43,15 +44,15 @@ use crate::state::Gateway;
 pub use config::Config;
 pub use connection::serve;
 
-/// What all AMQP connections of a gateway share.
+/// State shared by all AMQP connections of a gateway.
 pub struct Shared {
-    /// Our container id, and our client id at the brokers.
+    /// The gateway's AMQP container id, also used as its client id at the brokers.
     id: String,
     client_ids: Mutex<HashSet<String>>,
     owners: owner::Owners,
-    /// What consumers hold; the rest stays for producers.
+    /// The consumers' part of the buffer budget; the rest is reserved for producers.
     bytes: Arc<Budget>,
-    /// Each task that a clean stop waits for has a receiver.
+    /// Each task that a graceful shutdown waits for holds a receiver.
     tasks: watch::Sender<()>,
     /// By [`endpoint::Outcome`].
     settled: [AtomicU64; 4],
@@ -67,7 +68,7 @@ impl Shared {
         Shared { id, client_ids, owners, bytes, tasks, settled, expired, unconfirmed }
     }
 
-    /// Resolves once the brokers have been told of all that closed connections left behind.
+    /// Resolves once the cleanup for all closed connections has been sent to the brokers.
     pub async fn finished(&self) {
         self.tasks.closed().await;
     }

@@ -1,4 +1,4 @@
-//! The settings of a gateway; their comments are the manual. Names are the proxy's where it has the same setting.
+//! The settings of a gateway as typed values. Defaults, ranges and descriptions are in [`settings::gateway`].
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -75,10 +75,10 @@ pub struct Config {
 }
 
 impl Config {
-    /// Reads the settings; of several with one key the last counts.
+    /// Parses the settings. If a key is repeated, the last value wins.
     ///
     /// # Errors
-    /// Every setting that cannot be used, each with what would be allowed; the process should not start.
+    /// Lists every invalid setting with its allowed values. The process should not start.
     pub fn from_properties(pairs: &[(String, String)]) -> Result<Self, ConfigErrors> {
         let mut read = Reader::new(pairs);
         let name_servers = read.text("namesrvAddr", "");

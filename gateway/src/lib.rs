@@ -1,11 +1,12 @@
-//! The gateway: serves MQTT and AMQP 1.0 clients by calling brokers. It keeps nothing that may not be lost.
+//! The gateway: serves MQTT and AMQP 1.0 clients by calling brokers. It holds no durable state.
 //!
-//! - [`run`]: start to stop; [`config`]: the settings; `metrics`; `state`: what all connections share
-//! - `server`: ports, PROXY header and TLS; `login`: users and rights
-//! - `message`: how both protocols store a message; `send`: storing it across a failover
-//! - `mqtt`, `amqp`: the protocols, which know nothing of each other
+//! - [`run`]: startup and shutdown; [`config`]: the settings; `metrics`; `state`: state shared by all connections
+//! - `server`: ports, PROXY header and TLS; `login`: authentication and authorization
+//! - `port`: listeners; `peer`: an accepted connection; `counters`: counters per protocol
+//! - `message`: the stored message format of both protocols; `send`: storing messages across a failover
+//! - `mqtt`, `amqp`: the protocols, which are independent of each other
 //!
-//! Calls to brokers, users and bounds are in the crate `frontend`.
+//! Broker calls, users and resource limits are in the `frontend` crate.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 #![warn(missing_docs)]
 

@@ -1,5 +1,5 @@
-//! Who is on a connection, and what they may do. Nothing is decided once and for all: users, rights and the mode change
-//! while connections are open.
+//! Authentication and authorization of a connection. Checks are repeated, because users, ACLs and the ACL mode can
+//! change while connections are open.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use protocol::signature::{Key, Secret};
 
 use crate::server::Peer;
 
-/// The gate knows signatures, not passwords, so a password is kept as its signature of this text.
+/// The authorizer verifies signatures, not passwords, so a password is stored as its signature of this text.
 const CHALLENGE: &[u8] = b"gantry-gateway";
 const PLAIN_PASSWORD: &str = "passwords are accepted only over TLS; use TLS or set allowPlainPasswords";
 
@@ -48,12 +48,12 @@ impl Login {
         Ok(login)
     }
 
-    /// Returns the user's name while rights are enforced; otherwise it proves nothing.
+    /// Returns the user name if ACLs are enforced. Otherwise the name is unverified.
     pub fn user(&self) -> Option<&str> {
         self.peer.gateway.rights.are_enforced().then_some(&self.user)
     }
 
-    /// Returns how often a connection must call [`Login::recheck`], and [`Login::may`] for what it receives.
+    /// Returns how often a connection must call [`Login::recheck`], and [`Login::authorize`] for its subscriptions.
     pub fn recheck_every(&self) -> Duration {
         self.peer.gateway.config.metadata_refresh / 2
     }
@@ -75,7 +75,7 @@ impl Login {
         if !gate.is_on() {
             return Ok(());
         }
-        // With the proof, since the login may date from before rights were enforced.
+        // Authenticate again, since the login may predate ACL enforcement.
         let account = gate.authenticate(&self.user, CHALLENGE, &self.proof, now_ms());
         match account.and_then(|account| gate.authorize(&account, &need, self.peer.source)) {
             Err(refused) if self.is_enforced(&refused) => Err(Refusal::new(Code::Forbidden, refused)),
@@ -98,7 +98,7 @@ impl Login {
             rights.load(cluster, &self.user).await?;
         }
         match rights.access.gate.authenticate(&self.user, CHALLENGE, &self.proof, now_ms()) {
-            // Only the audit log says which.
+            // Only the audit log reveals whether the name or the password was wrong.
             Err(refused) if self.is_enforced(&refused) => {
                 Err(Refusal::new(Code::Unauthorized, "wrong user name or password"))
             }

@@ -1,5 +1,5 @@
-//! How messages of both protocols are stored, so that every kind of client reads what the others write: the body is the
-//! bare payload, and an application's properties are plain properties. Pure.
+//! The stored message format of both protocols. The body is the raw payload and application properties are plain
+//! properties, so that every kind of client can read the others' messages. No I/O.
 
 use bytes::Bytes;
 use frontend::names::is_reserved;
@@ -8,10 +8,10 @@ use protocol::properties::{self, MAX_PROPERTIES, names};
 
 /// The MIME type of the body.
 pub const CONTENT_TYPE: &str = "contentType";
-/// Room for the properties that brokers add.
+/// Bytes reserved for the properties that brokers add.
 const HEADROOM: usize = 1024;
 
-/// A message for the brokers.
+/// A message to be sent to the brokers.
 #[derive(Debug, Clone)]
 pub struct Outgoing {
     pub body: Bytes,
@@ -19,7 +19,7 @@ pub struct Outgoing {
 }
 
 impl Outgoing {
-    /// Creates one with a new message id.
+    /// Creates a message with a new message id.
     pub fn new(body: Bytes) -> Outgoing {
         let mut properties = String::with_capacity(128);
         properties::push(&mut properties, names::UNIQ_KEY, &client::message::unique_key());
@@ -53,7 +53,7 @@ impl Outgoing {
     }
 }
 
-/// Says whether applications may set and see a property. `TAGS` and `KEYS` are how they reach RocketMQ's tag and keys.
+/// Returns whether applications may set and see a property. `TAGS` and `KEYS` give access to RocketMQ's tag and keys.
 pub fn is_user_property(name: &str) -> bool {
     matches!(name, names::TAGS | names::KEYS) || !(is_reserved(name) || name.starts_with("__"))
 }

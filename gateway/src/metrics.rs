@@ -1,4 +1,4 @@
-//! What a gateway shows to Prometheus for both protocols; the table is in `docs/mqtt.md`.
+//! Prometheus metrics of both protocols, listed in `docs/mqtt.md`.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;

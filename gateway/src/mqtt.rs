@@ -1,10 +1,10 @@
-//! MQTT 3.1.1 and 5. A session lasts as long as its connection; the manual is `docs/mqtt.md`.
+//! MQTT 3.1.1 and 5. A session lasts as long as its connection. See `docs/mqtt.md` for the manual.
 //!
-//! - `connect`: from CONNECT to CONNACK; `clients`: who has which client id; `connection`: everything after that
-//! - `wire`: a socket's buffers; `decode`, `encode`: packets; `reason`: refusals in MQTT's terms
-//! - `publishing`: from PUBLISH to PUBACK; `mapping`: between packets and stored messages
-//! - `subscriptions`: those of one client; `feed`: those of one topic; `filters`: matching; `reader`: follows one queue;
-//!   `outbox`: what waits for a subscriber
+//! - `connect`: from CONNECT to CONNACK; `clients`: client id registry; `connection`: the established connection
+//! - `socket`: socket buffers; `decode`, `encode`: packets; `reason`: MQTT reason codes
+//! - `publishing`: from PUBLISH to PUBACK; `mapping`: conversion between packets and stored messages
+//! - `subscriptions`: a client's subscriptions; `feed`: a topic's subscribers; `filters`: filter matching; `reader`:
+//!   reads one queue; `outbox`: a subscriber's pending deliveries
 
 mod clients;
 mod connect;
@@ -29,7 +29,7 @@ use frontend::budget::Budget;
 use crate::Config;
 use crate::server::Peer;
 
-/// What all MQTT connections share.
+/// State shared by all MQTT connections.
 pub struct Shared {
     clients: clients::Clients,
     feeds: feed::Feeds,
@@ -51,7 +51,8 @@ impl Shared {
         }
     }
 
-    /// Says whether subscribers that are behind have to go, well before reading has to pause for everybody.
+    /// Returns whether lagging subscribers must be disconnected. This happens well before reading has to pause for all
+    /// subscribers.
     fn is_short_of_memory(&self) -> bool {
         self.queued.used() > self.max_queued / 2
     }

@@ -1,4 +1,4 @@
-//! One gateway from its start to its stop. The caller brings sockets and the stop signal.
+//! Startup and shutdown of a gateway. The caller provides the sockets and the shutdown signal.
 
 use std::io;
 use std::sync::Arc;
@@ -35,14 +35,14 @@ pub enum RunError {
 
 /// The sockets of a gateway.
 pub struct Listeners {
-    /// For clients.
+    /// The MQTT and AMQP listeners.
     pub clients: Vec<Listener>,
-    /// For probes and metrics.
+    /// The listener for probes and metrics.
     pub http: Option<TcpListener>,
 }
 
 impl Listeners {
-    /// Binds what the settings name.
+    /// Binds the configured ports.
     ///
     /// # Errors
     /// [`RunError::Bind`] with address and setting.
@@ -62,10 +62,10 @@ impl Listeners {
     }
 }
 
-/// Runs a gateway until `shutdown`, then lets its connections finish what they have begun.
+/// Runs a gateway until `shutdown`, then lets its connections finish their pending work.
 ///
 /// # Errors
-/// [`RunError`]; nothing runs any more.
+/// [`RunError`]; all tasks have stopped by then.
 pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Result<(), RunError> {
     for unknown in &config.unknown {
         warn!("{unknown}");

@@ -1,5 +1,5 @@
-//! Stores messages at least once. Unlike RocketMQ's own clients, those of MQTT and JMS do not send again by themselves, so
-//! a send that a dying master leaves unanswered is repeated here, with the same message id.
+//! Stores messages at least once. Unlike RocketMQ clients, MQTT and JMS clients do not resend, so a send that gets no
+//! response from a failing master is retried here with the same message id.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -14,14 +14,15 @@ use crate::Protocol;
 use crate::message::Outgoing;
 use crate::state::Gateway;
 
-/// How long a broker's refusal is put down to an outdated route.
+/// How long a broker's rejection is attributed to an outdated route and retried.
 const ROUTE_LAG: Duration = Duration::from_secs(2);
 
 impl Gateway {
-    /// Stores messages in one queue, all or none; equal keys choose the same queue. The caller has checked the right.
+    /// Stores messages atomically in one queue; equal keys select the same queue. The caller must have checked the
+    /// permission.
     ///
     /// # Errors
-    /// With a code from `InternalError` on, the messages may be stored all the same.
+    /// With a code of `InternalError` or higher, the messages may still have been stored.
     pub async fn send(
         &self,
         protocol: Protocol,

@@ -1,4 +1,4 @@
-//! What all connections of a gateway share.
+//! State shared by all connections of a gateway.
 
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ pub struct Gateway {
     pub connections: Arc<Budget>,
     pub bytes: Arc<Budget>,
     counters: [Counters; 2],
-    /// Set off when clients are to leave.
+    /// Triggered when clients must disconnect for shutdown.
     pub stopping: Shutdown,
 }
 

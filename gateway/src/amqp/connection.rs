@@ -1,4 +1,4 @@
-//! One client's socket: reading, writing, heartbeats and the end.
+//! The I/O loop of one AMQP connection: reading, writing, heartbeats and closing.
 
 use std::io;
 use std::pin::pin;
@@ -19,9 +19,9 @@ use super::sender::Sender;
 use crate::server::Peer;
 
 const READ_SIZE: usize = 8 << 10;
-/// A peer that leaves this much unread is not read either.
+/// Backpressure threshold: reading pauses while more than this many bytes wait to be written.
 const MAX_UNWRITTEN: usize = 1 << 20;
-/// How long a peer gets to read our last words.
+/// How long a peer has to read the final frames.
 const GOODBYE: Duration = Duration::from_secs(5);
 
 /// Serves a connection until it ends.
@@ -44,7 +44,7 @@ pub async fn serve(mut socket: Socket, peer: Peer) {
     let _ = timeout(GOODBYE, goodbye).await;
 }
 
-/// Returns what is still to be written.
+/// Runs an opened connection until it closes. Returns the bytes that remain to be written.
 async fn converse(
     socket: &mut Socket,
     peer: &Peer,
@@ -134,7 +134,7 @@ fn take_frames(links: &mut Links, peer: &Peer, input: &mut BytesMut) -> Result<(
     Ok(())
 }
 
-/// Says whether all is written and flushed. Safe to cancel.
+/// Writes once and returns whether everything is written and flushed. Cancel safe.
 async fn write_some(writer: &mut (impl AsyncWrite + Unpin), bytes: &mut Bytes) -> io::Result<bool> {
     if !bytes.is_empty() && writer.write_buf(bytes).await? == 0 {
         return Err(io::ErrorKind::WriteZero.into());

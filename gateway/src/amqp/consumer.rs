@@ -1,4 +1,5 @@
-//! A link that receives: how much it takes from its feed, and what its outcomes do.
+//! A consumer link: flow control between the subscription's message buffer (its [`Feed`]) and the client, and handling
+//! of delivery outcomes.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -17,31 +18,34 @@ use super::message::Stored;
 use crate::Protocol;
 use crate::state::Gateway;
 
-/// Slow start: `JmsTemplate` asks for 1,000 messages to read one. The window doubles when it has been full.
+/// Initial window for slow start, because `JmsTemplate` requests 1,000 messages to read one. The window doubles after
+/// it has been full for `GROW_AFTER`.
 const FIRST_WINDOW: usize = 4;
 const GROW_AFTER: Duration = Duration::from_millis(100);
-/// No message is added to more unwritten bytes than this.
+/// Delivery pauses while this many bytes wait to be written.
 const MAX_OUTPUT: usize = 64 << 10;
 const MAX_INBOX: usize = 64;
-/// Unsettled bytes of which a link keeps a copy. Other messages are released through the broker.
+/// Maximum unsettled bytes that a link keeps a copy of. Messages without a copy are released through the broker.
 const MAX_COPIES: usize = 1 << 20;
-/// For a private subscription, which has no dead letters; what a group gets by default.
+/// Retry limit of a non-durable, unshared subscription, which has no dead letter queue. Equals a consumer group's
+/// default.
 const MAX_RETRIES: u32 = 18;
 
 pub struct Consumer {
     pub tap: Tap,
-    /// When [`Consumer::pump`] is due even if nothing happens.
+    /// When [`Consumer::pump`] must run again even without an event.
     pub due: Option<Instant>,
     gateway: Arc<Gateway>,
     window: usize,
     unsettled: Arc<Budget>,
     copies: Arc<Budget>,
     probe: u64,
-    /// A drain has got nothing yet. It gets one message beyond the window, or `receiveNoWait` would miss it.
+    /// Whether the current drain has delivered nothing yet. It may exceed the window by one message, or `receiveNoWait`
+    /// would miss it.
     is_owed_one: bool,
 }
 
-/// A message that a client has.
+/// A message that was delivered to a client and is not yet settled.
 pub struct Unsettled {
     message: Message,
     feed: Arc<Feed>,
@@ -70,7 +74,7 @@ impl Consumer {
         (self.probe, self.is_owed_one) = (self.tap.feed.probe(), true);
     }
 
-    /// Delivers what the feed has, and tells it what else there is room for.
+    /// Delivers available messages and reports the remaining capacity to the feed.
     pub fn pump(&mut self, endpoint: &mut Endpoint<Unsettled>, link: LinkId, now: Instant) {
         if self.due.take_if(|due| *due <= now).is_some() {
             self.window = self.window.saturating_mul(2);
@@ -104,7 +108,8 @@ impl Consumer {
         if self.copies.used() < config.max_unsettled_bytes { most.saturating_sub(used) } else { 0 }
     }
 
-    /// From here on, consumers that sit on messages get no more, so that memory is left for those that work.
+    /// Returns whether memory is low. Consumers that retain unsettled messages then get no more, which leaves memory
+    /// for active ones.
     fn is_memory_short(&self) -> bool {
         self.gateway.amqp.bytes.used() > self.gateway.config.max_buffered_bytes / 4
     }
@@ -129,7 +134,7 @@ impl Consumer {
         self.is_owed_one = false;
     }
 
-    /// Returns the outcome of a message that is not to be delivered.
+    /// Encodes a message for delivery. For an expired or corrupt message, returns the outcome to settle it with.
     fn encode(&self, message: &Message) -> Result<Vec<u8>, Outcome> {
         let record = record_at(&message.record, 0).map_err(|_| Outcome::Rejected)?;
         let stored = Stored::new(record);
@@ -159,7 +164,7 @@ impl Drop for Consumer {
 }
 
 impl Unsettled {
-    /// Returns the task that tells the broker, if that is needed.
+    /// Applies the outcome. Returns the task that reports it to the broker, if one is needed.
     pub fn settle(self, gateway: &Gateway, outcome: Outcome) -> Option<JoinHandle<()>> {
         let Unsettled { message, feed, .. } = self;
         gateway.amqp.settled[outcome as usize].fetch_add(1, Relaxed);

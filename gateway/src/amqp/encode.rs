@@ -1,5 +1,6 @@
-//! Writes the AMQP types that the gateway itself uses. Pure.
+//! Encoder for the AMQP types that the gateway writes. No I/O.
 
+/// An AMQP value to encode. Decoded values are of type [`super::value::Value`].
 #[derive(Debug, Clone, Copy)]
 pub enum Out<'a> {
     Null,
@@ -12,14 +13,14 @@ pub enum Out<'a> {
     Binary(&'a [u8]),
     Str(&'a str),
     Symbol(&'a str),
-    /// Each shorter than 256 bytes.
+    /// An array of symbols, each shorter than 256 bytes.
     Symbols(&'a [&'a str]),
-    /// Keys and values in turn.
+    /// Alternating keys and values.
     Map(&'a [Out<'a>]),
     /// A described list.
     Composite(u64, &'a [Out<'a>]),
     Described(u64, &'a Out<'a>),
-    /// One value that is encoded already.
+    /// An already encoded value.
     Raw(&'a [u8]),
 }
 

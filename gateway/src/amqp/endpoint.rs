@@ -1,7 +1,7 @@
-//! Our end of an open connection: sessions, links, credit and settlement (part 2 of the standard). Frames go in; events and
-//! bytes come out. It knows nothing of brokers. Pure.
+//! State machine of an open AMQP connection: sessions, links, credit and settlement (part 2 of the standard). Consumes
+//! frames and produces events and output bytes. No I/O, and independent of brokers.
 //!
-//! Any breach of the protocol ends the whole connection. Calls about a link that is gone do nothing.
+//! Any protocol violation closes the whole connection. Calls for a removed link do nothing.
 
 mod incoming;
 mod outgoing;
@@ -16,13 +16,14 @@ use super::value::{Value, code};
 pub use incoming::Delivery;
 pub use outgoing::Outcome;
 
-/// Link credit and TCP limit what comes in, so the session window need not.
+/// The session window, effectively unlimited because link credit and TCP already limit the input.
 const WINDOW: u32 = i32::MAX as u32;
 
-/// Unlike a handle, it is never used twice.
+/// Identifies a link. Unlike an AMQP handle, it is never reused.
 pub type LinkId = u64;
 
-/// `M` is what the caller keeps with each message that it has sent, until the peer settles it.
+/// The gateway's side of a connection. `M` is the caller's state for each sent message, retained until the peer settles
+/// it.
 pub struct Endpoint<M> {
     pub output: Vec<u8>,
     pub events: VecDeque<Event<M>>,
@@ -31,7 +32,7 @@ pub struct Endpoint<M> {
     pub is_qpid_jms: bool,
     client_id: String,
     limits: Limits,
-    /// We answer on the peer's channel number.
+    /// By the peer's channel number, which responses also use.
     sessions: BTreeMap<u16, Session<M>>,
     links: BTreeMap<LinkId, Link>,
     next_link: LinkId,
@@ -41,27 +42,27 @@ pub struct Endpoint<M> {
 
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
-    /// Sessions, and links.
+    /// Maximum number of sessions, and of links.
     pub links: usize,
     pub message_size: usize,
-    /// Of the frames that we send.
+    /// Maximum size of outgoing frames.
     pub frame_size: u32,
 }
 
 #[derive(Debug, PartialEq)]
 pub enum Event<M> {
-    /// Answer with [`Endpoint::attach`] or [`Endpoint::detach`].
+    /// The peer attached a link. Respond with [`Endpoint::attach`] or [`Endpoint::detach`].
     Attach(LinkId, Result<Terminus, Error>),
-    /// Answer with [`Endpoint::settle`].
+    /// The peer sent a message. Respond with [`Endpoint::settle`].
     Message(Delivery, Result<Vec<u8>, Error>),
     Settled {
         message: M,
         outcome: Outcome,
         transaction: Option<u64>,
     },
-    /// The peer wants what there is now, and no more. Answer with [`Endpoint::drained`].
+    /// The peer requests only the currently available messages. Respond with [`Endpoint::drained`].
     Drain(LinkId),
-    /// The peer has closed a durable link for good. Answer with [`Endpoint::detach`].
+    /// The peer closed a durable link permanently. Respond with [`Endpoint::detach`].
     Unsubscribe(LinkId, String),
     Detached(LinkId),
 }
@@ -74,7 +75,7 @@ struct Session<M> {
     remote_window: u32,
     next_delivery: u32,
     unsettled: BTreeMap<u32, (LinkId, M)>,
-    /// A message that the peer's window has interrupted.
+    /// A partly sent message that waits for the peer's window to reopen.
     sending: Option<outgoing::Sending>,
 }
 
@@ -90,20 +91,20 @@ struct Link {
     delivery_count: u32,
     credit: u32,
     drain: bool,
-    /// Messages that came in and are not settled.
+    /// Number of received messages that are not yet settled.
     unanswered: u32,
     partial: Option<incoming::Partial>,
 }
 
 #[derive(Default, PartialEq)]
 enum Stage {
-    /// With the peer's attach.
+    /// Awaits a response; holds the peer's encoded attach.
     Attaching(Vec<u8>),
     #[default]
     Attached,
-    /// The peer has detached, and we have not.
+    /// The peer has detached; the gateway has not.
     Unsubscribing,
-    /// The reverse.
+    /// The gateway has detached; the peer has not.
     Detaching,
 }
 
@@ -128,7 +129,7 @@ impl<M> Endpoint<M> {
         self.is_closed
     }
 
-    /// After an error, call [`Endpoint::close`] with it.
+    /// Handles a frame. On error, the caller must pass the error to [`Endpoint::close`].
     pub fn on_frame(&mut self, frame: &Frame<'_>) -> Result<(), Error> {
         let (Some(body), channel) = (frame.performative, frame.channel) else { return Ok(()) };
         match body.descriptor.unwrap_or(0) {
@@ -161,7 +162,7 @@ impl<M> Endpoint<M> {
         self.grant(id);
     }
 
-    /// Refuses or ends a link.
+    /// Rejects or closes a link.
     pub fn detach(&mut self, id: LinkId, error: Option<&Error>) {
         self.answer_attach(id, false, None);
         self.give_up(id, Outcome::Failed);
@@ -172,7 +173,7 @@ impl<M> Endpoint<M> {
         }
     }
 
-    /// Ends the connection. The application may have seen what is unsettled, so that counts as failed.
+    /// Closes the connection. Unsettled messages count as failed, because the application may have seen them.
     pub fn close(&mut self, error: Option<&Error>) {
         if !std::mem::replace(&mut self.is_closed, true) {
             self.forget(|_, _| true, Outcome::Failed);
@@ -256,7 +257,7 @@ impl<M> Endpoint<M> {
         Ok(())
     }
 
-    /// A link is refused by an attach without our terminus.
+    /// Responds to a pending attach. A null local terminus rejects the link.
     fn answer_attach(&mut self, id: LinkId, accepts: bool, found: Option<&str>) {
         let Some(link) = self.links.get_mut(&id) else { return };
         let Stage::Attaching(attach) = &link.stage else { return };
@@ -290,7 +291,7 @@ impl<M> Endpoint<M> {
         }
     }
 
-    /// Drops all that is under way on a link.
+    /// Discards a link's partial transfers and settles its unsettled messages with `outcome`.
     fn give_up(&mut self, id: LinkId, outcome: Outcome) {
         let Some(link) = self.links.get_mut(&id) else { return };
         let Some(session) = self.sessions.get_mut(&link.channel) else { return };
@@ -348,13 +349,14 @@ fn session<M>(all: &mut BTreeMap<u16, Session<M>>, channel: u16) -> Result<&mut 
         .ok_or_else(|| Condition::NotAllowed.because(format_args!("channel {channel} has no session")))
 }
 
-/// Before an orderly goodbye, Qpid JMS settles what the application has seen and says nothing of what it only prefetched. Its
-/// default outcome "failed" would turn those into dead letters.
+/// Returns the outcome of unsettled messages when the peer closes. Before a clean close, Qpid JMS settles what the
+/// application has seen and leaves prefetched messages unsettled. Its default outcome "failed" would turn those into
+/// dead letters.
 fn left_with(error: Value<'_>) -> Outcome {
     if error.is_null() { Outcome::Released } else { Outcome::Failed }
 }
 
-/// Reads a transaction id; 0, which is never given out, if it is none of ours.
+/// Reads a transaction id. Returns 0, which is never assigned, if it is malformed.
 pub fn transaction_id(id: Value<'_>) -> u64 {
     id.binary().and_then(|bytes| bytes.try_into().ok()).map_or(0, u64::from_be_bytes)
 }

@@ -1,4 +1,4 @@
-//! Errors as AMQP peers are told them. The condition decides which exception a JMS application sees.
+//! Errors sent to AMQP peers. The condition determines which exception a JMS application sees.
 
 use std::fmt::Display;
 
@@ -7,7 +7,7 @@ use frontend::refusal::{Code, Refusal};
 use super::encode::Out;
 use super::value::code;
 
-/// So that an error fits the smallest frame that a peer may ask for.
+/// Description length limit, so that an error fits in the smallest frame size that a peer may negotiate.
 const MAX_DESCRIPTION: usize = 380;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,7 +53,8 @@ impl Condition {
             Condition::NotAllowed => "amqp:not-allowed",
             Condition::NotFound => "amqp:not-found",
             Condition::NotImplemented => "amqp:not-implemented",
-            // Qpid JMS reports "amqp:transaction:rollback" as in doubt, and any other refusal of a commit as rolled back.
+            // Qpid JMS reports "amqp:transaction:rollback" as in doubt, and any other rejection of a commit as rolled
+            // back.
             Condition::RolledBack => "amqp:precondition-failed",
             Condition::TooLarge => "amqp:link:message-size-exceeded",
             Condition::Unauthorized => "amqp:unauthorized-access",
@@ -81,7 +82,7 @@ pub fn encode(error: Option<&Error>) -> Vec<u8> {
     Out::Composite(code::ERROR, &[Out::Symbol(condition.symbol()), Out::Str(description)]).to_vec()
 }
 
-/// Returns an error with this condition and text unless something holds.
+/// Returns an error with the given condition and text unless the expression is true.
 macro_rules! ensure {
     ($holds:expr, $condition:ident, $($text:tt)+) => {
         let holds: bool = $holds;

@@ -1,6 +1,6 @@
-//! The messages of one subscription between the brokers and this gateway's consumers, who get them in turn. Readers fetch
-//! only what somebody has room for. What a consumer releases goes back to its old place here, so the next one gets it at once
-//! and in order.
+//! Buffer of one subscription between the brokers and this gateway's consumers, which get messages round-robin. Readers
+//! fetch only as many messages as consumers have capacity for. A released message returns to its original position, so
+//! the next consumer gets it immediately and in order.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -13,13 +13,13 @@ use tokio::sync::{Notify, watch};
 use super::hold::Hold;
 use super::terminus::Subscription;
 
-/// How long messages wait for a consumer here before they go back to the broker.
+/// How long buffered messages wait for a consumer before they are released to the broker.
 const LINGER: Duration = Duration::from_secs(1);
 
 pub struct Feed {
     pub subscription: Subscription,
     pub demand: watch::Sender<Demand>,
-    /// Readers fetch one at a time, or each would fetch the whole demand.
+    /// Serializes fetches; otherwise every reader would fetch the whole demand.
     pub turn: tokio::sync::Mutex<()>,
     state: Mutex<State>,
 }
@@ -27,22 +27,23 @@ pub struct Feed {
 #[derive(Clone, Copy, Default, PartialEq)]
 pub struct Demand {
     pub messages: usize,
-    /// Counts the times that a consumer wanted to know whether there is anything right now.
+    /// Incremented each time a consumer requests an immediate check for messages.
     pub probe: u64,
     pub is_over: bool,
 }
 
 pub struct Message {
-    /// Its place in the feed.
+    /// Sequence number in the feed.
     pub number: u64,
     pub record: Vec<u8>,
     pub _bytes: Permit,
-    /// `None` for a private subscription, whose failures are counted here instead.
+    /// `None` for a non-durable, unshared subscription. Brokers do not track its deliveries, so `failures` counts the
+    /// failed ones.
     pub hold: Option<Hold>,
     pub failures: u32,
 }
 
-/// A consumer's place at a feed, until it is dropped.
+/// A consumer's registration with a feed. Dropping it unregisters the consumer.
 pub struct Tap {
     pub feed: Arc<Feed>,
     id: u64,
@@ -52,10 +53,10 @@ pub struct Tap {
 struct State {
     demand: Demand,
     ready: BTreeMap<u64, Message>,
-    /// Since when nobody has taken any of those.
+    /// Since when no consumer has taken a message from `ready`.
     unwanted_since: Option<Instant>,
     inboxes: BTreeMap<u64, Inbox>,
-    /// Those with room, the longest waiting first.
+    /// Ids of the inboxes with free capacity, longest waiting first.
     line: VecDeque<u64>,
     /// For each reader, the last probe after which it found nothing.
     empty_at: Vec<u64>,
@@ -64,7 +65,7 @@ struct State {
 
 struct Inbox {
     messages: BTreeMap<u64, Message>,
-    /// How many more it takes.
+    /// How many more messages the consumer accepts.
     room: usize,
     wake: Arc<Notify>,
 }
@@ -113,7 +114,7 @@ impl Feed {
         self.change(|state| state.ready.insert(message.number, message));
     }
 
-    /// Has all readers look now; see [`Tap::is_dry`].
+    /// Makes all readers poll immediately and returns the probe number; see [`FeedReceiver::is_drained`].
     pub fn probe(&self) -> u64 {
         self.change(|state| {
             state.demand.probe += 1;
@@ -121,7 +122,7 @@ impl Feed {
         })
     }
 
-    /// Releases what has lingered, for the consumers of other gateways.
+    /// Releases messages that have waited for `LINGER`, so that other gateways' consumers can get them.
     pub fn sweep(&self, now: Instant) {
         let mut state = self.state.lock();
         if !state.ready.is_empty() && now >= *state.unwanted_since.get_or_insert(now) + LINGER {
@@ -168,7 +169,7 @@ impl State {
 }
 
 impl Tap {
-    /// Says how many messages the consumer can take now; any beyond that go to others.
+    /// Sets how many messages the consumer currently accepts. Any excess in its inbox goes to other consumers.
     pub fn want(&self, messages: usize) {
         self.feed.change(|state| {
             let Some(inbox) = state.inboxes.get_mut(&self.id) else { return };
@@ -189,7 +190,7 @@ impl Tap {
         Some(self.feed.state.lock().inboxes.get_mut(&self.id)?.messages.pop_first()?.1)
     }
 
-    /// Says whether nothing waits for this consumer, and no reader has found more since a probe.
+    /// Returns whether the inbox is empty and every reader has found nothing since `probe`.
     pub fn is_dry(&self, probe: u64) -> bool {
         let state = self.feed.state.lock();
         state.inboxes[&self.id].messages.is_empty() && state.empty_at.iter().all(|at| *at >= probe)

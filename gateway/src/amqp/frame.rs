@@ -1,4 +1,4 @@
-//! Frames. Pure.
+//! AMQP frame encoding and decoding. No I/O.
 //!
 //! | 4 bytes | 1 | 1 | 2 | from the offset on |
 //! |---|---|---|---|---|

@@ -1,5 +1,5 @@
-//! A queue or a named subscription as the brokers know it: a consumer group. An attribute of the group says what a subscription
-//! is for, and the group's members are the gateways that have consumers for it.
+//! Manages the consumer group behind a JMS queue or named subscription. A group attribute describes the subscription,
+//! and the group's members are the gateways that have consumers for it.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ use super::selector::Selector;
 use super::terminus::{Kind, Subscription};
 use crate::state::Gateway;
 
-/// Its value is the kind, the topic and the selector, with a space between them.
+/// Group attribute that holds the subscription's kind, topic and selector, separated by spaces.
 const ATTRIBUTE: &str = "jms.subscription";
 const KINDS: [(&str, Kind); 3] =
     [("shared", Kind::Shared), ("durable", Kind::Durable), ("shared-durable", Kind::SharedDurable)];
@@ -37,7 +37,7 @@ pub struct Group<'a> {
 }
 
 impl<'a> Group<'a> {
-    /// All calls on it share one `sendTimeoutMillis`.
+    /// Creates a handle whose calls share one deadline of `sendTimeoutMillis`.
     pub fn new(gateway: &'a Gateway, name: &'a str) -> Group<'a> {
         Group { gateway, name, deadline: Instant::now() + gateway.config.send_timeout }
     }
@@ -72,7 +72,7 @@ impl<'a> Group<'a> {
         lists.flat_map(|list| list.connection_set).any(|member| member.client_id != self.gateway.amqp.id)
     }
 
-    /// Gives a gateway whose consumer has just left the time to withdraw.
+    /// Fails if another gateway uses the subscription. Waits for a gateway whose consumer has just left to unregister.
     pub async fn check_unused(&self) -> Result<(), Error> {
         let until = Instant::now() + CALL_TIMEOUT;
         while self.is_used_elsewhere().await {
@@ -92,7 +92,7 @@ impl<'a> Group<'a> {
         let fields = [("consumerGroup", self.name), ("topic", topic), ("queueId", "-1")];
         let look = |broker| self.call(broker, RequestCode::NOTIFICATION, &fields);
         first_success(brokers(route).into_iter().map(look).collect()).await?;
-        // Dead letters keep their count of attempts: one that is only released would become a dead letter again.
+        // Dead letters retain their attempt count, so one that is only released would be dead-lettered again.
         if topic.starts_with(DLQ_PREFIX) {
             for broker in brokers(route) {
                 self.edit(broker, |config| config.retry_max_times = i32::MAX).await?;
@@ -101,7 +101,8 @@ impl<'a> Group<'a> {
         Ok(())
     }
 
-    /// Returns the subscription that has this group. Unless it is the wanted one, all brokers of that one's topic must answer.
+    /// Returns the subscription stored in this group. Unless it equals `desired`, all brokers of the wanted topic must
+    /// respond.
     pub async fn find(
         &self,
         wanted: Option<(&Subscription, &Topic)>,
@@ -135,7 +136,8 @@ impl<'a> Group<'a> {
         self.find(None).await?.ok_or_else(missing)
     }
 
-    /// Starts a subscription at the end of its topic. It exists only once all offsets do, so this can be repeated.
+    /// Creates a subscription at the end of its topic. The attribute is written only after all offsets, so this is safe
+    /// to retry.
     pub async fn create(&self, subscription: &Subscription, route: &Topic) -> Result<(), Refusal> {
         let Subscription { kind, topic, selector, .. } = subscription;
         for broker in &route.brokers {

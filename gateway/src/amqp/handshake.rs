@@ -1,4 +1,4 @@
-//! From the first byte to an open connection: protocol headers, SASL, and the client's id.
+//! The AMQP handshake: protocol headers, SASL, the open frame and the client id.
 
 use std::io;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ const SOLE_CONNECTION: &str = "sole-connection-for-container";
 const CAPABILITIES: [&str; 4] = ["ANONYMOUS-RELAY", "DELAYED_DELIVERY", "SHARED-SUBS", SOLE_CONNECTION];
 const MIN_IDLE_MS: u32 = 100;
 const MAX_CLIENT_ID: usize = 1024;
-/// What a peer can make us hold before its connection is open.
+/// Maximum input buffered for a peer before its connection is open.
 const MAX_INPUT: usize = 8 << 10;
 
 pub struct Opened {
@@ -34,7 +34,7 @@ pub struct Opened {
     pub claim: Option<Claim>,
     pub is_qpid_jms: bool,
     pub frame_size: u32,
-    /// How often the peer must hear from us.
+    /// The heartbeat interval that the peer requires.
     pub heartbeat: Option<Duration>,
 }
 
@@ -51,7 +51,7 @@ pub struct Handshake<'a> {
     pub socket: &'a mut Socket,
     pub peer: &'a Peer,
     pub input: &'a mut BytesMut,
-    /// The caller writes what is left here, also after an error.
+    /// Pending output. The caller writes what remains, even after an error.
     pub output: &'a mut Vec<u8>,
 }
 
@@ -97,7 +97,7 @@ impl Handshake<'_> {
                 Err(Refusal::new(Code::Unauthorized, "use SASL ANONYMOUS, or PLAIN with an initial response"))
             }
         };
-        // Clients give up after "auth" (1), and try again after "sys-temp" (4).
+        // Clients stop after "auth" (1) and retry after "sys-temp" (4).
         let outcome = match login.as_ref().map_err(|refusal| refusal.code) {
             Ok(_) => 0,
             Err(Code::Unauthorized | Code::Forbidden) => 1,
@@ -122,7 +122,7 @@ impl Handshake<'_> {
             InvalidField,
             "the client id has more than {MAX_CLIENT_ID} bytes"
         );
-        // With the user, who could otherwise lock out another one's clients.
+        // The key includes the user, so that one user cannot lock out another's clients.
         let (gateway, key) = (&self.peer.gateway, format!("{}\0{client_id}", login.user().unwrap_or("")));
         let is_sole = desired.has(SOLE_CONNECTION);
         ensure!(
@@ -178,7 +178,7 @@ impl Handshake<'_> {
         frame::encode(self.output, 0, code::CLOSE, &[Raw(&error)], &[]);
     }
 
-    /// Takes and answers this protocol header, if it is next.
+    /// Consumes and echoes `header` if the input starts with it. Returns whether it did.
     async fn header(&mut self, header: &[u8]) -> io::Result<bool> {
         while self.input.len() < header.len() {
             self.exchange().await?;

@@ -1,5 +1,5 @@
-//! Keeps a popped message invisible until it has an outcome, then tells the broker. One task does both, because each renewal
-//! voids the previous handle. Whatever fails here, the message is delivered again.
+//! Keeps a popped message invisible until it has an outcome, then reports the outcome to the broker. One task does
+//! both, because each renewal invalidates the previous handle. After any failure, the message is redelivered.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -14,10 +14,10 @@ use tracing::debug;
 use super::endpoint::Outcome;
 use crate::state::Gateway;
 
-/// What a hold counts in `maxBufferedBytes`.
+/// The amount charged to `maxBufferedBytes` for each in-flight message.
 const BYTES: usize = 1024;
 
-/// Dropping it releases the message.
+/// Renews a popped message's invisible time. Dropping it releases the message.
 pub struct Hold {
     outcome: oneshot::Sender<Outcome>,
     task: JoinHandle<()>,
@@ -43,7 +43,7 @@ impl Hold {
         Hold { outcome, task }
     }
 
-    /// Returns the task, which ends with the broker's answer.
+    /// Sets the outcome. Returns the task, which ends when the broker responds.
     pub fn settle(self, outcome: Outcome) -> JoinHandle<()> {
         let _ = self.outcome.send(outcome);
         self.task

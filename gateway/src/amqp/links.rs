@@ -1,5 +1,4 @@
-//! What the events of a connection's endpoint cause. Nothing waits here: work for brokers runs in tasks, which report with
-//! [`Done`].
+//! Handles the events of a connection's endpoint. Never blocks: broker calls run in tasks, which report with [`TaskResult`].
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,7 +24,7 @@ use crate::login::Login;
 use crate::server::Peer;
 use crate::state::Gateway;
 
-/// The socket is not read while more than this waits for brokers.
+/// Reading from the socket pauses while this many bytes wait to be stored.
 const MAX_SENDING_BYTES: usize = 1 << 20;
 
 pub struct Links {
@@ -35,7 +34,7 @@ pub struct Links {
     peer: Peer,
     login: Login,
     roles: BTreeMap<LinkId, Role>,
-    /// Where [`Links::pump`] begins, so that consumers take turns at a slow socket.
+    /// The link at which [`Links::pump`] starts, so that consumers share a slow socket fairly.
     first: LinkId,
     transactions: BTreeMap<u64, Transaction>,
     last_transaction: u64,
@@ -51,14 +50,14 @@ pub enum Role {
     Producer(Option<String>),
     Coordinator,
     Consumer(Consumer),
-    /// Looked up. It becomes a consumer only when it gets credit, which JMS never gives.
+    /// A looked-up durable subscription. It becomes a consumer only on receiving credit, which JMS never grants.
     Found(Subscription),
 }
 
 pub enum Done {
     Attached(LinkId, Result<Role, Error>),
     Unsubscribed(LinkId, Result<(), Error>),
-    /// With their size.
+    /// The deliveries, their total size in bytes, and the result of storing them.
     Stored(Vec<Delivery>, usize, Result<(), Error>),
     Committed(Delivery, Result<(), Error>),
     Rechecked(Result<(), Error>),
@@ -105,7 +104,7 @@ impl Links {
         self.endpoint.close(Some(error));
     }
 
-    /// Delivers messages, and returns when to do that again at the latest.
+    /// Delivers messages and returns the latest time at which to call this again.
     pub fn pump(&mut self, now: Instant) -> Option<Instant> {
         let (mut due, mut found) = (None::<Instant>, Vec::new());
         for range in [self.first..LinkId::MAX, 0..self.first] {
@@ -295,7 +294,7 @@ impl Links {
     }
 }
 
-/// Counts and logs a refusal.
+/// Counts and logs an error sent to a peer.
 pub fn note(peer: &Peer, error: &Error) {
     let reason = error.condition.symbol().rsplit(':').next().unwrap_or("");
     peer.counters().refuse(reason, format_args!("{}: {}", peer.addr, error.description));

@@ -1,7 +1,8 @@
-//! AMQP messages as stored messages, and back. Pure.
+//! Conversion between AMQP messages and stored messages. No I/O.
 //!
-//! Text and bytes are stored bare, and application properties as text, for other protocols. AMQP consumers get what was sent
-//! from the *envelope*, the property `__AMQP`: one letter, then the sections before the body in Base64.
+//! Text and bytes are stored unwrapped, and application properties as text, so that other protocols can read them. For
+//! AMQP consumers, the original is restored from the *envelope*, the property `__AMQP`: one letter, then the sections
+//! before the body in Base64.
 //!
 //! | Letter | The stored body is |
 //! |---|---|
@@ -70,7 +71,7 @@ impl<'a> Sections<'a> {
         self.properties.fields::<3>()[2].text()
     }
 
-    /// `whole` is what the sections were read from.
+    /// Converts the message for storage. `whole` is the buffer that the sections were read from.
     pub fn to_outgoing(&self, whole: &Bytes, now_ms: i64) -> Result<Outgoing, Error> {
         let is_bare = self.body.raw.len() == self.rest.len() && self.body.described().descriptor.is_none();
         let (form, body) = match (self.body.descriptor, self.body.string(), self.body.binary()) {
@@ -96,7 +97,7 @@ impl<'a> Sections<'a> {
                 .chain(self.application.entries())
                 .filter_map(|(name, value)| Some((name, as_text(value)?))),
         );
-        // What RocketMQ reserves or cannot store travels only in the envelope.
+        // Properties that RocketMQ reserves or cannot store are only in the envelope.
         let is_storable = |text: &str| !text.is_empty() && !text.contains(['\u{1}', '\u{2}']);
         plain.retain(|name, value| is_user_property(name) && is_storable(name) && is_storable(value));
         plain.iter().try_for_each(|(name, value)| message.set(name, value))?;
@@ -104,7 +105,7 @@ impl<'a> Sections<'a> {
     }
 }
 
-/// A stored message with its envelope, which is made up if another protocol has sent it.
+/// A stored message with its envelope, which is synthesized for messages from other protocols.
 pub struct Stored<'a> {
     record: Record<'a>,
     form: Option<u8>,
@@ -160,7 +161,8 @@ impl<'a> Stored<'a> {
         })
     }
 
-    /// Takes the inflated body, and the failed deliveries that the record does not count.
+    /// Encodes the message for delivery. `body` is decompressed; `failures` counts failed deliveries that the record
+    /// does not.
     pub fn encode(&self, body: &[u8], failures: u32) -> Vec<u8> {
         let (sections, mut out) = (self.sections(), Vec::with_capacity(self.front.len() + body.len() + 80));
         let [durable, priority, ttl] = sections.header.fields().map(|field| Raw(field.raw));

@@ -1,4 +1,5 @@
-//! The life of a queue or subscription at this gateway. One task owns it, so creating, replacing and deleting never overlap.
+//! Lifecycle of a queue or subscription on this gateway. One task owns each, so creation, replacement and deletion
+//! never overlap.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -22,10 +23,10 @@ use crate::state::Gateway;
 
 const TICK: Duration = Duration::from_millis(250);
 const HEARTBEAT: Duration = Duration::from_secs(5);
-/// How long a feed outlives its consumers; Spring opens one for each receive.
+/// How long a message buffer outlives its consumers. Spring opens a new consumer for each receive.
 const KEEP: Duration = Duration::from_secs(5);
 
-/// By group. Each connection has at most `amqpMaxLinks` orders open.
+/// Command channels of the owner tasks, by group. Each connection has at most `amqpMaxLinks` commands pending.
 #[derive(Default)]
 pub struct Owners(Mutex<HashMap<String, mpsc::UnboundedSender<Order>>>);
 
@@ -75,7 +76,8 @@ struct Owner {
 struct Running {
     feed: Arc<Feed>,
     readers: JoinSet<()>,
-    /// The broker group and queue of each. Readers stay when the route loses them: that may be only a restart.
+    /// The broker group and queue of each reader. Readers remain when the route drops them, since the broker may only
+    /// be restarting.
     places: HashSet<(String, i32)>,
     started_ms: i64,
     used: Instant,
@@ -137,7 +139,7 @@ impl Owner {
 
     /// Finds, creates or replaces a named subscription that has no consumer here.
     async fn subscribe(&mut self, wanted: &Subscription, route: &Topic) -> Result<(), Error> {
-        // First, so that of two gateways that do this together at least one sees the other.
+        // Register first, so that if two gateways do this concurrently, at least one sees the other.
         self.announce(&wanted.topic, route).await;
         let found = self.group().find(Some((wanted, route))).await?;
         if let Some(found) = &found {
@@ -178,7 +180,7 @@ impl Owner {
         if feed.is_tapped() {
             running.used = Instant::now();
             let Ok(route) = self.gateway.cluster.topic(topic).await else { return };
-            // What fails is tried again at the next tick.
+            // Failures are retried on the next tick.
             let _ = running.follow(&self.gateway, &route, Some(running.started_ms)).await;
             if *kind != Kind::Private && self.announced.is_none_or(|at| at.elapsed() >= HEARTBEAT) {
                 self.announce(topic, &route).await;
@@ -228,7 +230,7 @@ impl Owner {
 }
 
 impl Running {
-    /// Starts the readers that are missing. Those that pull begin at a time, or at the end.
+    /// Starts missing readers. Pull readers start at `from_ms`, or else at the end of the queue.
     async fn follow(
         &mut self,
         gateway: &Arc<Gateway>,

@@ -1,7 +1,8 @@
-//! Fills a feed from one broker group by POP or, for a private subscription, from one queue by pulling.
+//! Fills a subscription's message buffer (its [`Feed`]) from one broker group by POP. A non-durable, unshared
+//! subscription pulls from one queue instead.
 //!
-//! Waiting and fetching are separate requests. A waiting pop could not be taken back when its consumer leaves, and would
-//! hide messages from the others.
+//! Long polling and fetching are separate requests. A suspended pop could not be cancelled when its consumer leaves,
+//! and would hide messages from other consumers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,10 +30,11 @@ use super::terminus::{Kind, Subscription};
 use crate::Protocol;
 use crate::state::Gateway;
 
-/// Every broker has this group, and nothing is committed under it.
+/// The group used for pulls. It exists on every broker, and no offsets are committed for it.
 const PULL_GROUP: &str = "TOOLS_CONSUMER";
 const WAIT: Duration = Duration::from_secs(15);
-/// A request that still waits would create a deleted group again, so unsubscribing has to sit it out.
+/// Long poll timeout of named subscriptions. A suspended request would recreate a deleted group, so unsubscribing waits
+/// for it to end.
 const SUBSCRIPTION_WAIT: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(250);
 
@@ -41,12 +43,12 @@ pub struct Reader {
     pub gateway: Arc<Gateway>,
     pub feed: Arc<Feed>,
     pub broker: String,
-    /// The queue and the next offset, if it pulls.
+    /// The queue id and next offset of a pull reader; `None` for POP.
     pub position: Option<(i32, i64)>,
 }
 
 impl Reader {
-    /// Runs until the feed ends. Not safe to cancel: popped messages would stay hidden.
+    /// Runs until the feed ends. Not cancel safe: popped messages would stay invisible.
     pub async fn run(mut self, number: usize) {
         let (feed, mut waiting) = (self.feed.clone(), None);
         let mut demand = feed.demand.subscribe();
@@ -59,7 +61,7 @@ impl Reader {
             let probe = match fetched {
                 Ok(true) => continue,
                 Ok(false) => wanted.probe,
-                // No consumer waits for a broker that is away, and it gets no turn until it answers again.
+                // Consumers do not wait for an unavailable broker, and it is not fetched from until it responds again.
                 Err(refusal) => {
                     self.pause(&refusal).await;
                     u64::MAX
@@ -88,7 +90,7 @@ impl Reader {
             _ => return Err(Refusal::of(&response)),
         };
         let Some((_, offset)) = &mut self.position else { return Ok(has_more) };
-        // After a failover the queue can be shorter, and the broker's advice would be to start again.
+        // After a failover the queue can be shorter, and the broker would suggest restarting from the beginning.
         let end = number(&response, "maxOffset")?;
         let is_cut = response.code == ResponseCode::PULL_OFFSET_MOVED && *offset > end;
         let next = if is_cut { end } else { number(&response, "nextBeginOffset")? };
@@ -128,13 +130,13 @@ impl Reader {
         Ok(())
     }
 
-    /// Returns when a fetch is worth trying.
+    /// Long-polls until messages may be available.
     async fn wait(self) {
         let time = if self.is_removable() { SUBSCRIPTION_WAIT } else { WAIT };
         while !self.feed.demand.borrow().is_over {
             let earliest = Instant::now() + PAUSE;
             match self.ask(1, time).await {
-                // A master that steps down or has too many waiting requests answers at once.
+                // A master that steps down or has too many suspended requests responds immediately.
                 Ok(answer)
                     if answer.code != ResponseCode::SUCCESS
                         || answer.field("hasMsg").as_deref() == Some("false") =>

@@ -1,4 +1,4 @@
-//! JMS message selectors (Jakarta Messaging 3.8.1): what they say of a message. Pure.
+//! Evaluation of JMS message selectors (Jakarta Messaging 3.8.1). No I/O.
 
 mod parse;
 
@@ -20,7 +20,7 @@ pub enum Scalar<'a> {
     Long(i64),
     Double(f64),
     Text(&'a str),
-    /// A property from a protocol that has only text; it is read as what it is compared with.
+    /// A property from a text-only protocol. It is coerced to the type of the other operand.
     Untyped(&'a str),
 }
 
@@ -126,7 +126,7 @@ impl Operator {
     }
 }
 
-/// Values of unlike types do not compare, and only numbers have an order.
+/// Compares two values. Values of different types are incomparable, and only numbers are ordered.
 fn compare(left: Scalar<'_>, right: Scalar<'_>, asked: Ordering) -> Option<Ordering> {
     let texts = || Some(left.text()?.cmp(right.text()?));
     let truths = || Some(left.truth()?.cmp(&right.truth()?));
@@ -165,7 +165,7 @@ impl<'a> Scalar<'a> {
     }
 }
 
-/// Goes back only to the last `%`, so no pattern takes exponential time.
+/// Matches a `LIKE` pattern. Backtracks only to the last `%`, so no pattern takes exponential time.
 fn is_like(text: &str, pattern: &[Wildcard]) -> bool {
     let (mut text, mut pattern, mut retry) = (text.chars(), pattern.iter(), None);
     loop {

@@ -1,4 +1,4 @@
-//! Stores the messages of one connection: in order for each topic, and in batches when several wait.
+//! Stores the messages of one connection, in order per topic and in batches when several are pending.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,10 +16,10 @@ use crate::message::Outgoing;
 use crate::state::Gateway;
 
 const MAX_BATCH_BYTES: usize = 256 << 10;
-/// The fixed part of a record and its topic are smaller than this.
+/// Upper bound on the size of a record's fixed part plus its topic.
 const RECORD_OVERHEAD: usize = 256;
 
-/// A message that has passed all checks.
+/// A validated message that waits to be stored.
 pub struct Parcel {
     pub topic: String,
     pub message: Outgoing,
@@ -31,7 +31,7 @@ impl Parcel {
         self.message.body.len() + self.message.properties.len() + RECORD_OVERHEAD
     }
 
-    /// Brokers refuse such a message in a batch.
+    /// Returns whether the message is scheduled. Brokers reject scheduled messages in a batch.
     pub fn is_delayed(&self) -> bool {
         properties::reserved(&self.message.properties).delay.is_some()
     }
@@ -40,13 +40,14 @@ impl Parcel {
 #[derive(Clone)]
 pub struct Sender {
     pub gateway: Arc<Gateway>,
-    /// Chooses the queue.
+    /// Sharding key that selects the queue.
     key: String,
 }
 
 impl Sender {
-    /// The ids that Qpid JMS makes up for the connections of one factory differ only behind the last colon. Those share a
-    /// queue, so messages keep their order even if each has its own connection, as with a plain `JmsTemplate`.
+    /// Creates a sender keyed by client id. The ids that Qpid JMS generates for one connection factory differ only
+    /// after the last colon. Such connections share a queue, so messages stay in order even if each uses a new
+    /// connection, as with a plain `JmsTemplate`.
     pub fn new(gateway: Arc<Gateway>, client_id: &str) -> Sender {
         let factory = client_id.strip_prefix("ID:").and_then(|id| id.rsplit_once(':'));
         Sender { gateway, key: factory.map_or(client_id, |(factory, _)| factory).to_owned() }

@@ -1,4 +1,4 @@
-//! What an attach asks for, as topics and consumer groups, and what is refused. Pure.
+//! Validates an attach and maps its source or target to topics and consumer groups. No I/O.
 
 use protocol::names::{self, DLQ_PREFIX, MAX_GROUP, NOT_SENDABLE, RETRY_PREFIX};
 
@@ -8,11 +8,11 @@ use super::value::{Value, code};
 
 #[derive(Debug, PartialEq)]
 pub enum Terminus {
-    /// Without a topic, each message names its own.
+    /// A sending link. Without a topic, each message names its own.
     Producer(Option<String>),
     Coordinator,
     Consumer(Subscription),
-    /// The durable subscription with this group, as it was created. This is how JMS unsubscribes.
+    /// A lookup of the existing durable subscription with this group. JMS uses it to unsubscribe.
     Lookup(String),
 }
 
@@ -28,7 +28,7 @@ pub struct Subscription {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     Queue,
-    /// An ordinary topic subscriber.
+    /// A non-durable, unshared topic subscription. It has no consumer group.
     Private,
     Shared,
     Durable,
@@ -44,7 +44,7 @@ impl Kind {
 impl Terminus {
     pub fn read(attach: Value<'_>, client_id: &str) -> Result<Terminus, Error> {
         let [name, _, receives, _, _, source, target, .., desired] = attach.fields::<13>();
-        // The links of one subscription differ only behind a bar.
+        // The link names of one subscription differ only after a `|`.
         let name = name.text().and_then(|name| name.split('|').next()).unwrap_or("");
         let group = |prefix: &str, capabilities: Value<'_>| match capabilities.has("global") {
             true => group(prefix, &escape(name)),
@@ -60,7 +60,7 @@ impl Terminus {
     }
 }
 
-/// Returns the topic behind an address. Dots are common in JMS names, and not allowed in topics.
+/// Returns the topic for an address. Dots are common in JMS names but illegal in topics, so they become `%`.
 pub fn topic_of(address: &str) -> Result<String, Error> {
     let topic = address.replace('.', "%");
     let longest = names::longest_topic(&topic);

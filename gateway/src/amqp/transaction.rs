@@ -1,5 +1,5 @@
-//! A local transaction. Nothing reaches a broker before the commit, which stores the sends with one request and only then
-//! acknowledges what was received. Sends that need more than one request could not be all or none, and are refused.
+//! A local transaction. Nothing reaches a broker before the commit, which stores the sends in one request and then
+//! acknowledges the received messages. Sends that need more than one request could not be atomic and are rejected.
 
 use futures::future::join_all;
 
@@ -15,7 +15,7 @@ pub struct Transaction {
     pub received: Vec<(Unsettled, Outcome)>,
     sends: Vec<Parcel>,
     bytes: usize,
-    /// Clients do not wait for the answer to a send in a transaction, so the commit must fail too.
+    /// The first send error. Clients do not wait for the response to a transactional send, so the commit must fail too.
     failure: Option<Error>,
 }
 
@@ -29,8 +29,10 @@ impl Transaction {
         added.inspect_err(|error| _ = self.failure.get_or_insert_with(|| error.clone()))
     }
 
+    /// Stores the sends, then settles the received messages.
+    ///
     /// # Errors
-    /// [`Condition::RolledBack`] if nothing is stored; with any other, that is unknown.
+    /// [`Condition::RolledBack`] if nothing was stored. With any other error, the outcome is unknown.
     pub async fn commit(self, sender: &Sender) -> Result<(), Error> {
         if let Err(error) = self.store(sender).await {
             self.roll_back(&sender.gateway);

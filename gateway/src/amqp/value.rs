@@ -1,4 +1,4 @@
-//! Reads AMQP's type system (part 1 of the standard) in place: nothing is allocated, and nesting is bounded. Pure.
+//! Zero-copy decoder for AMQP's type system (part 1 of the standard). Does not allocate, and limits nesting. No I/O.
 //!
 //! The high nibble of a format code gives the layout, so unknown types can be skipped and passed on:
 //!
@@ -9,7 +9,7 @@
 use super::error::{Condition, Error};
 
 const MAX_DEPTH: u8 = 32;
-/// Array elements that take no bytes cost us nothing, but a consumer allocates them.
+/// Limit on zero-width array elements, which cost the gateway nothing but which a consumer has to allocate.
 const MAX_EMPTY_ELEMENTS: usize = 256;
 
 macro_rules! descriptors {
@@ -60,12 +60,12 @@ descriptors! {
     SELECTOR = 0x468c_0000_0004 "apache.org:selector-filter:string",
 }
 
-/// A well-formed value. Accessors look through its descriptor, and return nothing for another type.
+/// A well-formed value. Accessors ignore its descriptor and return `None` for a different type.
 #[derive(Debug, Clone, Copy)]
 pub struct Value<'a> {
-    /// As it was encoded.
+    /// The original encoding.
     pub raw: &'a [u8],
-    /// The outermost one; `u64::MAX` for an unknown symbol.
+    /// The outermost descriptor; `u64::MAX` for an unknown symbol.
     pub descriptor: Option<u64>,
     format: u8,
     data: &'a [u8],
@@ -78,7 +78,7 @@ impl Default for Value<'_> {
 }
 
 impl<'a> Value<'a> {
-    /// Takes the next value off `input`, and checks all that it contains.
+    /// Consumes the next value from `input` and validates it recursively.
     pub fn read(input: &mut &'a [u8]) -> Result<Value<'a>, Error> {
         split(input).filter(|value| value.check(MAX_DEPTH).is_some()).ok_or_else(|| {
             Condition::Decode
@@ -162,7 +162,7 @@ impl<'a> Value<'a> {
         self.entries().find(|(known, _)| *known == key).unwrap_or_default().1
     }
 
-    /// Says whether a field of one or several symbols has this one.
+    /// Returns whether a field of one or more symbols contains `symbol`.
     pub fn has(self, symbol: &str) -> bool {
         match self.contents() {
             Some((_, [format @ (0xa3 | 0xb3), elements @ ..])) if self.format >= 0xe0 => {
@@ -193,7 +193,7 @@ impl<'a> Value<'a> {
         if matches!(shared, Some(0x40..=0x4f)) {
             return (rest.is_empty() && count <= MAX_EMPTY_ELEMENTS).then_some(());
         }
-        // Each round takes at least a byte, whatever the count claims.
+        // Each iteration consumes at least one byte, so a bogus count cannot prolong the loop.
         for _ in 0..count {
             let format = shared.or_else(|| Some(constructor(&mut rest)?.1))?;
             Value { format, data: data(format, &mut rest)?, ..self }.check(depth)?;

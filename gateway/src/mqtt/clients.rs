@@ -1,4 +1,5 @@
-//! The connection that has each client id on this gateway. Every user has ids of its own, so none can push out another.
+//! Registry of the client ids connected to this gateway. Ids are scoped per user, so one user cannot disconnect
+//! another.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -26,7 +27,8 @@ pub struct Claim<'a> {
 }
 
 impl Clients {
-    /// Waits until the previous holder has stored its last messages and its will, which must not overtake newer ones.
+    /// Takes over a client id. Waits until the previous connection has stored its last messages and its will, so that
+    /// they precede newer ones.
     pub async fn claim(&self, user: &str, id: Arc<str>) -> Claim<'_> {
         let claim = Claim { clients: self, key: (user.to_owned(), id), signals: Arc::default() };
         let previous = self.0.lock().insert(claim.key.clone(), claim.signals.clone());

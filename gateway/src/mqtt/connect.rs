@@ -1,4 +1,4 @@
-//! From a client's first byte to its CONNACK.
+//! The MQTT handshake, from a client's first byte to its CONNACK.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,20 +19,20 @@ use crate::server::Peer;
 
 const MAX_CLIENT_ID: usize = 256;
 
-/// What was agreed with a client.
+/// The parameters negotiated with a client.
 pub struct Session<'a> {
     pub client_id: Arc<str>,
     pub claim: Claim<'a>,
     pub login: Login,
     pub encoder: Encoder,
-    /// How long it may be silent; zero for ever.
+    /// Maximum time without a packet from the client; zero for no limit.
     pub silence: Duration,
-    /// Deliveries that may be unacknowledged.
+    /// Maximum number of unacknowledged deliveries.
     pub window: usize,
     pub will: Option<Box<(Publish, Permit)>>,
 }
 
-/// Answers the CONNECT, and returns the session if it is accepted.
+/// Responds to the CONNECT and returns the session if it is accepted.
 pub async fn admit<'a>(wire: &mut Wire, peer: &'a Peer) -> Option<Session<'a>> {
     let mut encoder = Encoder { is_v5: false, max_packet: usize::MAX, explains: true };
     let connect = tokio::select! {
@@ -67,7 +67,7 @@ pub fn report(peer: &Peer, client_id: &str, why: &Rejection) {
     peer.counters().refuse(why.reason.1, what);
 }
 
-/// Returns `None` if the client has left.
+/// Reads the CONNECT packet. Returns `None` if the client has disconnected.
 async fn read(wire: &mut Wire, encoder: &mut Encoder) -> Result<Option<Connect>, Rejection> {
     while wire.socket.readable().await.and_then(|()| wire.read()).is_ok() {
         let Some(frame) = Frame::split(wire.input(), None)? else {
@@ -123,7 +123,8 @@ fn check(Connect { client_id, clean_start, properties, .. }: &Connect, is_v5: bo
         CLIENT_ID,
         "a client id is at most {MAX_CLIENT_ID} bytes of printable text"
     );
-    // CONNACK tells an MQTT 5 client that its session ends with the connection. An older one would rely on it.
+    // CONNACK informs an MQTT 5 client that its session ends with the connection. An older client would rely on a
+    // persistent session.
     if !is_v5 && !clean_start {
         let reason = if client_id.is_empty() { Reason::CLIENT_ID } else { Reason::KEPT_SESSION };
         return Err(reason.because("sessions are not kept; connect with a clean session"));
@@ -137,7 +138,7 @@ fn check(Connect { client_id, clean_start, properties, .. }: &Connect, is_v5: bo
     Ok(())
 }
 
-/// Refuses a will that could not be published, while the client can still be told.
+/// Rejects a will that could not be published, while CONNACK can still report the error.
 async fn check_will(
     will: &Publish,
     client_id: &str,

@@ -1,4 +1,4 @@
-//! One client from its CONNACK to its will, in one task.
+//! The task that serves one MQTT client, from CONNACK to publishing its will.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -26,11 +26,11 @@ use super::wire::Wire;
 use crate::message::Outgoing;
 use crate::server::Peer;
 
-/// Deliveries are encoded until so many bytes wait for the socket.
+/// Deliveries are encoded until this many bytes wait for the socket.
 const WRITE_SIZE: usize = 8 << 10;
 /// A larger payload is written from the copy that all subscribers share.
 const MAX_COPIED: usize = 2 << 10;
-/// A client that leaves so many bytes of answers unread is not read either.
+/// Reading from a client pauses while this many bytes of responses wait to be written.
 const MAX_ANSWERS: usize = 64 << 10;
 const TOO_SLOW: &str = "the subscriber is too far behind (mqttMaxQueuedBytes, maxBufferedBytes)";
 
@@ -47,7 +47,7 @@ pub struct Connection<'a> {
 }
 
 enum End {
-    /// The client has said goodbye and withdrawn its will.
+    /// The client sent a normal DISCONNECT, which discards its will.
     Normal,
     Lost,
     Rejected(Rejection),
@@ -79,7 +79,7 @@ impl<'a> Connection<'a> {
         }
     }
 
-    /// However the connection ends, messages that were read are still stored, and the will after them.
+    /// Serves the connection. However it ends, messages already read are stored, followed by the will.
     pub async fn run(&mut self) {
         let Err(mut end) = self.serve().await;
         self.subscriptions = Subscriptions::new(self.peer, self.session.client_id.clone());
@@ -139,7 +139,8 @@ impl<'a> Connection<'a> {
         }
     }
 
-    /// Comes before a client is judged, so that it does not pay for the gateway's own delay.
+    /// Processes pending input and output. Runs before a timeout or takeover is applied, so that the gateway's own
+    /// delay does not count as the client's.
     fn catch_up(&mut self) -> Result<(), End> {
         if self.takes_packets() {
             self.wire.read()?;
@@ -157,7 +158,7 @@ impl<'a> Connection<'a> {
         !self.waits_for_brokers() && self.wire.out.len() < MAX_ANSWERS
     }
 
-    /// Handles the packets that have been read; says whether it stopped for lack of bytes.
+    /// Handles buffered packets. Returns whether it stopped because more input is needed.
     fn take_packets(&mut self) -> Result<bool, End> {
         while self.takes_packets() {
             let Some(frame) =
@@ -230,7 +231,7 @@ impl<'a> Connection<'a> {
         Ok(message)
     }
 
-    /// Says whether a PUBACK can tell the client. If not, only the end of the connection can.
+    /// Returns whether a PUBACK can carry the rejection. Otherwise the connection must be closed.
     fn can_refuse(&self, id: Option<u16>, why: &Rejection) -> bool {
         self.session.encoder.is_v5 && id.is_some() && why.reason.fits_puback()
     }
@@ -240,7 +241,7 @@ impl<'a> Connection<'a> {
             match &stored {
                 Err(why) if self.can_refuse(id, why) => self.report(why),
                 Err(_) => {
-                    // Those behind it are dropped: they would overtake it.
+                    // Drop the later messages, which would otherwise be stored out of order.
                     self.publishing = Publishing::new(&self.peer.gateway);
                     return stored;
                 }
@@ -259,7 +260,7 @@ impl<'a> Connection<'a> {
         sent.map_err(|refusal| Rejection::about(topic_of(name), refusal))
     }
 
-    /// Encodes waiting messages; says whether it stopped for lack of room.
+    /// Encodes pending deliveries. Returns whether it stopped because the output buffer is full.
     fn take_deliveries(&mut self) -> Result<bool, Rejection> {
         ensure!(!self.subscriptions.outbox.is_cut_off(), SLOW_SUBSCRIBER, "{TOO_SLOW}");
         while self.wire.unwritten() < WRITE_SIZE {
@@ -298,7 +299,7 @@ impl<'a> Connection<'a> {
         self.last_id
     }
 
-    /// Returns when the client will have been silent for too long.
+    /// Returns when the keep-alive timeout expires.
     fn keep_alive_end(&self) -> Option<Instant> {
         (!self.session.silence.is_zero() && !self.waits_for_brokers())
             .then(|| self.heard + self.session.silence)

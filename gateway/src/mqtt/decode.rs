@@ -1,11 +1,12 @@
-//! Packets from clients. Those of MQTT 3.1.1 become their equals in MQTT 5, so the rest knows one kind. Pure.
+//! Decodes client packets. MQTT 3.1.1 packets are converted to MQTT 5, so other modules handle only one version. No
+//! I/O.
 
 use mqtt_proto::v5::{self, ErrorV5, Packet};
 use mqtt_proto::{Error, PollHeader, v3};
 
 use super::reason::{Reason, Rejection, ensure};
 
-/// Bytes of a packet besides the payload of a PUBLISH.
+/// Maximum size of a packet, excluding the payload of a PUBLISH.
 pub const MAX_CONTROL: usize = 128 << 10;
 const CONNECT: u8 = 1;
 const PUBLISH: u8 = 3;
@@ -38,7 +39,7 @@ impl Frame<'_> {
         Ok(bytes.get(2 + last..size).map(|body| Frame { first, body, size }))
     }
 
-    /// Says whether a CONNECT asks for MQTT 5.
+    /// Returns whether a CONNECT requests MQTT 5.
     pub fn is_v5(&self) -> bool {
         self.body.starts_with(b"\0\x04MQTT\x05")
     }

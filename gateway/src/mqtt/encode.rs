@@ -1,4 +1,5 @@
-//! Packets for clients, appended to a buffer. The codec's own encoder would copy each payload for each subscriber. Pure.
+//! Encodes packets for clients into a buffer. The codec's own encoder would copy each payload for each subscriber. No
+//! I/O.
 
 use super::outbox::Delivery;
 use super::reason::Rejection;
@@ -29,12 +30,12 @@ const PUBACK: u8 = 0x40;
 const SUBACK: u8 = 0x90;
 const UNSUBACK: u8 = 0xB0;
 const DISCONNECT: u8 = 0xE0;
-/// Characters of a reason string.
+/// Maximum number of characters in a reason string.
 const MAX_WORDS: usize = 400;
-/// The most bytes that the fixed header and the length of the properties take.
+/// Maximum size of the fixed header plus the property length.
 const FRAMING: usize = 9;
 
-/// Writes packets as one client has asked for them.
+/// Encodes packets according to one client's version and limits.
 #[derive(Clone, Copy)]
 pub struct Encoder {
     pub is_v5: bool,
@@ -65,7 +66,7 @@ impl Encoder {
         }
     }
 
-    /// Only MQTT 5 can be given a `why`.
+    /// Writes a PUBACK. Only an MQTT 5 client may be sent a rejection.
     pub fn puback(self, out: &mut Vec<u8>, id: u16, why: Option<&Rejection>) {
         let [high, low] = id.to_be_bytes();
         match why {
@@ -159,7 +160,8 @@ impl Encoder {
     }
 }
 
-/// Says whether every client takes a string. Many hang up on control characters and noncharacters, as MQTT allows.
+/// Returns whether all clients accept a string. Many disconnect on control characters and noncharacters, as MQTT
+/// allows.
 pub fn is_text(text: &str) -> bool {
     text.chars().all(is_allowed)
 }

@@ -1,4 +1,5 @@
-//! A topic that has subscribers here: it is read once, for as long as any is left, and each message goes to all that match.
+//! Fan-out of one topic to this gateway's subscribers. The topic is read once while it has subscribers, and each
+//! message goes to all that match.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Weak};
@@ -72,14 +73,14 @@ impl Drop for Feed {
     fn drop(&mut self) {
         self.task.abort();
         let (mut feeds, topic) = (self.audience.gateway.mqtt.feeds.0.lock(), &self.audience.topic);
-        // A successor may have taken the place already.
+        // A new feed may already have replaced this one.
         if feeds.get(topic).is_some_and(|feed| feed.strong_count() == 0) {
             feeds.remove(topic);
         }
     }
 }
 
-/// Keeps a reader on each queue that the topic has or gets.
+/// Runs a reader for each queue of the topic, including queues added later.
 async fn follow(audience: Arc<Audience>, route: Arc<Topic>, positioned: watch::Sender<bool>) {
     let (gateway, begun_ms, mut known) = (&audience.gateway, now_ms(), HashSet::new());
     let mut discover = |route: &Topic| -> Vec<Reader> {
@@ -103,7 +104,7 @@ pub fn queues(route: &Topic) -> impl Iterator<Item = (&str, i32)> {
     readable.flat_map(|broker| (0..broker.read_queue_nums).map(|id| (&*broker.broker_name, id)))
 }
 
-/// Returns how many bytes a subscriber may be behind at the moment.
+/// Returns the current limit on a subscriber's backlog, in bytes.
 pub fn backlog_limit(gateway: &Gateway) -> usize {
     if gateway.mqtt.is_short_of_memory() { 0 } else { gateway.config.mqtt_max_queued_bytes }
 }
@@ -136,7 +137,7 @@ impl Audience {
     }
 }
 
-/// A copy, so that one waiting message does not keep a broker's whole answer in memory.
+/// Returns a copy of the body, so that one queued message does not keep the broker's whole response in memory.
 fn payload(record: &Record<'_>, bytes: &[u8]) -> Option<Bytes> {
     if record.sys_flag & SYS_COMPRESSED != 0 {
         let inflated = client::message::read_records(bytes, "").messages.pop()?;

@@ -1,9 +1,9 @@
-//! Topic filters as a tree of their levels, so that matching a name costs the same however many others there are. Pure.
+//! A trie of topic filters by level, so that the cost of matching does not depend on unrelated filters. No I/O.
 
 use std::collections::HashMap;
 use std::str::Split;
 
-/// Levels of a filter; it bounds the recursion here.
+/// Maximum number of levels in a filter, which bounds the recursion.
 pub const MAX_LEVELS: usize = 32;
 
 /// Holds one value per filter and subscriber.
@@ -35,7 +35,7 @@ impl<T> Filters<T> {
         found
     }
 
-    /// Says whether nothing is left of this node.
+    /// Removes a subscriber's filter. Returns whether this node is then empty.
     fn prune(&mut self, mut levels: Split<'_, char>, subscriber: u64) -> bool {
         match levels.next() {
             None => _ = self.here.remove(&subscriber),

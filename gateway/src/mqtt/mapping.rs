@@ -1,4 +1,4 @@
-//! A PUBLISH as a stored message, and a stored message as what subscribers get. Pure.
+//! Conversion between MQTT PUBLISH packets and stored messages. No I/O.
 
 use bytes::Bytes;
 use frontend::names::topic_name;
@@ -10,18 +10,18 @@ use super::encode::{is_text, property, push_property, push_string};
 use super::reason::{Rejection, ensure};
 use crate::message::{CONTENT_TYPE, Outgoing, is_user_property};
 
-/// These two are named as in Apache's rocketmq-mqtt.
+/// This property and `QOS` have the same names as in Apache's rocketmq-mqtt.
 const NAME: &str = "originMqttTopic";
 const QOS: &str = "qosLevel";
 const CLIENT: &str = "__MQTT_CLIENT";
 const UTF8: &str = "__MQTT_UTF8";
-/// Milliseconds since 1970.
+/// Expiry time in milliseconds since the Unix epoch.
 const EXPIRES: &str = "__MQTT_EXPIRES";
 const RESPONSE_TOPIC: &str = "__MQTT_RESPONSE_TOPIC";
-/// In hexadecimal.
+/// Correlation data in hexadecimal.
 const CORRELATION: &str = "__MQTT_CORRELATION";
 
-/// Bytes of a topic name or filter.
+/// Maximum size in bytes of a topic name or filter.
 pub const MAX_NAME: usize = 1024;
 
 /// Returns the RocketMQ topic of a name or filter: its first level.
@@ -91,7 +91,8 @@ fn set_properties(message: &mut Outgoing, given: &PublishProperties, now_ms: i64
     Ok(())
 }
 
-/// A will's delay ends with the session, which is at once.
+/// Converts a will to a PUBLISH. The will delay is ignored, because it ends with the session, which ends with the
+/// connection.
 pub fn will(LastWill { qos, retain, topic_name, payload, properties }: LastWill) -> Publish {
     let properties = PublishProperties {
         payload_is_utf8: properties.payload_is_utf8,
@@ -110,7 +111,7 @@ pub fn will(LastWill { qos, retain, topic_name, payload, properties }: LastWill)
     Publish { dup: false, retain, qos_pid, topic_name, payload, properties }
 }
 
-/// What decides who gets a stored message.
+/// The properties of a stored message that determine its recipients.
 pub struct Envelope<'a> {
     pub name: &'a str,
     pub qos: u8,
@@ -144,7 +145,7 @@ pub struct Content {
 }
 
 impl Content {
-    /// Leaves out properties that would make the packet invalid.
+    /// Builds the content from stored properties, omitting those that would make the packet invalid.
     pub fn new(name: &str, stored: &str, payload: Bytes) -> Content {
         let (mut out, mut expires_ms, mut is_utf8) = (Vec::new(), None, false);
         let (mut kind, mut response, mut correlation) = (None, None, None);

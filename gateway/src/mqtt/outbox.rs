@@ -1,4 +1,5 @@
-//! The messages that wait for one subscriber. Nobody waits for a slow one: it is cut off, so it never has a silent gap.
+//! Queue of pending deliveries for one subscriber. A slow subscriber never blocks others. It is disconnected instead,
+//! so that it never misses messages silently.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -14,12 +15,12 @@ use tokio::time::Instant;
 
 use super::mapping::Content;
 
-/// A subscriber that is less far behind is not slow, however large the burst.
+/// A subscriber that lags by less than this is not considered slow, however large the burst.
 pub const GRACE: Duration = Duration::from_secs(1);
-/// Entries that an empty queue keeps room for.
+/// Capacity that an empty queue retains.
 const IDLE_CAPACITY: usize = 16;
 
-/// One copy serves all subscribers.
+/// A message shared by all its subscribers.
 pub struct Message {
     pub content: Content,
     pub read_at: Instant,
@@ -39,6 +40,7 @@ impl Delivery {
     }
 }
 
+/// Lets a delivery own the `Bytes` of its payload, which then counts against the budget until it is written.
 impl AsRef<[u8]> for Delivery {
     fn as_ref(&self) -> &[u8] {
         &self.message.content.payload
@@ -48,7 +50,7 @@ impl AsRef<[u8]> for Delivery {
 pub struct Outbox {
     pub serial: u64,
     pub client_id: Arc<str>,
-    /// Notified when it stops being empty, and when it is cut off.
+    /// Notified when the queue becomes non-empty or has overflowed.
     pub changed: Notify,
     queue: Mutex<Queue>,
 }
@@ -83,7 +85,7 @@ impl Outbox {
         }
     }
 
-    /// Returns the next delivery, unless it needs room in a window that has none.
+    /// Returns the next delivery, unless it is QoS 1 and the in-flight window is full.
     pub fn pop(&self, has_room: bool) -> Option<Delivery> {
         let mut queue = self.queue.lock();
         let delivery = queue.deliveries.pop_front_if(|next| has_room || next.qos == 0)?;
@@ -94,7 +96,8 @@ impl Outbox {
         Some(delivery)
     }
 
-    /// Cuts the subscriber off if it is too far behind.
+    /// Discards the queue and marks it as overflowed if it exceeds `limit` and its oldest message is older than
+    /// `LAG_GRACE_PERIOD`.
     pub fn enforce(&self, limit: usize, now: Instant) {
         self.queue.lock().enforce(limit, now);
     }

@@ -1,5 +1,5 @@
-//! One client's messages on their way to the brokers. They go in rounds: whatever has arrived, as one batch per topic name.
-//! A round begins when the one before has ended, so a repeated send never lands behind a newer message.
+//! Stores one client's messages in rounds, with one batch per topic name. A round starts only after the previous one
+//! has ended, so a retried send is never stored after a newer message.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -13,12 +13,13 @@ use crate::Protocol;
 use crate::message::Outgoing;
 use crate::state::Gateway;
 
-/// The size of a round, unless one message is larger. With as much waiting, the client is not read.
+/// Maximum size of a round, unless a single message is larger. Reading from the client pauses while this many bytes are
+/// pending.
 const ROUND_BYTES: usize = 128 << 10;
-/// What a message takes besides its body and properties, here and in the log.
+/// Per-message overhead besides body and properties, in memory and in the commit log.
 const OVERHEAD: usize = 512;
 
-/// A packet id, if the client waits for a PUBACK, and what became of the message.
+/// The packet id, if the client expects a PUBACK, and the result of storing the message.
 pub type Outcome = (Option<u16>, Result<(), Rejection>);
 
 pub struct Accepted {
@@ -27,7 +28,7 @@ pub struct Accepted {
     pub permit: Permit,
 }
 
-/// A rejected message waits too, because PUBACKs must keep their order.
+/// A message that waits for the next round. Rejected messages wait too, because PUBACKs must be sent in order.
 struct Waiting {
     id: Option<u16>,
     verdict: Result<Accepted, Rejection>,
@@ -60,7 +61,7 @@ impl<'a> Publishing<'a> {
         self.waiting_bytes >= ROUND_BYTES
     }
 
-    /// Returns the outcomes of the next round in the order of arrival; `None` if nothing waits. Safe to cancel.
+    /// Returns the outcomes of the next round in arrival order, or `None` if nothing is pending. Cancel safe.
     pub async fn next(&mut self) -> Option<Vec<Outcome>> {
         self.begin();
         let outcomes = self.round.as_mut()?.await;
@@ -68,7 +69,7 @@ impl<'a> Publishing<'a> {
         Some(outcomes)
     }
 
-    /// Begins a round if one is due, which makes room for more messages.
+    /// Starts a round if none is running and messages are pending, which frees capacity for more.
     pub fn begin(&mut self) {
         if self.round.is_some() || self.waiting.is_empty() {
             return;

@@ -1,4 +1,4 @@
-//! Follows one queue at whoever is its master. The position lives only here; brokers keep no offset for it.
+//! Reads one queue from its current master. The offset is kept only in memory; brokers do not store it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,15 +16,15 @@ use tokio::time::{Instant, sleep};
 use super::feed::{Audience, queues};
 use crate::Protocol;
 
-/// Every broker has this group, also where groups are not created automatically.
+/// The group used for pulls. It exists on every broker, even where groups are not created automatically.
 const GROUP: &str = "TOOLS_CONSUMER";
 const LONG_POLL: Duration = Duration::from_secs(15);
 const BATCH: i32 = 256;
-/// How far a broker's clock may be behind ours. A queue that is entered by time is read from so much earlier.
+/// Tolerated lag of a broker's clock. An offset lookup by time starts this much earlier.
 const CLOCK_SKEW_MS: i64 = 10_000;
-/// The pause while memory is full, or after an answer without messages.
+/// The pause while memory is full, or after a response without messages.
 const BREATH: Duration = Duration::from_millis(10);
-/// The pause after a refusal.
+/// The pause after an error.
 const REST: Duration = Duration::from_millis(500);
 
 pub struct Reader {
@@ -33,7 +33,7 @@ pub struct Reader {
     queue_id: i32,
     /// `None` while it has to be looked up by time.
     offset: Option<i64>,
-    /// Whatever was stored before this time has been delivered or is not wanted.
+    /// All messages stored before this time have been delivered or predate the subscription.
     complete_ms: i64,
 }
 
@@ -42,7 +42,8 @@ impl Reader {
         Reader { audience, broker: broker.to_owned(), queue_id, offset: None, complete_ms: since_ms }
     }
 
-    /// A group without a master does not keep clients from subscribing: its queues are entered by time later.
+    /// Positions the reader at the end of the queue. If the group has no master, the offset is looked up by time later,
+    /// so that clients can still subscribe.
     pub async fn skip_to_end(mut self) -> Reader {
         self.offset = self.ask_offset(RequestCode::GET_MAX_OFFSET, &[]).await.ok();
         self
@@ -52,7 +53,7 @@ impl Reader {
         loop {
             let Err(refusal) = self.step().await else { continue };
             match refusal.code {
-                // If it is created again, its offsets start over.
+                // If the topic is recreated, its offsets restart at 0.
                 Code::TopicNotFound => self.offset = None,
                 Code::ProxyTimeout => {}
                 _ => self.report(&refusal),
@@ -79,7 +80,7 @@ impl Reader {
         match response.code {
             ResponseCode::SUCCESS => self.deliver(&response.body).await?,
             ResponseCode::PULL_NOT_FOUND | ResponseCode::PULL_RETRY_IMMEDIATELY => sleep(BREATH).await,
-            // The master has lost the end of its log. What it has stored since lies before our offset.
+            // The master's log was truncated, so messages stored since then are before our offset.
             ResponseCode::PULL_OFFSET_MOVED if offset > reply.max_offset => {
                 self.offset = None;
                 return Err(Refusal::internal(format_args!("the queue now ends before offset {offset}")));

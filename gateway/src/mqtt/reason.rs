@@ -1,4 +1,4 @@
-//! Why a client is refused or disconnected, as MQTT 5 says it. Pure.
+//! MQTT 5 reason codes for rejecting or disconnecting a client. No I/O.
 
 use std::fmt::Display;
 
@@ -37,7 +37,8 @@ impl Reason {
         Rejection { reason: self, words: words.to_string() }
     }
 
-    /// Says whether a PUBACK may carry it. A passing failure gets none, so that the client keeps the message.
+    /// Returns whether a PUBACK may carry this reason. Transient failures get no PUBACK, so that the client retains the
+    /// message.
     pub fn fits_puback(self) -> bool {
         matches!(self, Reason::PROPERTIES | Reason::NOT_AUTHORIZED | Reason::TOPIC)
     }
@@ -50,7 +51,7 @@ impl Reason {
         }
     }
 
-    /// Where MQTT 3.1.1 has no return code, it prescribes closing without a CONNACK.
+    /// Returns the MQTT 3.1.1 return code. If there is none, the standard prescribes closing without a CONNACK.
     pub fn in_v3_connack(self) -> Option<u8> {
         match self {
             Reason::VERSION => Some(1),
@@ -70,7 +71,7 @@ pub struct Rejection {
 }
 
 impl Rejection {
-    /// As [`From`], for a call to the cluster about a topic.
+    /// Converts the error of a cluster call for `topic`.
     pub fn about(topic: &str, refusal: Refusal) -> Rejection {
         match refusal.code {
             Code::TopicNotFound => {
@@ -95,7 +96,7 @@ impl From<Refusal> for Rejection {
     }
 }
 
-/// Rejects unless a condition holds; the words are formatted only then.
+/// Returns a rejection unless a condition holds. The message is formatted only on failure.
 macro_rules! ensure {
     ($holds:expr, $reason:ident, $($words:tt)+) => {
         if !$holds {

@@ -1,4 +1,4 @@
-//! A socket with what was read and what is to be written. An idle one holds no buffer.
+//! A socket with input and output buffers. An idle socket has no buffers allocated.
 
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
@@ -13,7 +13,7 @@ use tokio::io::{AsyncWriteExt, copy, sink};
 use tokio::time::{Instant, timeout};
 
 const READ_SIZE: usize = 16 << 10;
-/// How long a client gets to read the last packets. Closing on unread input would reset the connection and lose them.
+/// How long a client has to read the final packets. Closing with unread input would reset the connection and lose them.
 const LINGER: Duration = Duration::from_secs(2);
 
 pub struct Wire {
@@ -46,7 +46,7 @@ impl Wire {
         }
     }
 
-    /// Reads what has arrived; the end of the stream is an error.
+    /// Reads the available bytes. End of stream is an error.
     pub fn read(&mut self) -> io::Result<()> {
         let mut buffer = [0; READ_SIZE];
         match self.socket.try_read(&mut buffer) {
@@ -92,7 +92,7 @@ impl Wire {
         self.sealed_bytes + self.out.len()
     }
 
-    /// Writes as much as the socket takes.
+    /// Writes as much as the socket accepts.
     pub fn write(&mut self) -> io::Result<()> {
         loop {
             if self.sealed.is_empty() {
@@ -113,7 +113,7 @@ impl Wire {
         }
     }
 
-    /// Returns for how long the socket has taken nothing of what waits.
+    /// Returns how long writing has been blocked.
     pub fn stalled_for(&self) -> Duration {
         self.blocked_since.map_or(Duration::ZERO, |since| since.elapsed())
     }

@@ -1,4 +1,4 @@
-//! The subscriptions of one client. They end with this value.
+//! The subscriptions of one MQTT client. Dropping the value unsubscribes them all.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -19,7 +19,7 @@ use super::reason::{Rejection, ensure};
 use crate::login::Login;
 use crate::server::Peer;
 
-/// Roughly what a level of a filter takes in a feed's tree.
+/// Approximate memory use of one filter level in a feed's trie.
 const LEVEL_BYTES: usize = 256;
 
 /// A SUBSCRIBE, and the feed for each of its filters.
@@ -37,7 +37,7 @@ impl<'a> Subscriptions<'a> {
         Subscriptions { peer, outbox: Outbox::new(client_id), active: HashMap::new(), preparing: None }
     }
 
-    /// Takes on a SUBSCRIBE, one at a time.
+    /// Starts processing a SUBSCRIBE. Only one may be in progress at a time.
     pub fn request(&mut self, request: Subscribe, login: &'a Login) -> Result<(), Rejection> {
         let has_id_0 = request.properties.subscription_id.is_some_and(|id| id.value() == 0);
         ensure!(!has_id_0, PROTOCOL_ERROR, "a subscription identifier must not be 0");
@@ -56,7 +56,7 @@ impl<'a> Subscriptions<'a> {
         self.preparing.is_some()
     }
 
-    /// Returns the SUBSCRIBE's packet id and the QoS of each filter, once they are in force. Safe to cancel.
+    /// Returns the SUBSCRIBE's packet id and the granted QoS of each filter, once they are active. Cancel safe.
     pub async fn granted(&mut self) -> Option<(u16, Vec<Result<u8, Rejection>>)> {
         let (request, feeds) = self.preparing.as_mut()?.await;
         self.preparing = None;
@@ -69,7 +69,7 @@ impl<'a> Subscriptions<'a> {
         Some((request.pid.value(), granted.collect()))
     }
 
-    /// Says whether there was such a subscription.
+    /// Removes a subscription and returns whether it existed.
     pub fn remove(&mut self, filter: &TopicFilter) -> bool {
         self.active.remove(filter).inspect(|(feed, _)| self.leave(filter, feed)).is_some()
     }

@@ -1,4 +1,5 @@
-//! The `gantry-gateway` program. Its protocols are tested against brokers in `tests/system/mqtt/` and `tests/compat/jms/`.
+//! Tests of the `gantry-gateway` binary. Its protocols are tested against brokers in `tests/system/mqtt/` and
+//! `tests/compat/jms/`.
 
 use std::process::{Command, Output};
 

@@ -1,4 +1,4 @@
-//! Links on which the peer sends: transfers become messages, and settling them renews its credit.
+//! Links on which the peer sends: assembles transfers into messages and renews credit as they are settled.
 
 use super::{Endpoint, Event, LinkId, Stage, read_state, session};
 use crate::amqp::encode::Out::{self, Binary, Bool, Composite, Null, Raw, UInt};
@@ -6,7 +6,7 @@ use crate::amqp::error::{self, Condition, Error, ensure};
 use crate::amqp::frame;
 use crate::amqp::value::{Value, code};
 
-/// Messages of one link that may wait for their answers.
+/// Maximum number of unsettled incoming messages per link.
 const CREDIT: u32 = 256;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -17,7 +17,7 @@ pub struct Delivery {
     is_settled: bool,
 }
 
-/// A message of which more is to come.
+/// A partly received message.
 pub(super) struct Partial {
     delivery: Delivery,
     bytes: Result<Vec<u8>, Error>,
@@ -30,7 +30,7 @@ impl Partial {
 }
 
 impl<M> Endpoint<M> {
-    /// Returns the bytes of messages that have come in part.
+    /// Returns the total size of partly received messages.
     pub fn partial_bytes(&self) -> usize {
         self.partial_bytes
     }
@@ -39,7 +39,7 @@ impl<M> Endpoint<M> {
     pub fn settle(&mut self, delivery: Delivery, result: Result<(), Error>) {
         match result {
             Ok(()) => self.answer(delivery, Composite(code::ACCEPTED, &[])),
-            // There is no other way to tell a sender that wants no answers.
+            // A presettled delivery gets no disposition, so detaching is the only way to report the error.
             Err(error) if delivery.is_settled => self.detach(delivery.link, Some(&error)),
             Err(error) => {
                 self.answer(delivery, Composite(code::REJECTED, &[Raw(&error::encode(Some(&error)))]))

@@ -1,4 +1,4 @@
-//! Links on which the peer receives: its credit and window, transfers, and what it says of them.
+//! Links on which the peer receives: its credit and window, transfers and dispositions.
 
 use super::{Endpoint, Event, LinkId, Session, Stage, read_state, session};
 use crate::amqp::encode::Out::{Binary, Bool, Raw, UInt};
@@ -16,7 +16,7 @@ pub enum Outcome {
     Released,
     /// Counts as an attempt.
     Failed,
-    /// Must not come again.
+    /// Must not be redelivered.
     Rejected,
 }
 
@@ -30,7 +30,8 @@ pub(super) struct Sending {
 }
 
 impl<M> Endpoint<M> {
-    /// Returns how many messages the peer takes now. Ask again after each: the session's window may have closed.
+    /// Returns how many messages the peer currently accepts. Call again after each transfer: the session window may
+    /// have closed.
     pub fn credit(&self, id: LinkId) -> u32 {
         let link = self.links.get(&id).filter(|link| link.stage == Stage::Attached);
         link.filter(|link| self.sessions[&link.channel].remote_window > 0).map_or(0, |link| link.credit)
@@ -70,7 +71,7 @@ impl<M> Endpoint<M> {
 
     pub(super) fn on_flow(&mut self, channel: u16, flow: Value<'_>) -> Result<(), Error> {
         let [next_incoming, window, _, _, handle, delivery_count, credit, _, drain, echo] = flow.fields();
-        // What we have sent and the peer had not seen yet comes off what it grants.
+        // Subtract from the grant what was sent but not yet seen by the peer.
         let less = |granted: u32, sent: u32, seen: Value<'_>| {
             granted.saturating_sub(sent.wrapping_sub(seen.uint().unwrap_or(0)))
         };

@@ -1,4 +1,4 @@
-//! The corners of flow control that Qpid JMS does not reach.
+//! Tests of flow control edge cases that Qpid JMS does not reach.
 
 use super::*;
 use crate::amqp::encode::Out::Composite;
@@ -33,7 +33,7 @@ fn attached(receives: bool) -> Tested {
     endpoint
 }
 
-/// From a peer that has seen no transfer yet.
+/// Feeds in a flow frame from a peer that has seen no transfer yet.
 fn flow(endpoint: &mut Tested, window: u32, credit: u32) {
     tell(
         endpoint,

@@ -1,4 +1,4 @@
-//! The grammar of selectors, by recursive descent from the lowest precedence to the highest.
+//! Recursive descent parser for selectors, from the lowest precedence to the highest.
 
 use std::cmp::Ordering::{Equal, Greater, Less};
 
@@ -100,7 +100,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Reads a literal as Java writes it.
+    /// Parses a numeric literal in Java syntax.
     fn number(&mut self) -> Option<Scalar<'static>> {
         let mut text = String::new();
         for next in self.rest.chars() {
