@@ -1,5 +1,5 @@
-//! Prints the definition of `RocketMQCluster` for Kubernetes; `make generate` keeps it in `crds/`.
-//! With the argument `documents`: the definitions of topics, groups and users.
+//! Prints the CRD of `RocketMQCluster`; `make generate` writes it to `crds/`. With the argument `documents`, prints the
+//! CRDs of topics, groups and users.
 
 fn main() {
     match std::env::args().nth(1).as_deref() {

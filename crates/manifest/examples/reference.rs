@@ -1,5 +1,5 @@
-//! Prints the reference of the manifest; `make generate` keeps it in `docs/manifest.md`.
-//! With the argument `documents`: the reference of topics, groups and users.
+//! Prints the field reference of the manifest; `make generate` writes it to `docs/manifest.md`. With the argument
+//! `documents`, prints the reference of topics, groups and users.
 
 fn main() {
     match std::env::args().nth(1).as_deref() {

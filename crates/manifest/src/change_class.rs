@@ -1,6 +1,6 @@
-//! What a change of a field does to a cluster that runs. The word stands in the field's description, or in that of the
-//! object around it, so that the manual, `kubectl explain` and `gantry plan` say the same; a test of the planner checks
-//! each against what it really changes.
+//! Change classes: the effect that changing a field has on a running cluster. The class is parsed from the field's
+//! description, or inherited from the enclosing object, so that the reference, `kubectl explain` and `gantry plan`
+//! agree. A planner test checks each class against the real effect of the change.
 
 use std::fmt;
 
@@ -13,22 +13,22 @@ use crate::crd;
 /// What a change of a field does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Mark {
-    /// Running members take it over, or only objects beside them change.
+    /// Running members apply it without a restart, or only other Kubernetes objects change.
     Live,
-    /// Members restart one by one.
+    /// Causes a rolling restart.
     Restart,
-    /// A longer operation in steps.
+    /// Starts a longer operation with several steps.
     Staged,
-    /// It is refused.
+    /// The field is immutable.
     Fixed,
-    /// It only steers the operator.
+    /// Only affects the operator's behavior.
     Operator,
 }
 
 impl Mark {
     pub(crate) const ALL: [Mark; 5] = [Mark::Live, Mark::Restart, Mark::Staged, Mark::Fixed, Mark::Operator];
 
-    /// Returns the word that stands in descriptions; elsewhere it is written small.
+    /// Returns the capitalized keyword used in descriptions. `Display` writes it in lower case.
     pub fn as_str(self) -> &'static str {
         match self {
             Mark::Live => "Live",
@@ -58,11 +58,11 @@ pub struct Field {
     /// Such as `spec.listeners[].port`.
     pub path: String,
     pub mark: Mark,
-    /// Its part of the definition: description, type, default, bounds.
+    /// The field's part of the CRD schema: description, type, default and bounds.
     pub schema: &'static Value,
 }
 
-/// Returns every field that holds no other fields, in the order of their paths.
+/// Returns all leaf fields, ordered by path.
 pub fn fields() -> Vec<Field> {
     let mut fields = Vec::new();
     collect("spec".to_owned(), spec(), None, &mut fields);
@@ -80,7 +80,7 @@ pub fn mark_of(path: &str) -> Option<Mark> {
         let (name, entry) = part.split_once('[').map_or((part, false), |(name, _)| (name, true));
         schema = schema.get("properties")?.get(name)?;
         mark = said(schema).or(mark);
-        // The rest is one key of a map, dots and all.
+        // The remainder is a single map key, which may contain dots.
         if schema.get("additionalProperties").is_some() {
             let map = &path[..path.len() - further.len()];
             return by_key(map.trim_end_matches('.'), further).or(mark);
@@ -125,12 +125,12 @@ fn collect(path: String, schema: &'static Value, mark: Option<Mark>, fields: &mu
             }
         }
         (None, Some(entries)) => collect(format!("{path}[]"), entries, mark, fields),
-        // Without a mark it is forgotten; a test says so.
+        // A leaf without a class is omitted; a test checks that there is none.
         (None, None) => fields.extend(mark.map(|mark| Field { path, mark, schema })),
     }
 }
 
-/// Returns the mark in a description: the word with which its last sentence that has one begins.
+/// Parses the change class from a description. The last sentence that starts with a class keyword decides.
 fn said(schema: &Value) -> Option<Mark> {
     let sentences = schema.get("description")?.as_str()?.split(". ");
     let begins = |sentence: &str, mark: Mark| {

@@ -1,4 +1,4 @@
-//! What differs between two manifests, field by field, and what each change does.
+//! Computes the differences between two manifests, field by field, with the change class of each.
 
 use std::collections::BTreeSet;
 
@@ -14,9 +14,9 @@ use crate::validate::Validated;
 /// A field that differs.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct FieldChange {
-    /// Such as `spec.brokers.groups`; entries of lists with names as `spec.listeners[external].port`.
+    /// Such as `spec.brokers.groups`. Entries of keyed lists are written as `spec.listeners[external].port`.
     pub path: String,
-    /// Absent where it was not set and has no default.
+    /// `None` if the field was unset and has no default.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub before: Option<Value>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -29,7 +29,7 @@ pub fn changes(before: &Validated, after: &Validated) -> Vec<FieldChange> {
     let schema = &crd::schema()["properties"]["spec"];
     let spec = |validated: &Validated| {
         let mut spec = validated.cluster().spec.clone();
-        // Naming the default controllers changes nothing.
+        // Writing out the default controllers is not a change.
         spec.controllers.get_or_insert_default();
         filled(schema, &serde_json::to_value(&spec).unwrap_or_default())
     };
@@ -90,7 +90,8 @@ fn names(value: Option<&Value>) -> BTreeSet<String> {
     value.and_then(Value::as_object).into_iter().flat_map(Map::keys).cloned().collect()
 }
 
-/// Brokers listen once: the port of a further listener is its service's, unless it is the node's.
+/// Reclassifies port changes of an additional listener as live. Brokers listen on a single port, so unless the listener
+/// uses the host network, only its Service changes.
 fn of_a_service(changes: &mut [FieldChange]) {
     for change in changes.iter_mut().filter(|change| change.path.ends_with("].port")) {
         change.mark = Mark::Live;
@@ -144,7 +145,7 @@ mod tests {
         let outside = |kind: &str, port: u16| json!({ "name": "outside", "type": kind, "port": port });
         let cases = [
             (json!({}), json!({}), vec![]),
-            // The same in other words: the default.
+            // Writing out a default is not a change.
             (json!({}), json!({ "brokers": { "groups": 2, "flush": { "mode": "Async" } } }), vec![]),
             (
                 json!({}),

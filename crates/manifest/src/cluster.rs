@@ -1,24 +1,24 @@
-//! The types a `RocketMQCluster` is read into, with the defaults that depend on nothing else. Their comments are
-//! the manual and the descriptions in the CRD.
+//! The types of a `RocketMQCluster`, with the defaults that do not depend on other fields. Their doc comments become
+//! the field reference and the descriptions in the CRD.
 //!
-//! Each field says what a change of it does: *live* (running members take it over), *restart* (members restart one
-//! by one), *staged* (a longer operation), *fixed* (refused), *operator* (only steers the operator).
+//! Each description ends with the field's change class, which `change_class.rs` parses: *Live* (applied without a
+//! restart), *Restart* (rolling restart), *Staged* (a multi-step operation), *Fixed* (immutable) or *Operator* (only
+//! affects the operator).
 //!
-//! Reading is only half of it: a value of these types may still break a rule. What runs is [`crate::Validated`],
-//! then [`crate::Effective`].
+//! A parsed value may still be invalid. The rest of the code uses [`crate::Validated`] and [`crate::Effective`].
 //!
-//! | File | Idea |
+//! | File | Contents |
 //! |---|---|
-//! | `brokers.rs`, `storage.rs`, `change.rs` | broker groups; where messages are kept; how groups change |
+//! | `brokers.rs`, `storage.rs`, `change.rs` | broker groups; their storage; scaling and rolling restarts |
 //! | `name_servers.rs`, `controllers.rs`, `frontend.rs`, `console.rs` | the other roles |
-//! | `stateless.rs` | what proxy, gateway and console have in common |
-//! | `listeners.rs`, `security.rs` | addresses; TLS and access |
-//! | `kubernetes.rs` | what shapes pods and other objects |
+//! | `stateless.rs` | fields shared by proxy, gateway and console |
+//! | `listeners.rs`, `security.rs` | listeners; TLS and access control |
+//! | `kubernetes.rs` | settings of pods and other Kubernetes objects |
 //! | `observe.rs` | logs and metrics |
-//! | `status.rs` | what the operator reports |
-//! | `schema.rs` | schemas of texts that are amounts, and of embedded Kubernetes objects |
+//! | `status.rs` | the status that the operator reports |
+//! | `schema.rs` | schemas of durations, quantities and embedded Kubernetes objects |
 
-// Printer columns share their types.
+// Several printer columns have the same `type_`, which clippy reports as duplicates.
 #![allow(clippy::duplicated_attributes)]
 
 use std::sync::LazyLock;
@@ -67,7 +67,7 @@ pub use stateless::{Stateless, StatelessSpec};
 pub use status::ClusterStatus;
 pub use storage::{AccessMode, CommitLog, LostVolume, Storage, StorageType, WhenScaled};
 
-/// What the cluster should be.
+/// The desired state of the cluster.
 #[derive(CustomResource, Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[kube(
     group = "gantry.rs",
@@ -119,20 +119,20 @@ pub struct ClusterSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 64))]
     pub cluster_name: Option<String>,
-    /// The version of Gantry that runs, such as `0.1.0`. Restart.
+    /// The version of Gantry to run, such as `0.1.0`. Restart.
     #[schemars(length(max = 64))]
     pub version: String,
-    /// Where images come from.
+    /// Container image settings.
     #[serde(default)]
     pub image: Image,
-    /// The operator writes nothing to the cluster while true; its members go on. A cluster that is deleted goes all the
-    /// same. Default: false. Operator.
+    /// While true, the operator changes nothing in the cluster and its members keep running. Deleting the cluster still
+    /// works. Default: false. Operator.
     #[serde(default)]
     pub paused: bool,
-    /// All members stop, their volumes stay. Default: false. Staged.
+    /// Stops all members and retains their volumes. Default: false. Staged.
     #[serde(default)]
     pub stopped: bool,
-    /// What becomes of volumes when the cluster is deleted.
+    /// The handling of volumes when the cluster is deleted, and deletion protection.
     #[serde(default)]
     pub deletion: Deletion,
     /// Label selector of the namespaces whose topics, groups and users may refer to this cluster. Default: none.
@@ -144,11 +144,11 @@ pub struct ClusterSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub service_account_name: Option<String>,
-    /// Who sets the user and group of all pods: `Fixed`: 65532; `Platform`: nobody here, as OpenShift wants it, which gives
-    /// each namespace its own. Default: `Fixed`. Restart.
+    /// The user and group ids of all pods: `Fixed` sets 65532; `Platform` leaves them unset, as OpenShift requires,
+    /// which assigns ids per namespace. Default: `Fixed`. Restart.
     #[serde(default)]
     pub user_ids: UserIds,
-    /// Names within the Kubernetes cluster.
+    /// DNS settings of the Kubernetes cluster.
     #[serde(default)]
     pub dns: Dns,
     /// The name servers.
@@ -165,39 +165,40 @@ pub struct ClusterSpec {
     /// The gateway for MQTT and AMQP 1.0 (JMS).
     #[serde(default)]
     pub gateway: Frontend,
-    /// The web console on Kubernetes; `gantry up` has one without it.
+    /// The web console on Kubernetes; `gantry up` serves a console regardless of this field.
     #[serde(default)]
     pub console: Console,
-    /// Where clients reach brokers, at most 8, one of them `internal`. Default: one of type `PodService` at 10911.
-    /// Restart.
+    /// The listeners through which clients reach brokers, at most 8; one must be named `internal`. Default: one of type
+    /// `PodService` at 10911. Restart.
     #[serde(default = "listeners::internal")]
     #[schemars(length(max = 8), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
     pub listeners: Vec<Listener>,
-    /// A service per group that follows its master. Live.
+    /// One Service per broker group that always points to its master. Live.
     #[serde(default)]
     pub master_service: ToggleOff,
-    /// Encryption; without it there is none.
+    /// TLS settings; if absent, connections are not encrypted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<Tls>,
     /// Access control.
     #[serde(default)]
     pub acl: Acl,
-    /// Whether network policies are made. Live.
+    /// Whether NetworkPolicies are created. Live.
     #[serde(default)]
     pub network_policy: Toggle,
-    /// Whether pod disruption budgets are made. Live.
+    /// Whether PodDisruptionBudgets are created. Live.
     #[serde(default)]
     pub pod_disruption_budget: Toggle,
-    /// What is made for Prometheus and Grafana.
+    /// Objects created for Prometheus and Grafana.
     #[serde(default)]
     pub monitoring: Monitoring,
-    /// What the members log.
+    /// Logging of the members.
     #[serde(default)]
     pub logging: Logging,
 }
 
 impl ClusterSpec {
-    /// Returns the controllers that run: none in the fixed modes, the default ones where the manifest names none.
+    /// Returns the controller settings in effect: `None` in modes `Async` and `Sync`, and the defaults if the manifest
+    /// omits them.
     pub fn controllers_in_effect(&self) -> Option<&Controllers> {
         static DEFAULT: LazyLock<Controllers> = LazyLock::new(Controllers::default);
         (self.brokers.replication.mode == ReplicationMode::Controller)

@@ -1,5 +1,4 @@
-//! The keys of the `config` maps of brokers, name servers, proxies and gateways: what each does to a running member,
-//! and which are refused because a field, or nobody, sets them.
+//! Validates the `config` maps of brokers, name servers, proxies and gateways against the tables in `settings`.
 
 use std::collections::BTreeMap;
 
@@ -306,7 +305,7 @@ const IDENTITY: [&str; 10] = [
     "minInSyncReplicas",
 ];
 
-/// Returns the keys of brokers that the API server refuses already.
+/// Returns the broker keys that the API server rejects through a CEL rule.
 pub(crate) fn identity_keys() -> impl Iterator<Item = &'static str> {
     let refused = |key: &&ConfigKey| key.class == Forbidden || IDENTITY.contains(&key.name);
     BROKER_KEYS.iter().filter(refused).map(|key| key.name)
@@ -329,7 +328,7 @@ const AT_LEAST: [AtLeast; 2] = [
     },
 ];
 
-/// Returns how large the files of a log are, with these settings.
+/// Returns the commit log segment size that a broker `config` map results in.
 pub(crate) fn segment_size(config: &BTreeMap<String, String>) -> ByteSize {
     let (name, usual) = AT_LEAST[0].key;
     ByteSize(config.get(name).and_then(|text| parse_bytes(text)).unwrap_or(usual))
@@ -380,7 +379,7 @@ pub(crate) fn check_null(path: &str, name: &str) -> Option<Problem> {
     })
 }
 
-/// Finds what is wrong with a `config` map.
+/// Validates the keys and values of a `config` map.
 pub(crate) fn check_config(path: &str, config: &BTreeMap<String, String>, keys: &[ConfigKey]) -> Problems {
     let mut problems = Problems::default();
     if config.len() > MOST_ENTRIES {
@@ -401,7 +400,7 @@ fn check_entry(name: &str, value: &str, keys: &[ConfigKey]) -> Result<(), (Reaso
         return Err((Reason::UnknownConfigKey, unknown_key(name, keys)));
     };
     let forbidden = |text: String| Err((Reason::ForbiddenConfigKey, text));
-    // Another line would be another setting, also one that is forbidden.
+    // A line break would inject another setting into the properties file, possibly a forbidden one.
     if value.contains(|letter: char| letter.is_control() || letter == '\\') {
         return Err((Reason::InvalidSpec, "must be one line without backslashes".to_owned()));
     }
@@ -456,13 +455,14 @@ fn check_form(form: ValueForm, value: &str) -> Result<(), String> {
     }
 }
 
-/// As the servers write it: `64KiB`, where a quantity would be `64Ki`.
+/// Formats a byte size as the servers write it: `64KiB`, where a quantity would be `64Ki`.
 pub(crate) fn in_words(bytes: u64) -> String {
     let text = ByteSize(bytes).to_string();
     if text.ends_with('i') { text + "B" } else { text }
 }
 
-/// Returns a value as the servers write it, however it was typed: `4Mi` is `4MiB`, and of the hour `08` YAML leaves an 8.
+/// Converts a value to the servers' format: `4Mi` becomes `4MiB`, and an hour `8` (which YAML parses from `08`) becomes
+/// `08`.
 pub(crate) fn in_servers_words(form: ValueForm, text: &str) -> String {
     match form {
         Bytes(..) if text.ends_with('i') => format!("{text}B"),

@@ -1,4 +1,3 @@
-//! The CustomResourceDefinition: made from the types, brought into the form Kubernetes wants, with the rules added.
 
 use std::sync::LazyLock;
 
@@ -10,11 +9,11 @@ use crate::defaults::filled;
 use crate::parse::to_yaml;
 use crate::rules::rules;
 
-/// Where a version's schema stands in a definition.
+/// The JSON pointer to the schema within the definition.
 const SCHEMA: &str = "/spec/versions/0/schema/openAPIV3Schema";
-/// How many entries a list or map has at most, where its type does not say.
+/// The maximum size of a list or map whose type declares none.
 const USUAL_MOST_ENTRIES: i32 = 64;
-/// How long a text is at most, where its type does not say.
+/// The maximum length of a string whose type declares none.
 const USUAL_LONGEST_TEXT: i32 = 1_024;
 
 const HEAD: &str =
@@ -24,7 +23,7 @@ static DEFINITION: LazyLock<Value> = LazyLock::new(|| {
     let mut definition = json!(RocketMQCluster::crd());
     if let Some(schema) = definition.pointer_mut(SCHEMA) {
         tidy(schema);
-        // Only what a user writes is completed by the API server.
+        // Only the spec needs defaults from the API server.
         if let Some(spec) = schema.pointer_mut("/properties/spec") {
             add_empty_objects(spec);
         }
@@ -46,7 +45,7 @@ pub fn definition_yaml() -> String {
     format!("{HEAD}{}", to_yaml(definition()))
 }
 
-/// Returns a cluster as the API server keeps it: with every default of the schema.
+/// Returns a cluster as the API server stores it, with all schema defaults applied.
 pub fn with_defaults(cluster: &Value) -> Value {
     filled(schema(), cluster)
 }
@@ -83,8 +82,8 @@ pub(crate) fn tidy(schema: &mut Value) {
     each_child(node, &mut tidy);
 }
 
-/// Lets the API server fill in the defaults of objects that were not given, so that rules see them. An object that is
-/// optional in the types means something by being there and stays absent.
+/// Defaults omitted objects to `{}`, so that the API server applies their nested defaults and CEL rules see them. An
+/// optional object stays absent, because its presence has a meaning.
 fn add_empty_objects(schema: &mut Value) {
     let Some(node) = schema.as_object_mut() else { return };
     let given = node.get("properties").is_some() && node.get("nullable") != Some(&Value::Bool(true));
@@ -94,7 +93,7 @@ fn add_empty_objects(schema: &mut Value) {
     each_child(node, &mut add_empty_objects);
 }
 
-/// Storage has no default that its own rules accept: how much there should be only a user knows.
+/// Makes `storage` required: it has no valid default, because only the user knows the size.
 fn require_storage(schema: &mut Value) {
     let brokers = &mut schema["properties"]["spec"]["properties"]["brokers"];
     brokers["required"] = json!(["storage"]);
@@ -103,8 +102,8 @@ fn require_storage(schema: &mut Value) {
     }
 }
 
-/// Writes out the defaults of objects that have rules: the API server asks the rules about them as they stand, and
-/// not as they are when its own defaults are filled in.
+/// Expands the defaults of objects that have CEL rules. The API server validates a default as written, without applying
+/// nested defaults first.
 fn complete_defaults(schema: &mut Value) {
     let Some(node) = schema.as_object_mut() else { return };
     each_child(node, &mut complete_defaults);
@@ -115,8 +114,8 @@ fn complete_defaults(schema: &mut Value) {
     }
 }
 
-/// Takes out `nullable`: without it the API server reads null as not given, as `gantry up` does. Values of maps
-/// get it: the API server would silently drop `{disk:ssd}`, and now keeps it for the operator to reject.
+/// Removes `nullable`, so that the API server treats null as unset, as `gantry up` does. Map values become nullable
+/// instead: the API server would silently drop `{disk:ssd}`, which must reach the operator to be rejected.
 pub(crate) fn strip(schema: &mut Value) {
     let Some(node) = schema.as_object_mut() else { return };
     node.remove("nullable");

@@ -1,8 +1,8 @@
-//! Defaults by the schema, as the API server fills them in.
+//! Applies schema defaults in the same way as the API server.
 
 use serde_json::Value;
 
-/// Fills in every default of the schema that is not given.
+/// Sets every absent field that has a default in the schema, recursively.
 pub(crate) fn fill(schema: &Value, value: &mut Value) {
     match value {
         Value::Object(object) => {

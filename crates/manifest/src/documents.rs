@@ -1,13 +1,14 @@
-//! Topics, consumer groups and users as documents beside a cluster. Nothing here knows what brokers have.
+//! Documents: the `RocketMQTopic`, `RocketMQConsumerGroup` and `RocketMQUser` resources. This module covers only their
+//! desired state, not the state on brokers.
 //!
-//! | File | Idea |
+//! | File | Contents |
 //! |---|---|
-//! | `spec.rs`, `status.rs` | the fields of the three kinds; their comments are the manual |
-//! | `definition.rs` | the definitions for Kubernetes, with the rules it evaluates |
-//! | `read.rs` | one document, checked by its schema and by the rules between fields |
+//! | `spec.rs`, `status.rs` | the fields of the three kinds; their doc comments are the user documentation |
+//! | `definition.rs` | the CustomResourceDefinitions, with their CEL rules |
+//! | `read.rs` | parsing and validation of one document |
 //! | `file.rs` | the documents and Secrets of one file |
 //! | `selector.rs` | `spec.allowedNamespaces` |
-//! | `plain_acl.rs` | a `plain_acl.yml` as documents |
+//! | `plain_acl.rs` | conversion of a `plain_acl.yml` to documents |
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -32,10 +33,10 @@ pub use spec::{
 };
 pub use status::{Queues, Status};
 
-/// The annotation of a `RocketMQUser` that asks for a new password whenever its value changes.
+/// The annotation of a `RocketMQUser` that triggers a password rotation whenever its value changes.
 pub const ROTATE: &str = "gantry.rs/rotate";
 
-/// The three kinds.
+/// The kind of a document.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Kind {
     Topic,
@@ -55,12 +56,12 @@ impl Kind {
         }
     }
 
-    /// Returns the name of the resource in Kubernetes.
+    /// Returns the plural resource name in Kubernetes.
     pub fn plural(self) -> String {
         format!("{}s", self.as_str().to_lowercase())
     }
 
-    /// Returns what such a document declares.
+    /// Returns the lower-case noun for the entity that this kind declares.
     pub fn noun(self) -> &'static str {
         match self {
             Kind::Topic => "topic",
@@ -89,27 +90,27 @@ impl fmt::Display for Entity {
     }
 }
 
-/// One document of any of the kinds.
+/// A topic, consumer group or user resource, from Kubernetes or from a file.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Document {
-    /// Empty in a file.
+    /// Empty for a document from a file.
     pub namespace: String,
     pub name: String,
-    /// RFC 3339 in UTC, so that the older one sorts first; empty in a file.
+    /// The creation time, RFC 3339 in UTC, so that older documents sort first. Empty for a document from a file.
     pub created: String,
     pub generation: i64,
-    /// Whether it was deleted and waits for what it declares to be deleted too.
+    /// Whether the document was deleted and is waiting for its entity to be deleted too.
     pub deleting: bool,
     /// The value of [`ROTATE`].
     pub rotate: Option<String>,
     pub common: CommonSpec,
     pub spec: Spec,
-    /// What is wrong with it. The spec has placeholders then and must not be applied.
+    /// The validation error, if any. The spec then contains placeholders and must not be applied.
     pub problem: Option<String>,
     pub status: Status,
 }
 
-/// What only one kind has.
+/// The fields that are specific to one kind.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Spec {
     Topic(TopicSpec),
@@ -118,7 +119,7 @@ pub enum Spec {
 }
 
 impl Document {
-    /// Returns what it declares.
+    /// Returns the topic, group or user that the document declares.
     pub fn entity(&self) -> Entity {
         let (kind, name) = match &self.spec {
             Spec::Topic(topic) => (Kind::Topic, &topic.topic_name),
@@ -128,7 +129,7 @@ impl Document {
         Entity::new(kind, name.as_ref().unwrap_or(&self.name))
     }
 
-    /// Returns `namespace/name`, or the name of one in a file.
+    /// Returns `namespace/name`, or only the name for a document from a file.
     pub fn path(&self) -> String {
         match self.namespace.as_str() {
             "" => self.name.clone(),
@@ -136,12 +137,12 @@ impl Document {
         }
     }
 
-    /// Whether brokers are changed to match it.
+    /// Returns whether brokers are updated to match the document.
     pub fn is_managed(&self) -> bool {
         self.common.management == Management::Managed
     }
 
-    /// Whether deleting it deletes what it declares.
+    /// Returns whether deleting the document also deletes its entity.
     pub fn reclaims(&self) -> bool {
         self.is_managed() && self.common.reclaim_policy == ReclaimPolicy::Delete
     }
@@ -151,7 +152,7 @@ impl Document {
         format!("{}-credentials", self.name)
     }
 
-    /// Returns the Secrets of its namespace that it depends on.
+    /// Returns the names of the Secrets in its namespace that the document depends on.
     pub fn secrets(&self) -> Vec<String> {
         let Spec::User(user) = &self.spec else { return Vec::new() };
         if self.problem.is_some() {
@@ -165,11 +166,11 @@ impl Document {
 /// The keys and values of a Secret.
 pub type SecretData = BTreeMap<String, String>;
 
-/// What a file has beside its cluster.
+/// The documents and Secrets that a file contains in addition to its cluster.
 #[derive(Clone, Default, PartialEq)]
 pub struct Documents {
     pub declared: Vec<Document>,
-    /// By name.
+    /// The Secrets by name.
     pub secrets: BTreeMap<String, SecretData>,
 }
 

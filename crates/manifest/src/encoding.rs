@@ -1,9 +1,10 @@
-//! The text of a file, in whichever encoding an editor or a shell has written it.
+//! Decodes the bytes of a file to text.
 
-/// Windows PowerShell writes UTF-16 when output goes to a file, and others put a mark before UTF-8.
+/// Decodes UTF-8, with or without a byte order mark, or UTF-16, which Windows PowerShell writes when output is
+/// redirected.
 ///
 /// # Errors
-/// It is no text; in words, with the remedy.
+/// The bytes are not valid text. The message includes the remedy.
 pub fn decode(bytes: &[u8]) -> Result<String, String> {
     let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
         let units = bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));

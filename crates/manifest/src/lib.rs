@@ -1,35 +1,27 @@
-//! What a cluster is: the `RocketMQCluster` manifest (`gantry.rs/v1alpha1`), pure.
+//! The `RocketMQCluster` custom resource (`gantry.rs/v1alpha1`): its types, defaults and validation.
 //!
-//! Nothing here opens a file, reads a clock or knows that processes, pods or sockets exist; the same
-//! code answers `gantry up`, `gantry plan` and the operator.
+//! This crate does no I/O and reads no clock. `gantry up`, `gantry plan` and the operator share it. A *member* is one
+//! server process of a cluster, which on Kubernetes is one pod.
 //!
-//! | File | Idea |
+//! | Module | Contents |
 //! |---|---|
-//! | `cluster/` | the types a manifest is read into, with the static defaults; their comments are the manual |
-//! | `documents/` | topics, consumer groups and users as documents beside a cluster |
-//! | `crd.rs`, `rules.rs` | the definition for Kubernetes, made from the types; the rules it evaluates |
-//! | `spelling.rs` | amounts as people type them, in the one form that is read |
-//! | `structure.rs` | unknown, missing and mistyped fields and values out of range, by that schema, all of them |
-//! | `defaults.rs` | defaults by that schema, as the API server fills them in |
-//! | `support.rs` | features still to come; fields that only matter on Kubernetes |
-//! | `encoding.rs` | bytes to text, however they were saved |
-//! | `parse.rs` | YAML text to one cluster; [`load`] is the front door |
-//! | `validate.rs` | ranges and rules between fields; returns [`Validated`], the only usable form |
-//! | `controller_rules.rs` | the rules of mode `Controller` |
-//! | `listener_rules.rs` | rules between fields that only Kubernetes has |
-//! | `security_rules.rs` | the rules of TLS and access control |
-//! | `kubernetes_rules.rs`, `embedded.rs`, `pod_template.rs` | what Kubernetes would refuse in what is made from a manifest |
-//! | `without_effect.rs` | settings that do nothing |
-//! | `transition.rs` | what a change may not do to a cluster that runs |
-//! | `marks.rs`, `changes.rs` | what a change of each field does; what differs between two manifests |
-//! | `reference.rs` | every field as a page of the manual |
-//! | `resolve.rs` | defaults that depend on other fields: the [`Effective`] manifest |
-//! | `members.rs` | who runs, and the static properties of brokers |
-//! | `config_keys.rs` | the keys of the `config` maps: live, restart, immutable, refused |
-//! | `versions.rs`, `schedule.rs` | versions and their jumps; cron's five fields |
-//! | `units.rs` | durations (`72h`) and quantities (`10Gi`) |
-//! | `problem.rs` | what is wrong with a manifest, in the user's words |
-//! | `nearest.rs` | "did you mean" |
+//! | [`cluster`] | the types of a manifest; their doc comments become the field reference |
+//! | [`documents`] | the custom resources for topics, consumer groups and users |
+//! | [`crd`] | the CustomResourceDefinition, generated from the types, and its CEL rules |
+//! | [`encoding`] | decoding of UTF-8 and UTF-16 files |
+//! | `parse` | YAML parsing; [`load`] is the entry point |
+//! | `normalize` | conversion of quantities and settings to their canonical form |
+//! | `null_keys` | detection of typos that YAML reads as a key without a value |
+//! | `defaults` | schema defaults, applied as the API server does |
+//! | `validate` | schema checks, cross-field rules and update rules; returns [`Validated`] |
+//! | [`config_keys`] | validation of the `config` maps against the tables in `settings` |
+//! | `support` | fields that are not implemented yet, or that apply only on Kubernetes |
+//! | `problem`, `suggest` | validation errors, and suggestions for misspelt names |
+//! | `resolve` | defaults that depend on other fields: the [`Effective`] manifest |
+//! | `members` | server roles, and the broker and controller settings that follow from a manifest |
+//! | [`change_class`], `changes` | the effect of changing each field; the diff of two manifests |
+//! | [`mod@reference`] | generation of the Markdown field reference |
+//! | [`versions`], [`schedule`], [`units`] | versions and upgrade paths; cron expressions; durations and quantities |
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod changes;

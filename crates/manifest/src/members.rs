@@ -1,17 +1,17 @@
-//! Who runs, and the static properties of brokers that follow from the manifest. Names, addresses, ports and paths are
-//! added by those who know them.
+//! Member roles, and the broker and controller properties that follow from the manifest alone. The caller adds names,
+//! addresses, ports and paths.
 
 use std::collections::BTreeMap;
 
 use crate::cluster::{FlushMode, ReplicationMode};
 use crate::resolve::{Effective, EffectiveControllers};
 
-/// Segments past their time go at once from this many percent below forced cleaning on.
+/// Expired segments are deleted immediately from this many percentage points below the forced cleanup threshold.
 const CLEANING_BEFORE_FORCED: u32 = 10;
-/// Writes are refused this many percent above forced cleaning.
+/// Writes are rejected from this many percentage points above the forced cleanup threshold.
 pub const REFUSING_AFTER_FORCED: u32 = 5;
 
-/// What a member does.
+/// The kind of server that a member is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Role {
     NameServer,
@@ -22,7 +22,7 @@ pub enum Role {
 }
 
 impl Role {
-    /// Returns the role as it stands in names of files and commands: `namesrv`, `controller`, `broker`, `proxy`, `gateway`.
+    /// Returns the role as used in file and command names: `namesrv`, `controller`, `broker`, `proxy`, `gateway`.
     pub fn as_str(self) -> &'static str {
         match self {
             Role::NameServer => "namesrv",
@@ -33,13 +33,13 @@ impl Role {
         }
     }
 
-    /// Whether it translates another protocol, and so is a client of the other members.
+    /// Returns whether the role translates another protocol, and so is a client of the other members.
     pub fn is_frontend(self) -> bool {
         matches!(self, Role::Proxy | Role::Gateway)
     }
 }
 
-/// What a broker is in its group.
+/// The role of a broker in its group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum BrokerRole {
     Master,
@@ -47,7 +47,7 @@ pub enum BrokerRole {
 }
 
 impl BrokerRole {
-    /// Returns the role as it stands in labels and in the status: `master`, `slave`.
+    /// Returns the role as used in labels and in the status: `master`, `slave`.
     pub fn as_str(self) -> &'static str {
         match self {
             BrokerRole::Master => "master",
@@ -56,7 +56,8 @@ impl BrokerRole {
     }
 }
 
-/// Returns the properties of one broker, whether or not the manifest has it now. Without a role, controllers give it one.
+/// Returns the properties of one broker, even if the current manifest does not include it. With `role` `None`, the
+/// controllers assign the role.
 pub fn broker(
     effective: &Effective,
     broker_name: &str,
@@ -73,7 +74,7 @@ pub fn broker(
         (BrokerRole::Master, ReplicationMode::Sync) => "SYNC_MASTER",
         (BrokerRole::Master, ReplicationMode::Async | ReplicationMode::Controller) => "ASYNC_MASTER",
     });
-    // 0 is no limit.
+    // 0 means unlimited.
     let catch_up = brokers.catch_up_bytes_per_second.map_or(0, |rate| rate.0);
     let hours = brokers.file_reserved_time.as_secs() / 3_600;
     let from_fields = [
@@ -106,7 +107,7 @@ pub fn broker(
     config
 }
 
-/// Returns the properties of controllers that say how they elect. All are live.
+/// Returns the controllers' election properties. All of them are live settings.
 pub fn controller(effective: &Effective, controllers: &EffectiveControllers) -> BTreeMap<String, String> {
     let from_fields = [
         ("electionTimeoutMillis", controllers.election_timeout.as_millis().to_string()),

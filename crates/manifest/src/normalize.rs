@@ -1,12 +1,12 @@
-//! Amounts as people type them, brought into the one form that Kubernetes and the servers read: numbers without quotes,
-//! `4MiB` beside `4Mi`. What is no amount in any form is left for those who refuse it.
+//! Converts amounts to the canonical form that Kubernetes and the servers read: unquoted numbers become strings, and
+//! `4MiB` and `4Mi` are both accepted. Invalid values are left for validation to reject.
 
 use serde_json::Value;
 
 use crate::cluster::schema::{QUANTITY_PATTERN, is_amount, is_text_or_number};
 use crate::config_keys::{BY_ROLE, ConfigKey, in_servers_words};
 
-/// Settles the spelling of everything below a place of the schema.
+/// Normalizes all amounts in `value`, recursively, guided by its schema.
 pub(crate) fn settle(schema: &Value, value: &mut Value) {
     match value {
         Value::Object(object) => {
@@ -26,7 +26,7 @@ pub(crate) fn settle(schema: &Value, value: &mut Value) {
     }
 }
 
-/// Settles the spelling of the `config` maps of a spec.
+/// Normalizes the values in the `config` maps of a spec.
 pub(crate) fn settle_configs(spec: &mut Value) {
     for (role, keys) in BY_ROLE {
         let config =
@@ -46,7 +46,7 @@ fn of_key(keys: &[ConfigKey], name: &str, text: &str) -> String {
         .map_or_else(|| text.to_owned(), |form| in_servers_words(form, text))
 }
 
-/// Without the fraction that YAML gives `08`, which it takes for a number but for no whole one.
+/// Formats a number without a trailing `.0`, because YAML parses `08` as a float.
 fn digits(number: &serde_json::Number) -> String {
     let text = number.to_string();
     text.strip_suffix(".0").map_or_else(|| text.clone(), str::to_owned)
@@ -76,7 +76,7 @@ mod tests {
         settle(&crd::schema()["properties"]["spec"], &mut spec);
         settle_configs(&mut spec);
         let settled = json!({
-            // A text is no amount: who types a number is told to put it in quotes.
+            // A string field is not an amount: validation asks the user to quote the number.
             "version": 1,
             "brokers": {
                 "storage": { "size": "1073741824" },

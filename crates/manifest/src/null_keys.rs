@@ -9,20 +9,20 @@ use crate::problem::{Problem, Problems, child};
 /// only this copy has them.
 pub const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
-/// How the text of every problem with an unknown key begins.
+/// The prefix of every problem text about an unknown key.
 pub(crate) const UNKNOWN: &str = "unknown field";
-/// What people type in place of a colon and a space. The chart's `keyvalidation.yaml` has the same list.
+/// Characters that users type instead of a colon and a space. The chart's `keyvalidation.yaml` has the same list.
 const SEPARATORS: [char; 4] = [':', '：', '=', ' '];
-/// The value of a key that contains one of these is not repeated.
+/// If a key contains one of these words, its value is not shown in messages.
 const SENSITIVE: [&str; 3] = ["password", "secret", "token"];
 
-/// Returns the problem with a key of the object at `path` that is really a key and a value.
+/// Returns a problem if `key`, in the object at `path`, is really a key and a value joined together.
 pub(crate) fn joined(path: &str, key: &str) -> Option<Problem> {
     let (shown, hint) = hint(key)?;
     Some(Problem::plain(&child(path, &shown), format!("{UNKNOWN}; {hint}")))
 }
 
-/// Returns a joined key and value as it may be shown, and how to correct it.
+/// Returns a joined key and value with sensitive values masked, and a hint on how to correct it.
 pub(crate) fn hint(text: &str) -> Option<(String, String)> {
     let (name, value) = text.split_once(SEPARATORS)?;
     let separator = &text[name.len()..text.len() - value.len()];
@@ -37,7 +37,8 @@ pub(crate) fn hint(text: &str) -> Option<(String, String)> {
     Some((format!("{name}{separator}{value}"), format!("{cause}, write `{name}: {corrected}`")))
 }
 
-/// Returns the unknown keys that `kubectl apply` dropped from an object, as `check` finds them in kubectl's copy.
+/// Returns the unknown keys that `kubectl apply` dropped from an object, by running `check` on the copy in
+/// [`LAST_APPLIED`].
 pub(crate) fn dropped(object: &Value, check: impl FnOnce(&Value) -> Problems) -> Problems {
     let applied = object["metadata"]["annotations"][LAST_APPLIED].as_str().filter(|text| has_null(text));
     let Some(applied) = applied.and_then(|text| serde_json::from_str(text).ok()) else {
@@ -54,7 +55,7 @@ pub(crate) fn dropped(object: &Value, check: impl FnOnce(&Value) -> Problems) ->
     Problems(explained.collect())
 }
 
-/// Whether the text of [`LAST_APPLIED`] may have a key without a value.
+/// Returns whether the text of [`LAST_APPLIED`] may contain a key without a value.
 pub fn has_null(applied: &str) -> bool {
     applied.contains("\":null")
 }

@@ -1,4 +1,4 @@
-//! YAML text to one cluster, read as kubectl reads it: into JSON's data model, strictly.
+//! Parses and validates manifests. YAML is read as kubectl reads it: strictly, into JSON's data model.
 
 use serde_json::{Map, Value, json};
 
@@ -17,26 +17,26 @@ pub const API_VERSION: &str = "gantry.rs/v1alpha1";
 /// The kind of the manifests understood here.
 pub const KIND: &str = "RocketMQCluster";
 
-/// How many documents a file may hold.
+/// The maximum number of YAML documents in a file.
 const MOST_DOCUMENTS: usize = 20_000;
 
-/// All that a manifest file holds.
+/// The contents of a manifest file: a cluster and its documents.
 #[derive(Debug, Clone)]
 pub struct Bundle {
     pub cluster: Validated,
     pub documents: Documents,
 }
 
-/// Reads a manifest file: YAML (or JSON) with exactly one `RocketMQCluster`, and checks everything that
-/// can be checked without looking at a running system.
+/// Reads a manifest file, which is YAML (or JSON) with exactly one `RocketMQCluster`, and runs every check that needs
+/// no running system.
 ///
 /// # Errors
-/// All problems of the manifest, ordered by field; the user has to mend them.
+/// All problems of the manifest, ordered by field.
 pub fn load(text: &str) -> Result<Validated, Problems> {
     load_all(text).map(|bundle| bundle.cluster)
 }
 
-/// Reads a manifest file with the topics, groups, users and Secrets beside its cluster.
+/// Reads a manifest file, including its topics, groups, users and Secrets.
 ///
 /// # Errors
 /// All problems of the cluster, then those of each other document.
@@ -53,10 +53,10 @@ pub fn load_all(text: &str) -> Result<Bundle, Problems> {
     }
 }
 
-/// Reads a cluster as an API server returns it, and checks the same. What only the server writes is left aside.
+/// Reads and validates a cluster as the API server returns it. Fields that only the server writes are ignored.
 ///
 /// # Errors
-/// All problems of the manifest, ordered by field. It is never more than refused, whatever it holds.
+/// All problems of the manifest, ordered by field. No input causes a panic.
 pub fn read(object: &Value) -> Result<Validated, Problems> {
     let metadata =
         ["name", "namespace", "labels", "annotations"].map(|field| (field, &object["metadata"][field]));
@@ -73,10 +73,11 @@ pub fn dropped_keys(object: &Value) -> Problems {
     null_keys::dropped(object, |applied| read(applied).err().unwrap_or_default())
 }
 
-/// Reads of a cluster that is being deleted only what its end needs, so that no mistake in the rest keeps it.
+/// Reads only the fields that deletion needs, so that an error elsewhere in the spec cannot block the deletion of a
+/// cluster.
 ///
 /// # Errors
-/// Its name or `spec.deletion` cannot be read; a person has to mend them.
+/// The name or `spec.deletion` is invalid and must be fixed by an administrator.
 pub fn read_for_deletion(object: &Value) -> Result<Validated, Problems> {
     let storage = json!({ "storage": { "type": "EmptyDir" } });
     read(&json!({
@@ -112,7 +113,7 @@ pub fn to_yaml(value: &Value) -> String {
     serde_yaml::to_string(value).expect("plain data always has a YAML text")
 }
 
-/// Returns the documents of a file that are not empty.
+/// Parses a file into its non-empty YAML documents.
 pub(crate) fn values(text: &str) -> Result<Vec<Value>, Problems> {
     let options = serde_yaml::options! {
         // YAML 1.1, as kubectl: 0777 is octal, yes and on are booleans, a key given twice is an error.
@@ -153,7 +154,7 @@ fn check_kind(document: &Value) -> Result<(), Problems> {
     let Some(object) = document.as_object() else {
         return Err(whole(format!("the file holds no map of fields; expected one {KIND} of {API_VERSION}")));
     };
-    // Of another kind nothing else could be said; when both are missing, the structure says so.
+    // Further checks make no sense for another kind. Missing fields are reported by the schema check.
     let mut problems = Problems::default();
     for (field, expected) in [("apiVersion", API_VERSION), ("kind", KIND)] {
         if let Some(value) = object.get(field).filter(|value| !value.is_null() && *value != expected) {

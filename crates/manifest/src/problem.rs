@@ -1,13 +1,13 @@
-//! What is wrong with a manifest: the field's path, its value, and what is allowed instead.
+//! Validation errors and warnings for a manifest: the field's path, its value, and the remedy.
 
 use std::fmt;
 
 use serde_json::Value;
 
-/// The longest value that is repeated in a message; more is cut.
+/// The maximum number of characters of a value that a message shows.
 const LONGEST_VALUE: usize = 80;
 
-/// What kind of thing is wrong, in the word that a condition has for it.
+/// The category of a problem, used as the reason of a status condition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum Reason {
     #[default]
@@ -17,7 +17,7 @@ pub enum Reason {
 }
 
 impl Reason {
-    /// Returns the word.
+    /// Returns the condition reason.
     pub fn as_str(self) -> &'static str {
         match self {
             Reason::InvalidSpec => "InvalidSpec",
@@ -27,14 +27,14 @@ impl Reason {
     }
 }
 
-/// One thing that is wrong with a manifest.
+/// One validation error or warning.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Problem {
-    /// The field, as `spec.brokers.groups`; empty when the whole document is meant.
+    /// The field, such as `spec.brokers.groups`. Empty if the problem concerns the whole document.
     pub path: String,
     /// The value the user gave, as JSON; absent when the field is missing.
     pub value: Option<String>,
-    /// What is allowed, or what to do.
+    /// The explanation: the allowed values, or the remedy.
     pub text: String,
     pub reason: Reason,
 }
@@ -46,12 +46,12 @@ impl Problem {
         Problem { path: path.to_owned(), value, text: text.into(), reason: Reason::InvalidSpec }
     }
 
-    /// Makes a problem of a field that is absent, or of the document as a whole.
+    /// Creates a problem without a value, for a missing field or the whole document.
     pub(crate) fn plain(path: &str, text: impl Into<String>) -> Self {
         Problem { path: path.to_owned(), value: None, text: text.into(), reason: Reason::InvalidSpec }
     }
 
-    /// Says what kind of thing is wrong.
+    /// Sets the problem's category.
     pub(crate) fn because(self, reason: Reason) -> Self {
         Problem { reason, ..self }
     }
@@ -69,19 +69,19 @@ impl fmt::Display for Problem {
     }
 }
 
-/// Everything that is wrong with a manifest, ordered by path; never empty when returned as an error.
+/// All problems of a manifest, ordered by path. Never empty when returned as an error.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Problems(pub Vec<Problem>);
 
 impl Problems {
-    /// Returns the problems found so far ordered by path, without doubles.
+    /// Sorts the problems by path and removes duplicates.
     pub(crate) fn sorted(mut self) -> Self {
         self.0.sort();
         self.0.dedup();
         self
     }
 
-    /// Returns the one word for all of them: of several kinds, the plain one.
+    /// Returns the reason that all problems share, or `InvalidSpec` if they differ.
     pub fn reason(&self) -> Reason {
         let first = self.0.first().map(|problem| problem.reason).unwrap_or_default();
         if self.0.iter().all(|problem| problem.reason == first) { first } else { Reason::InvalidSpec }

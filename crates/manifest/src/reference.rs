@@ -1,5 +1,4 @@
-//! The reference of the manifest as a page, made from the definition: every field with its type, default, what a change of
-//! it does, and what it means.
+//! Generates the Markdown field reference from the CRD: each field's type, default, change class and description.
 
 use std::fmt::Write;
 
@@ -41,11 +40,11 @@ objects of the cluster are named after it.
 Fields marked *not supported yet* are refused when they differ from their default; of objects so marked the fields are only named, at the end.
 ";
 
-/// Objects that several roles have; one place tells of them.
+/// Objects that several roles share. They are documented once, under `SHARED_AT`.
 const SHARED: [&str; 2] = ["resources", "scheduling"];
 const SHARED_AT: &str = "spec.brokers";
 
-/// Returns the page.
+/// Returns the reference page of `RocketMQCluster`.
 pub fn reference() -> String {
     let mut page = HEAD.to_owned();
     object("spec", &crd::schema()["properties"]["spec"], &mut page);
@@ -57,7 +56,7 @@ pub fn reference() -> String {
     page
 }
 
-/// Returns the page on the fields of topics, groups and users.
+/// Returns the reference page of topics, groups and users.
 pub fn of_documents() -> String {
     let mut page =
         "<!-- Generated from manifest/src/documents by `make generate`; a test fails when it is stale. -->
@@ -96,7 +95,7 @@ fn flat_rows(prefix: &str, schema: &Value, page: &mut String) {
     }
 }
 
-/// Names the fields of objects that are not supported yet: the definition has them, so `kubectl explain` shows them.
+/// Lists the fields of unsupported objects, because they are in the CRD and `kubectl explain` shows them.
 fn reserved(page: &mut String) {
     page.push_str("\n## Reserved fields\n\nPart of the definition, and not supported yet.\n\n| Field | In |\n|---|---|\n");
     reserved_below("spec", &crd::schema()["properties"]["spec"], page);
@@ -114,7 +113,7 @@ fn reserved_below(path: &str, schema: &Value, page: &mut String) {
     }
 }
 
-/// Writes a section for an object, then for those in it.
+/// Writes the section of an object, followed by the sections of its nested objects.
 fn object(path: &str, schema: &Value, page: &mut String) {
     let text = meaning(schema);
     let _ = write!(page, "\n## {path}\n\n");
@@ -208,7 +207,7 @@ fn kind(field: &Value) -> String {
     }
 }
 
-/// The description without what has a column of its own.
+/// Returns a field's description without the default and the change class, which have their own columns.
 fn meaning(schema: &Value) -> String {
     let text = schema["description"].as_str().unwrap_or_default();
     let sentences = text.split(". ").map(|sentence| sentence.trim_end_matches('.'));
@@ -227,7 +226,7 @@ fn default_in_words(schema: &Value) -> String {
     sentences.find_map(|sentence| sentence.strip_prefix("Default: ")).unwrap_or_default().replace('|', "\\|")
 }
 
-/// Said once, of the outermost that is missing.
+/// Returns the "not supported yet" note. Only the outermost unsupported field gets it.
 fn not_yet(path: &str) -> String {
     let why = support::why_later(path).filter(|_| support::is_later(path));
     why.map(|why| format!(" *Not supported yet: {why}.*")).unwrap_or_default()
@@ -291,7 +290,7 @@ fn code(value: &Value) -> String {
     }
 }
 
-/// As code hosts make them of headings.
+/// Returns the anchor that code hosts such as GitHub generate for a heading.
 fn anchor(path: &str) -> String {
     path.chars().filter(|letter| letter.is_alphanumeric()).collect::<String>().to_lowercase()
 }

@@ -1,4 +1,4 @@
-//! Defaults that depend on other fields: the effective manifest, with every value decided.
+//! Resolves defaults that depend on other fields, which gives the effective manifest.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use crate::cluster::{
 use crate::units::{ByteSize, format_duration, parse_duration};
 use crate::validate::Validated;
 
-/// A cluster with nothing left to decide: what members are made from, and what `plan` shows.
+/// A cluster with every default resolved. Members are configured from it, and `gantry plan` shows it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Effective {
@@ -48,7 +48,7 @@ pub struct EffectiveNameServers {
 #[serde(rename_all = "camelCase")]
 pub struct EffectiveControllers {
     pub replicas: u32,
-    /// The floor: with fewer members in sync a group acknowledges nothing.
+    /// With fewer members in sync, a group acknowledges no messages.
     pub min_in_sync_replicas: u32,
     #[serde(serialize_with = "duration_text")]
     pub heartbeat_interval: Duration,
@@ -89,7 +89,7 @@ pub struct EffectiveBrokers {
     pub config: BTreeMap<String, String>,
 }
 
-/// Decides every value the manifest left open.
+/// Resolves every value that the manifest leaves unset.
 pub fn resolve(validated: &Validated) -> Effective {
     let cluster = &validated.cluster;
     let spec = &cluster.spec;
@@ -111,7 +111,7 @@ pub fn resolve(validated: &Validated) -> Effective {
     }
 }
 
-/// Returns the broker name of the group of that number.
+/// Returns the broker name of the group with this index.
 pub fn group_name(validated: &Validated, group: u32) -> String {
     let template = &validated.cluster.spec.brokers.group_name_template;
     fill_group_name(template, validated.name(), group)
@@ -124,7 +124,7 @@ pub(crate) fn fill_group_name(template: &str, cluster: &str, group: u32) -> Stri
         .replace("{letter}", &letters(group))
 }
 
-/// Counts as the columns of a spreadsheet do.
+/// Converts an index to letters like spreadsheet columns: `a` to `z`, then `aa`.
 fn letters(number: u32) -> String {
     let before = (number / 26).checked_sub(1).map(letters).unwrap_or_default();
     format!("{before}{}", char::from(b'a' + (number % 26) as u8))
@@ -174,7 +174,7 @@ fn resolve_brokers(validated: &Validated) -> EffectiveBrokers {
     }
 }
 
-/// The members that a `Sync` group waits for by default: the master and one slave.
+/// The default `requiredAcks` in mode `Sync`: the master and one slave.
 const USUAL_ACKS: u32 = 2;
 
 fn required_acks(replication: &Replication) -> u32 {

@@ -1,23 +1,24 @@
-//! Cron's five fields, read: minute, hour, day of month, month, day of week. What time it is only the caller knows.
+//! Parses five-field cron expressions: minute, hour, day of month, month, day of week. The caller matches them against
+//! the time.
 
-/// What a schedule looks like, for messages.
+/// The error text for an invalid schedule.
 pub const SCHEDULE_FORM: &str = "must be a cron schedule of five fields in UTC, such as \"0 2 * * 6\"";
 
-/// Which minutes match.
+/// The values that each cron field matches.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Schedule {
     pub minutes: Vec<u8>,
     pub hours: Vec<u8>,
     pub days: Vec<u8>,
     pub months: Vec<u8>,
-    /// 0 and 7 are Sunday; with one of them both are here.
+    /// 0 and 7 both mean Sunday. If 7 is given, 0 is added.
     pub weekdays: Vec<u8>,
-    /// Of the two kinds of days one suffices, if both were given.
+    /// Whether matching either `days` or `weekdays` is enough. As in cron, this is the case when both are restricted.
     pub any_day: bool,
 }
 
 impl Schedule {
-    /// Reads a schedule; `None` when it is none.
+    /// Parses a schedule. Returns `None` if it is invalid.
     pub fn read(text: &str) -> Option<Schedule> {
         let parts: Vec<&str> = text.split_whitespace().collect();
         let [minute, hour, day, month, weekday] = parts.as_slice() else { return None };
@@ -36,7 +37,7 @@ impl Schedule {
     }
 }
 
-/// `*`, `5`, `1-5`, each perhaps with `/2`, joined by commas.
+/// Parses one field: a comma-separated list of `*`, `5` or `1-5`, each with an optional step such as `/2`.
 fn field(text: &str, lowest: u8, highest: u8) -> Option<Vec<u8>> {
     let mut values = Vec::new();
     for part in text.split(',') {

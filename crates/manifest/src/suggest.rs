@@ -1,7 +1,7 @@
 //! "Did you mean": the known name closest to a misspelt one.
 
-/// Returns the candidate that differs from `name` by the fewest edits, letter case aside, when that is
-/// few enough to be a slip of the finger.
+/// Returns the candidate with the smallest edit distance from `name`, ignoring case, if it is close enough to be a
+/// typo.
 pub(crate) fn nearest<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let name = name.to_lowercase();
     let allowed = match name.chars().count() {

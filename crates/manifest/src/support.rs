@@ -1,8 +1,8 @@
-//! What works yet, and where: fields whose feature does not exist are refused, fields that only matter on Kubernetes
-//! are named to those who run a cluster elsewhere.
+//! Lists the fields of unimplemented features, which are rejected, and the Kubernetes-only fields, which are reported
+//! when a cluster runs elsewhere.
 //!
-//! Only what differs from its default counts: what the API server filled in asks for nothing. Building a feature
-//! means taking its line out of [`LATER`].
+//! Only values that differ from their default count, because the API server fills in defaults by itself. When you
+//! implement a feature, remove its line from [`UNSUPPORTED`].
 
 use serde_json::{Map, Value};
 
@@ -11,7 +11,7 @@ use crate::defaults::filled;
 use crate::problem::{Problem, Problems, child};
 use crate::validate::{Validated, validate};
 
-/// Fields whose feature does not exist, and why. `[]` is every entry of a list.
+/// The fields of unimplemented features, each with the reason. `[]` means every entry of a list.
 const LATER: &[(&str, &str)] = &[
     ("spec.brokers.fenced", "members cannot be fenced yet"),
     ("spec.brokers.rollout.preferredMaster", "no master moves back by itself"),
@@ -21,7 +21,7 @@ const LATER: &[(&str, &str)] = &[
     ("spec.logging.targets", "one level holds for the whole member"),
 ];
 
-/// Names that are kept for features to come, and why they cannot be given.
+/// Field names that are reserved for future features, each with the reason why it is rejected.
 pub(crate) const RESERVED: &[(&str, &str)] = &[
     ("metadata.finalizers", "members run without an operator that would honour it"),
     ("metadata.generateName", "members are named after metadata.name"),
@@ -31,8 +31,8 @@ pub(crate) const RESERVED: &[(&str, &str)] = &[
     ("spec.brokers.storage.tiered", "messages are kept on local disks only"),
 ];
 
-/// Fields that only matter on Kubernetes. `paused` and `stopped` are among them: a cluster on one machine is stopped by
-/// stopping its runner. Of listeners, the TLS of `internal` matters everywhere.
+/// Fields that only apply on Kubernetes. They include `paused` and `stopped`, because a local cluster is stopped by
+/// stopping `gantry up`. Within `spec.listeners`, the TLS settings of `internal` apply everywhere.
 const KUBERNETES: &[&str] = &[
     "spec.allowedNamespaces",
     "spec.brokers.podTemplate",
@@ -78,7 +78,7 @@ const KUBERNETES: &[&str] = &[
     "spec.userIds",
 ];
 
-/// Whether a field as a whole belongs to a feature that does not exist.
+/// Returns whether `path` itself is listed as unsupported.
 pub(crate) fn is_later(path: &str) -> bool {
     LATER.iter().any(|(later, _)| *later == path)
 }
@@ -102,7 +102,7 @@ pub(crate) fn refuse_later(spec: &Value) -> Vec<Problem> {
     refused.collect()
 }
 
-/// Returns the paths of the settings that only matter on Kubernetes.
+/// Returns the paths of the Kubernetes-only fields that are set.
 pub(crate) fn only_on_kubernetes(spec: &Value) -> Vec<String> {
     let mut spec = spec.clone();
     let listeners = spec.get_mut("listeners").and_then(Value::as_array_mut).into_iter().flatten();
@@ -117,10 +117,10 @@ pub(crate) fn only_on_kubernetes(spec: &Value) -> Vec<String> {
 }
 
 impl Validated {
-    /// Returns the manifest as a runner of another kind takes it: what only matters on Kubernetes has its default.
+    /// Returns the manifest for running outside Kubernetes, with the Kubernetes-only fields reset to their defaults.
     ///
     /// # Errors
-    /// None that a valid manifest leads to; a defect of ours is told as a problem.
+    /// A valid manifest causes none. A bug in this function is reported as a problem.
     pub fn elsewhere(&self) -> Result<Validated, Problems> {
         let mut cluster = self.cluster().clone();
         let spec = without_kubernetes(serde_json::to_value(&cluster.spec).unwrap_or_default());
@@ -190,7 +190,7 @@ fn differ(schema: &Value, path: &str, value: &Value, found: &mut Vec<(String, Va
         Value::Array(list) => list.is_empty(),
         _ => false,
     };
-    // An object of known fields without a default means something by being there; nothing else does when empty.
+    // An object with known fields and no default is significant even when empty. Other empty values are not.
     let means_itself = default.is_none() && schema.get("properties").is_some();
     if found.len() == before && means_itself {
         found.push((path.to_owned(), Value::Object(Map::new())));

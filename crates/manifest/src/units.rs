@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use serde::{Serialize, Serializer};
 
-/// What a duration looks like, for messages.
+/// The error text for an invalid duration.
 pub const DURATION_FORM: &str =
     "must be a duration of whole numbers with ms, s, m or h, such as 500ms, 90s or 1h30m";
 
-/// What a quantity looks like, for messages.
+/// The error text for an invalid quantity.
 pub const QUANTITY_FORM: &str =
     "must be a quantity: a number of bytes with Ki, Mi, Gi, Ti, Pi, Ei, k, M, G, T, P or E, such as 10Gi";
 
@@ -35,7 +35,7 @@ impl Serialize for ByteSize {
     }
 }
 
-/// Reads `^([0-9]+(ms|s|m|h))+$`; `None` when the text is anything else or too large to hold.
+/// Parses `^([0-9]+(ms|s|m|h))+$`. Returns `None` for any other text and on overflow.
 pub fn parse_duration(text: &str) -> Option<Duration> {
     let mut rest = text;
     let mut total_ms: u64 = 0;
@@ -53,7 +53,7 @@ pub fn parse_duration(text: &str) -> Option<Duration> {
     (!text.is_empty()).then(|| Duration::from_millis(total_ms))
 }
 
-/// Writes a duration the way a manifest would, in the largest units that lose nothing.
+/// Formats a duration in the manifest's notation, using the largest exact units.
 pub fn format_duration(duration: Duration) -> String {
     let mut rest_ms = duration.as_millis();
     let mut text = String::new();
@@ -83,7 +83,7 @@ pub fn parse_quantity(text: &str) -> Option<ByteSize> {
     u64::try_from(bytes).ok().filter(|bytes| i64::try_from(*bytes).is_ok()).map(ByteSize)
 }
 
-/// Reads an amount of anything in Kubernetes' words, in thousandths: `500m`, `2`, `4Gi`.
+/// Parses a Kubernetes resource quantity (`500m`, `2`, `4Gi`) into thousandths of a unit.
 pub(crate) fn parse_amount(text: &str) -> Option<u128> {
     match text.strip_suffix('m') {
         Some(thousandths) => {

@@ -1,4 +1,3 @@
-//! Ranges and rules between fields. What passes is the only form that may run.
 
 use std::time::Duration;
 
@@ -36,7 +35,7 @@ const FILES_IN_AN_EMPTY_DIR: u64 = 4;
 const SLOWEST_CATCH_UP: ByteSize = ByteSize(64 << 10);
 const FASTEST_CATCH_UP: ByteSize = ByteSize(64 << 30);
 
-/// A manifest that keeps all rules, together with its texts read as amounts.
+/// A manifest that passed validation.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Validated {
     pub(crate) cluster: RocketMQCluster,
@@ -55,7 +54,7 @@ pub(crate) struct Amounts {
     times: Times,
 }
 
-/// How long things take on the way from one manifest to the next.
+/// The parsed durations that govern rollouts, scaling and certificate renewal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Times {
     /// `spec.nameServers.warmUp`
@@ -70,7 +69,7 @@ pub struct Times {
     pub min_drain: Duration,
     /// `spec.brokers.scaleIn.drainTimeout`
     pub drain_timeout: Duration,
-    /// `spec.brokers.scaleIn.ignoreIdleGroupsAfter`; zero is never.
+    /// `spec.brokers.scaleIn.ignoreIdleGroupsAfter`; zero means never.
     pub ignore_idle_groups_after: Duration,
     /// `spec.tls.validity`
     pub certificate_validity: Duration,
@@ -79,7 +78,7 @@ pub struct Times {
 }
 
 impl Times {
-    /// `structure` has said already which of them cannot be read.
+    /// Returns `None` if a duration is invalid. The schema check has already reported it.
     fn read(spec: &ClusterSpec) -> Option<Times> {
         let brokers = &spec.brokers;
         let tls = spec.tls.clone().unwrap_or_default();
@@ -98,23 +97,23 @@ impl Times {
 }
 
 impl Validated {
-    /// Returns how long things take on the way from one manifest to the next.
+    /// Returns the durations that govern rollouts, scaling and certificate renewal.
     pub fn times(&self) -> &Times {
         &self.amounts.times
     }
 
-    /// Returns the cluster's name in Kubernetes, with which the names of its members begin.
+    /// Returns `metadata.name`, which is the prefix of all member names.
     pub fn name(&self) -> &str {
-        // A cluster without one is not valid.
+        // Validation guarantees a name.
         self.cluster.metadata.name.as_deref().unwrap_or_default()
     }
 
-    /// Returns the paths of the settings that only matter on Kubernetes: a runner of another kind tells its user.
+    /// Returns the paths of the Kubernetes-only fields that are set, so that `gantry up` can report them as ignored.
     pub fn only_on_kubernetes(&self) -> &[String] {
         &self.ignored_elsewhere
     }
 
-    /// Returns the settings that do nothing, because another one leaves no use for them.
+    /// Returns warnings for settings that have no effect because of another setting.
     pub fn without_effect(&self) -> Vec<Problem> {
         without_effect::check(&self.cluster.spec)
     }
@@ -125,7 +124,7 @@ impl Validated {
     }
 }
 
-/// Checks every rule that needs no look at a running system.
+/// Checks every rule that needs no running system.
 ///
 /// # Errors
 /// All problems, ordered by field.
@@ -233,7 +232,7 @@ fn check_external_name_servers(spec: &ClusterSpec, found: &mut Found) {
         }
     }
     let named = spec.name_servers.external_listener.as_str();
-    // A missing listener `internal` has its own refusal.
+    // A missing `internal` listener is reported by its own rule.
     if named != "internal" && !spec.listeners.iter().any(|listener| listener.name == named) {
         found.refuse("spec.nameServers.externalListener", named, "must be the name of one of spec.listeners");
     }
@@ -350,7 +349,7 @@ fn check_group_names(cluster: &str, brokers: &Brokers, found: &mut Found) {
         found.refuse(path, template, "must contain {group}, so that each group has its own name");
         return;
     }
-    // The longest name a group of this template can get. A cluster's name that is none has its own refusal.
+    // Check the longest name that the template can produce. An invalid cluster name is reported by its own rule.
     let cluster = if is_member_name(cluster) { cluster } else { "c" };
     let name = crate::resolve::fill_group_name(template, cluster, 63);
     if !is_rocketmq_name(&name, 127) {
@@ -411,7 +410,7 @@ fn is_member_name(name: &str) -> bool {
     name.len() <= LONGEST_NAME && name.starts_with(|first: char| first.is_ascii_lowercase()) && is_label(name)
 }
 
-/// A DNS label, the form of Kubernetes' names of namespaces.
+/// Returns whether `name` is a DNS label, as namespace names must be.
 fn is_label(name: &str) -> bool {
     let allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
     (1..=63).contains(&name.len())
@@ -420,7 +419,7 @@ fn is_label(name: &str) -> bool {
         && !name.ends_with('-')
 }
 
-/// What RocketMQ allows in the names of topics, and so of clusters and brokers, which are topics too.
+/// Returns whether `name` is a valid RocketMQ topic name. Cluster and broker names are also used as topics.
 fn is_rocketmq_name(name: &str, longest: usize) -> bool {
     let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_-%|".contains(&byte);
     (1..=longest).contains(&name.len()) && name.bytes().all(allowed)

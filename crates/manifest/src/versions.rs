@@ -1,9 +1,9 @@
-//! Versions of Gantry: what one looks like, and from which to which a running cluster may go.
+//! The format of Gantry's versions, and the upgrades and downgrades that a running cluster allows.
 
-/// What a version that cannot follow another is told, after both are named.
+/// The allowed version steps, for error messages.
 pub const ALLOWED_JUMPS: &str = "one minor version up or down at a time, within one major version";
 
-/// Whether the text is `major.minor.patch` without leading zeros, then perhaps `-pre.release` and `+build`.
+/// Returns whether the text is `major.minor.patch` without leading zeros, with optional `-pre.release` and `+build`.
 pub fn is_version(text: &str) -> bool {
     let (rest, build) = text.split_once('+').map_or((text, None), |(rest, build)| (rest, Some(build)));
     let (core, pre) = rest.split_once('-').map_or((rest, None), |(core, pre)| (core, Some(pre)));
@@ -22,8 +22,8 @@ pub fn is_version(text: &str) -> bool {
         && build.is_none_or(|build| build.split('.').all(word))
 }
 
-/// Whether members of one version may be replaced by those of another: any patch, one minor version up or down. What
-/// is no version of ours holds nobody up.
+/// Returns whether members may be updated from one version to another: any patch, and one minor version up or down. An
+/// unparsable version never blocks an update.
 pub fn can_jump(from: &str, to: &str) -> bool {
     match (major_and_minor(from), major_and_minor(to)) {
         (Some((from_major, from_minor)), Some((to_major, to_minor))) => {

@@ -1,4 +1,8 @@
-//! The broker groups: how many, how they keep the same messages, when a message counts as on disk.
+//! Manifest types for broker groups: their number, replication and flushing.
+//!
+//! A description ends with the effect of changing the field, such as `Live` (applied without a restart) or `Restart`
+//! (rolling restart). `Operator` affects only the operator's behavior. `Staged` starts an operation with several steps.
+//! `Fixed` means immutable. See [`crate::change_class::ChangeClass`].
 
 use std::collections::BTreeMap;
 
@@ -10,48 +14,49 @@ use super::kubernetes::{Object, Resources, Scheduling};
 use super::schema;
 use super::storage::Storage;
 
-/// The broker groups; each holds its own share of every topic.
+/// The broker groups; each holds a part of every topic's queues.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Brokers {
-    /// How many groups, 0 to 64. Default: 2. Staged.
+    /// The number of broker groups, 0 to 64. Default: 2. Staged.
     #[schemars(range(min = 0, max = 64))]
     pub groups: i32,
     /// Members per group, 1 to 5: one master, the rest slaves. Default: 2. Staged.
     #[schemars(range(min = 1, max = 5))]
     pub replicas_per_group: i32,
-    /// Numbers of the groups that go first when `groups` becomes smaller. Default: the highest. Operator.
+    /// Indexes of the groups to remove first when `groups` decreases. Default: the highest. Operator.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64), inner(range(min = 0, max = 999)), extend("x-kubernetes-list-type" = "set"))]
     pub remove: Vec<i32>,
-    /// The broker name of a group, with `{cluster}` (`metadata.name`) and `{group}` (its number) or `{letter}` (`a` for
+    /// The broker name of a group, with `{cluster}` (`metadata.name`) and `{group}` (its index) or `{letter}` (`a` for
     /// group 0, `aa` for group 26). Default: `{cluster}-broker-{group}`. Fixed.
     #[schemars(length(max = 127))]
     pub group_name_template: String,
     /// Whether consumers read from a slave while the master is down or too far ahead of them. Default: true. Live.
     pub slave_read: bool,
-    /// How a group's members keep the same messages.
+    /// Replication between the members of a group.
     pub replication: Replication,
-    /// When a message counts as on disk.
+    /// Flushing of messages to disk.
     pub flush: Flush,
-    /// Where messages are kept and for how long; required.
+    /// Message storage and retention; required.
     pub storage: Storage,
-    /// Which topics a new group starts with; users and their rights are copied in any case. Default: `CopyUnmanaged`. Operator.
+    /// The topics that a new group starts with; users and their ACLs are always copied. Default: `CopyUnmanaged`.
+    /// Operator.
     pub topic_inheritance: TopicInheritance,
     /// Whether a send to an unknown topic creates it. Default: false. Live.
     pub auto_create_topics: bool,
     /// Whether a consumer of an unknown group creates it. Default: true. Live.
     pub auto_create_consumer_groups: bool,
-    /// More settings of the broker by key, at most 128. Live or restart, by key.
+    /// Additional broker settings by key, at most 128. Live or restart, by key.
     #[schemars(schema_with = "schema::settings", extend("maxProperties" = 128))]
     pub config: BTreeMap<String, String>,
-    /// How groups are added.
+    /// Settings for adding groups.
     pub scale_out: ScaleOut,
-    /// How groups go.
+    /// Settings for removing groups.
     pub scale_in: ScaleIn,
-    /// How members restart.
+    /// Settings for rolling restarts.
     pub rollout: Rollout,
-    /// Members that run without traffic. Live.
+    /// Members that keep running but receive no traffic. Live.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub fenced: Vec<FencedMember>,
     /// How long a member may take to stop, a duration. Default: `120s`. Restart.
@@ -59,7 +64,7 @@ pub struct Brokers {
     pub termination_grace_period: String,
     /// CPU and memory of each member. Restart.
     pub resources: Resources,
-    /// Where members run. Restart.
+    /// Pod scheduling of the members. Restart.
     pub scheduling: Scheduling,
     /// A partial PodTemplateSpec, merged last; the broker's own container is called `broker`, its volume `data`.
     /// Restart.
@@ -68,22 +73,22 @@ pub struct Brokers {
     pub pod_template: Option<Object>,
 }
 
-/// How a group's members keep the same messages.
+/// Replication between the members of a group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Replication {
-    /// Who leads a group and what an acknowledgement means: `Async`: the first member leads, an acknowledged message
-    /// is stored by it; `Sync`: the first member leads, an acknowledged message is stored by `requiredAcks` members;
-    /// `Controller`: controllers elect the master and replace it when it fails, an acknowledged message is stored by
-    /// all members in sync. Default: `Async`. Live between `Async` and `Sync`; the change to `Controller` restarts each
-    /// group as a whole and cannot be taken back.
+    /// How the master is chosen and when a message is acknowledged. `Async`: the first member is the master and
+    /// acknowledges once it has stored the message. `Sync`: the first member is the master and acknowledges once
+    /// `requiredAcks` members have stored it. `Controller`: controllers elect the master and replace it when it fails,
+    /// and it acknowledges once all in-sync members have stored the message. Default: `Async`. Live between `Async` and
+    /// `Sync`; the change to `Controller` restarts each group as a whole and cannot be reverted.
     pub mode: ReplicationMode,
     /// How many members, the master included, store a message before it is acknowledged: 2 to 5, at most
     /// `replicasPerGroup`; only with mode `Sync`. Default: 2. Live.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 2, max = 5))]
     pub required_acks: Option<i32>,
-    /// How many members must be in sync for a message to be taken, 1 to 5; only with mode `Controller`. Default: 1
+    /// How many members must be in sync for a message to be accepted, 1 to 5; only with mode `Controller`. Default: 1
     /// with up to 2 members per group, else 2. Live.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 5))]
@@ -92,43 +97,44 @@ pub struct Replication {
     /// false is not supported yet. Default: true. Live.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub all_ack_in_sync_state_set: Option<bool>,
-    /// How long ago a slave may last have had all of the master's log to count as in sync, a duration between 1s and
-    /// 1h. Default: `15s`. Live.
+    /// The longest time since a slave was last caught up with the master for it to count as in sync, a duration between
+    /// 1s and 1h. Default: `15s`. Live.
     #[schemars(schema_with = "schema::duration")]
     pub max_slave_lag: String,
-    /// How fast a master reads old messages from its disk for slaves that are behind, in bytes per second and in all,
-    /// a quantity between 64Ki and 64Gi. Default: unlimited. Live.
+    /// The total rate at which a master reads old messages from disk for lagging slaves, in bytes per second, a
+    /// quantity between 64Ki and 64Gi. Default: unlimited. Live.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::quantity")]
     pub catch_up_bytes_per_second: Option<String>,
 }
 
-/// Who leads a group and what an acknowledgement means.
+/// How the master is chosen and when a message is acknowledged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum ReplicationMode {
-    // Plain comments: a variant with a description would become a schema of its own.
-    // The first member leads; an acknowledged message is stored by it.
+    // These are not doc comments, because a variant with a description would get a schema of its own.
+    // The first member is the master; it acknowledges once it has stored the message.
     #[default]
     Async,
-    // The first member leads; an acknowledged message is stored by `requiredAcks` members.
+    // The first member is the master; it acknowledges once `requiredAcks` members have stored the message.
     Sync,
-    // Controllers elect the leader; an acknowledged message is stored by everyone in sync.
+    // Controllers elect the master; it acknowledges once all in-sync members have stored the message.
     Controller,
 }
 
-/// When a message counts as on disk.
+/// Flushing of messages to disk.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Flush {
-    /// Whether an acknowledgement waits for the disk: `Async`: no, acknowledged messages survive the process but the
-    /// last ones may not survive the host; `Sync`: yes, they survive a power loss. Default: `Async`. Live.
+    /// Whether a message is flushed to disk before it is acknowledged. `Async`: no, acknowledged messages survive a
+    /// process crash, but a host failure may lose the latest ones. `Sync`: yes, they survive a power loss. Default:
+    /// `Async`. Live.
     pub mode: FlushMode,
     /// How often an `Async` broker flushes, a duration between 1ms and 60s. Default: `500ms`. Live.
     #[schemars(schema_with = "schema::duration")]
     pub interval: String,
 }
 
-/// Whether an acknowledgement waits for the disk.
+/// Whether a message is flushed to disk before it is acknowledged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum FlushMode {
     #[default]
@@ -136,14 +142,14 @@ pub enum FlushMode {
     Sync,
 }
 
-/// A member that runs without traffic.
+/// A member that keeps running but receives no traffic.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct FencedMember {
-    /// The number of its group, 0 to 999.
+    /// The index of the member's group, 0 to 999.
     #[schemars(range(min = 0, max = 999))]
     pub group: i32,
-    /// Its place in the group, 0 to 4.
+    /// The member's ordinal in the group, 0 to 4.
     #[schemars(range(min = 0, max = 4))]
     pub ordinal: i32,
 }

@@ -1,51 +1,57 @@
-//! How groups change: what a new one starts with, how one goes, how members restart.
+//! Manifest types for scale-out, scale-in and rolling restarts of broker groups.
+//!
+//! A description ends with the effect of changing the field, such as `Live` (applied without a restart) or `Restart`
+//! (rolling restart). `Operator` affects only the operator's behavior. See [`crate::change_class::ChangeClass`].
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::schema;
 
-/// Which topics a new group starts with.
+/// The topics that a new group starts with.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum TopicInheritance {
     None,
+    // Copies all user-created topics and consumer groups from the active broker groups.
     #[default]
     CopyUnmanaged,
 }
 
-/// How groups are added.
+/// Settings for adding groups.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ScaleOut {
-    /// How long a new group is readable before it takes messages, a duration up to `1h`. A consumer may start at the end
-    /// of a queue that is new to it, and needs up to 50 s to find one. Default: `60s`. Operator.
+    /// How long a new group stays read-only before it accepts messages, a duration up to `1h`. A consumer needs up to
+    /// 50 s to discover a new queue and may start at its end, which would skip earlier messages. Default: `60s`.
+    /// Operator.
     #[schemars(schema_with = "schema::duration")]
     pub read_only_time: String,
 }
 
-/// How groups go.
+/// Settings for removing groups.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ScaleIn {
-    /// `Drain`: a group goes when its consumers have read everything; `Refuse`: none goes; `Force`: one goes at once,
-    /// with what was not read. Default: `Drain`. Operator.
+    /// `Drain`: a group is removed once its consumers have read everything; `Refuse`: no group is removed; `Force`: a
+    /// group is removed at once, including its unread messages. Default: `Drain`. Operator.
     pub policy: ScaleInPolicy,
-    /// After how long a drain is reported as blocked, a duration; nothing is removed then. Default: `24h`. Operator.
+    /// The time after which a drain is reported as blocked, a duration; the timeout removes nothing. Default: `24h`.
+    /// Operator.
     #[schemars(schema_with = "schema::duration")]
     pub drain_timeout: String,
-    /// How long a drained group stays, a duration: clients look for routes every 30 s. Default: `60s`. Operator.
+    /// The minimum duration of a drain, because clients refresh their routes only every 30 s. Default: `60s`. Operator.
     #[schemars(schema_with = "schema::duration")]
     pub min_drain_time: String,
-    /// What a consumer group that nobody runs does to a drain. Default: `Block`. Operator.
+    /// How a drain treats a consumer group without running consumers. Default: `Block`. Operator.
     pub idle_groups: IdleGroups,
-    /// After how long `Drop` gives up an idle group, a duration; 0s is never. Default: `0s`. Operator.
+    /// The time after which `Drop` ignores an idle consumer group, a duration; 0s means never. Default: `0s`. Operator.
     #[schemars(schema_with = "schema::duration")]
     pub ignore_idle_groups_after: String,
-    /// Whether what nobody read is sent again to other groups. Default: false. Operator.
+    /// Whether unread messages are resent to the remaining broker groups. Default: false. Operator.
     pub migrate_remaining: bool,
 }
 
-/// Whether a group waits for its consumers before it goes.
+/// Whether a group waits for its consumers before it is removed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum ScaleInPolicy {
     #[default]
@@ -54,7 +60,7 @@ pub enum ScaleInPolicy {
     Force,
 }
 
-/// What a consumer group that nobody runs does to a drain.
+/// How a drain treats a consumer group without running consumers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum IdleGroups {
     #[default]
@@ -62,42 +68,44 @@ pub enum IdleGroups {
     Drop,
 }
 
-/// How members restart.
+/// Settings for rolling restarts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Rollout {
-    /// Whether a master hands over before it restarts; fixed modes always restart it. Default: `Switchover`. Operator.
+    /// Whether a switchover precedes the restart of a master; modes `Async` and `Sync` always restart it in place.
+    /// Default: `Switchover`. Operator.
     pub primary_update: PrimaryUpdate,
-    /// `Supervised`: masters wait for a person. Default: `Automatic`. Operator.
+    /// With `Supervised`, masters restart only after an administrator approves. Default: `Automatic`. Operator.
     pub approval: Approval,
-    /// How many groups may have a member down for a restart at once, 1 to 8; with more than 1 nodes that are drained may take
-    /// a member of each. Default: 1. Live.
+    /// How many groups may have a member down for a restart at once, 1 to 8; above 1, node drains may evict one member
+    /// of every group. Default: 1. Live.
     #[schemars(range(min = 1, max = 8))]
     pub max_groups_in_parallel: i32,
     /// How long to wait between two groups, a duration. Default: `0s`. Operator.
     #[schemars(schema_with = "schema::duration")]
     pub pause_between: String,
-    /// `Any`, or the ordinal that should lead: after a rollout the master moves back to it. Default: `Any`. Operator.
+    /// `Any`, or the ordinal of the preferred master: after a rollout the master role moves back to it. Default: `Any`.
+    /// Operator.
     #[schemars(regex(pattern = "^(Any|[0-4])$"), length(max = 3))]
     pub preferred_master: String,
-    /// When restarts that are not urgent may happen, at most 8. Default: always. Operator.
+    /// Maintenance windows for restarts that are not urgent, at most 8. Default: always. Operator.
     #[schemars(length(max = 8))]
     pub window: Vec<RolloutWindow>,
 }
 
-/// A time in which restarts that are not urgent may happen.
+/// A maintenance window for restarts that are not urgent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RolloutWindow {
-    /// When it begins, in cron's five fields, UTC: `0 3 * * 6`.
+    /// The start of the window, as a five-field cron expression in UTC: `0 3 * * 6`.
     #[schemars(length(min = 9, max = 64))]
     pub schedule: String,
-    /// How long it lasts, a duration.
+    /// The length of the window, a duration.
     #[schemars(schema_with = "schema::duration")]
     pub duration: String,
 }
 
-/// Whether a master hands over before it restarts.
+/// Whether a switchover precedes the restart of a master.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum PrimaryUpdate {
     #[default]
@@ -105,7 +113,7 @@ pub enum PrimaryUpdate {
     Restart,
 }
 
-/// Who lets masters restart.
+/// Whether restarts of masters need an administrator's approval.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum Approval {
     #[default]

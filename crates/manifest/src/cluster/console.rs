@@ -1,4 +1,7 @@
-//! The web console.
+//! Manifest type for the web console.
+//!
+//! A description ends with the effect of changing the field, such as `Live` (applied without a restart) or `Restart`
+//! (rolling restart). See [`crate::change_class::ChangeClass`].
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,9 +14,9 @@ use super::security::SecretRef;
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Console {
-    /// Whether there is one. Default: false. Live.
+    /// Whether the console is deployed. Default: false. Live.
     pub enabled: bool,
-    /// Whether it refuses all changes. Default: false. Restart.
+    /// Whether the console rejects all changes. Default: false. Restart.
     pub read_only: bool,
     /// A Secret with the login password under the key `password`. Where `acl` is enforced, people log in as users of the cluster
     /// instead. Default: a random password in the Secret `<name>-console`. Restart.
@@ -23,18 +26,18 @@ pub struct Console {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(length(min = 1, max = 253)))]
     pub hosts: Vec<String>,
-    /// A service account with which it shows conditions and events, and requests restarts. Default: it has no access to
+    /// A service account that lets the console show conditions and events, and request restarts. Default: no access to
     /// Kubernetes. Restart.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub service_account_name: Option<String>,
-    /// Who may connect, as peers of a NetworkPolicy. Default: those of the listener `internal`. Live.
+    /// NetworkPolicy peers that may connect. Default: those of the listener `internal`. Live.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::objects")]
     pub network_policy_peers: Vec<Object>,
-    /// Its CPU and memory. Restart.
+    /// CPU and memory of the console. Restart.
     pub resources: Resources,
-    /// Where it runs. Restart.
+    /// Pod scheduling of the console. Restart.
     pub scheduling: Scheduling,
     /// A partial PodTemplateSpec, merged last; the console's own container is called `console`. Restart.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -1,4 +1,8 @@
-//! The controllers, which elect masters.
+//! Manifest types for the controllers, which elect masters.
+//!
+//! A description ends with the effect of changing the field, such as `Live` (applied without a restart) or `Restart`
+//! (rolling restart). `Staged` starts an operation with several steps. `Fixed` means immutable. See
+//! [`crate::change_class::ChangeClass`].
 
 use std::collections::BTreeMap;
 
@@ -12,19 +16,19 @@ use super::schema;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Controllers {
-    /// How many: 1, 3 or 5. Default: 3. Staged.
+    /// The number of controllers: 1, 3 or 5. Default: 3. Staged.
     #[schemars(range(min = 1, max = 5))]
     pub replicas: i32,
-    /// Their volumes.
+    /// The volumes of the controllers.
     pub storage: ControllerStorage,
-    /// How fast a dead master is replaced.
+    /// Failover timing and policies.
     pub failover: Failover,
-    /// More settings of the controller by key, at most 128. Live or restart, by key.
+    /// Additional controller settings by key, at most 128. Live or restart, by key.
     #[schemars(extend("maxProperties" = 128))]
     pub config: BTreeMap<String, String>,
     /// CPU and memory of each controller. Restart.
     pub resources: Resources,
-    /// Where controllers run. Restart.
+    /// Pod scheduling of the controllers. Restart.
     pub scheduling: Scheduling,
     /// A partial PodTemplateSpec, merged last; the controller's own container is called `controller`. Restart.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -36,37 +40,37 @@ pub struct Controllers {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ControllerStorage {
-    /// The size of each, a quantity. Default: `2Gi`. Staged, and only grows.
+    /// The size of each volume, a quantity. Default: `2Gi`. Staged; volumes only grow.
     #[schemars(schema_with = "schema::quantity")]
     pub size: String,
-    /// Their storage class. Default: the Kubernetes cluster's. Fixed.
+    /// The storage class of the volumes. Default: the Kubernetes cluster's. Fixed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub storage_class_name: Option<String>,
 }
 
-/// How fast a dead master is replaced.
+/// Failover timing and policies.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Failover {
-    /// How often a broker is heard of, a duration between 50ms and 10s. Default: `500ms`. Live.
+    /// The interval between a broker's heartbeats, a duration between 50ms and 10s. Default: `500ms`. Live.
     #[schemars(schema_with = "schema::duration")]
     pub heartbeat_interval: String,
-    /// How long a master may acknowledge without having been heard of, a duration up to 1m and longer than
+    /// How long a master may acknowledge messages without a successful heartbeat, a duration up to 1m and longer than
     /// `heartbeatInterval`. Default: `2s`. Live.
     #[schemars(schema_with = "schema::duration")]
     pub lease_duration: String,
-    /// After how long a silent master is replaced, a duration up to 2m and more than 500ms longer than
-    /// `leaseDuration`. Default: `3s`. Live.
+    /// The time without heartbeats after which a master is replaced, a duration up to 2m and more than 500ms longer
+    /// than `leaseDuration`. Default: `3s`. Live.
     #[schemars(schema_with = "schema::duration")]
     pub election_timeout: String,
-    /// Whether a person may make a member master that may miss messages. Default: `Never`. Live.
+    /// Whether an administrator may promote a member that may lack acknowledged messages. Default: `Never`. Live.
     pub unclean: UncleanElection,
-    /// What masters do while no controller answers. Default: `KeepServing`. Live.
+    /// The behavior of masters while no controller is reachable. Default: `KeepServing`. Live.
     pub on_controller_loss: ControllerLoss,
 }
 
-/// Whether a member that may miss messages may become master.
+/// Whether a member that may lack acknowledged messages may become master.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum UncleanElection {
     #[default]
@@ -74,7 +78,7 @@ pub enum UncleanElection {
     Manual,
 }
 
-/// What masters do while no controller answers.
+/// The behavior of masters while no controller is reachable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum ControllerLoss {
     #[default]

@@ -1,4 +1,7 @@
-//! The fields of proxy and gateway.
+//! Manifest types shared by the proxy and the gateway.
+//!
+//! A description ends with the effect of changing the field, such as `Live` (applied without a restart) or `Restart`
+//! (rolling restart). See [`crate::change_class::ChangeClass`].
 
 use std::collections::BTreeMap;
 
@@ -12,27 +15,27 @@ use super::schema;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Frontend {
-    /// Whether there is one. Default: false. Live.
+    /// Whether the servers are deployed. Default: false. Live.
     pub enabled: bool,
-    /// How many, 1 to 64. Default: 2. Live.
+    /// The number of pods, 1 to 64. Default: 2. Live.
     #[schemars(range(min = 1, max = 64))]
     pub replicas: i32,
-    /// Lets their number follow their load, instead of `replicas`; needs `resources.requests.cpu`. Default: it does not.
-    /// Live.
+    /// Scales the number of pods with their CPU load and overrides `replicas`; requires `resources.requests.cpu`.
+    /// Default: off. Live.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub autoscaling: Option<Autoscaling>,
-    /// How they are reached.
+    /// The Service in front of the pods.
     pub service: FrontendService,
-    /// Who may connect, as peers of a NetworkPolicy. Default: those of the listener `internal`. Live.
+    /// NetworkPolicy peers that may connect. Default: those of the listener `internal`. Live.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::objects")]
     pub network_policy_peers: Vec<Object>,
-    /// More settings by key, at most 128. Restart.
+    /// Additional settings by key, at most 128. Restart.
     #[schemars(schema_with = "schema::settings", extend("maxProperties" = 128))]
     pub config: BTreeMap<String, String>,
     /// CPU and memory of each pod. Restart.
     pub resources: Resources,
-    /// Where they run. Restart.
+    /// Pod scheduling. Restart.
     pub scheduling: Scheduling,
     /// A partial PodTemplateSpec, merged last; the main container is called `proxy` or `gateway`. Restart.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -40,17 +43,17 @@ pub struct Frontend {
     pub pod_template: Option<Object>,
 }
 
-/// Lets the number of pods follow their load.
+/// Horizontal autoscaling by CPU load.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Autoscaling {
-    /// The fewest, 1 to 64.
+    /// The minimum number of pods, 1 to 64.
     #[schemars(range(min = 1, max = 64))]
     pub min: i32,
-    /// The most, 1 to 64.
+    /// The maximum number of pods, 1 to 64.
     #[schemars(range(min = 1, max = 64))]
     pub max: i32,
-    /// The load aimed at, in percent of the requested CPU, 1 to 100. Default: 70.
+    /// The target CPU utilization, in percent of the request, 1 to 100. Default: 70.
     #[serde(default = "usual_load", rename = "targetCPUPercent")]
     #[schemars(range(min = 1, max = 100))]
     pub target_cpu_percent: i32,
@@ -60,14 +63,14 @@ fn usual_load() -> i32 {
     70
 }
 
-/// How they are reached.
+/// The Service in front of the pods.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct FrontendService {
-    /// The type of their service. Default: `ClusterIP`. Live.
+    /// The type of the Service. Default: `ClusterIP`. Live.
     #[serde(rename = "type")]
     pub kind: ServiceType,
-    /// Annotations of their service. Live.
+    /// Annotations of the Service. Live.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub annotations: BTreeMap<String, String>,
 }

@@ -1,4 +1,7 @@
-//! What shapes pods and other Kubernetes objects. Runners that have none take no notice of it.
+//! Manifest types that configure pods and other Kubernetes objects. They are ignored outside Kubernetes.
+//!
+//! A description ends with the effect of changing the field, such as `Live` (applied without a restart) or `Restart`
+//! (rolling restart). `Operator` affects only the operator's behavior. See [`crate::change_class::ChangeClass`].
 
 use std::collections::BTreeMap;
 
@@ -8,14 +11,15 @@ use serde_json::{Map, Value};
 
 use super::schema;
 
-/// A Kubernetes object that is passed on as it is.
+/// An embedded Kubernetes object, passed through unchanged.
 pub type Object = Map<String, Value>;
 
-/// Where images come from.
+/// Container image settings.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Image {
-    /// Put before `gantry-broker`, `gantry-namesrv` and so on. Default: the operator's setting. Restart.
+    /// The prefix of the image names `gantry-broker`, `gantry-namesrv` and so on. Default: the operator's setting.
+    /// Restart.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub prefix: Option<String>,
@@ -24,7 +28,7 @@ pub struct Image {
     /// Secrets for the registry, in the cluster's namespace. Restart.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub pull_secrets: Vec<PullSecret>,
-    /// Full references, which may carry a digest, instead of prefix and version. Restart.
+    /// Full image references, optionally with a digest, that replace prefix and version. Restart.
     pub overrides: ImageOverrides,
 }
 
@@ -41,7 +45,7 @@ pub enum PullPolicy {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PullSecret {
-    /// Its name.
+    /// The name of the Secret.
     #[schemars(length(min = 1, max = 253))]
     pub name: String,
 }
@@ -70,24 +74,24 @@ pub struct ImageOverrides {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 512))]
     pub gateway: Option<String>,
-    /// The console's image, which is that of the command `gantry`.
+    /// The console's image, which is the image of the `gantry` CLI.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 512))]
     pub console: Option<String>,
 }
 
-/// What becomes of volumes when the cluster is deleted.
+/// The handling of volumes when the cluster is deleted, and deletion protection.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Deletion {
-    /// Whether the brokers' volumes stay. Default: `Retain`. Operator.
+    /// Whether the brokers' volumes are retained. Default: `Retain`. Operator.
     pub policy: DeletionPolicy,
-    /// Whether a deletion is refused until this is false; where the policy of the chart `gantry-crds` is missing, it
-    /// waits. Default: false. Operator.
+    /// While true, deleting the cluster is rejected; without the admission policy of the chart `gantry-crds`, the
+    /// deletion stays pending instead. Default: false. Operator.
     pub protection: bool,
 }
 
-/// Whether volumes stay.
+/// Whether volumes are retained when the cluster is deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum DeletionPolicy {
     #[default]
@@ -95,7 +99,7 @@ pub enum DeletionPolicy {
     Delete,
 }
 
-/// Names within the Kubernetes cluster.
+/// DNS settings of the Kubernetes cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Dns {
@@ -104,7 +108,7 @@ pub struct Dns {
     pub cluster_domain: String,
 }
 
-/// Who sets the user and group that members run as.
+/// The source of the user and group ids that members run as.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum UserIds {
     #[default]
@@ -116,25 +120,26 @@ pub enum UserIds {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Resources {
-    /// What is set aside for it: amounts by resource, such as `cpu: 500m`.
+    /// The requested amounts by resource, such as `cpu: 500m`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "schema::amounts")]
     pub requests: BTreeMap<String, String>,
-    /// What it may use at most.
+    /// The maximum amounts by resource.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "schema::amounts")]
     pub limits: BTreeMap<String, String>,
 }
 
-/// Where members run.
+/// Pod scheduling settings.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Scheduling {
     /// Whether members of one group, or of the role, run on different nodes. Default: `Preferred`.
     pub anti_affinity: AntiAffinity,
-    /// Whether they run in different zones. Default: `Preferred`.
+    /// Whether members are spread over zones. Default: `Preferred`.
     pub zone_spread: Spread,
-    /// Zones: group g runs wholly in the one numbered g modulo their count. Needs `zoneSpread: Disabled`.
+    /// Pins each group to one zone: group g runs in the zone at index g modulo the length of this list. Requires
+    /// `zoneSpread: Disabled`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(inner(length(min = 1, max = 63)))]
     pub zones: Vec<String>,
@@ -145,7 +150,7 @@ pub struct Scheduling {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::objects")]
     pub tolerations: Vec<Object>,
-    /// Affinity of the pods, beside the above.
+    /// Affinity of the pods, in addition to `antiAffinity` and `zones`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::object")]
     pub affinity: Option<Object>,
@@ -153,7 +158,7 @@ pub struct Scheduling {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub priority_class_name: Option<String>,
-    /// Topology spread constraints of the pods, beside the above.
+    /// Topology spread constraints of the pods, in addition to `zoneSpread`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::objects")]
     pub topology_spread_constraints: Vec<Object>,
@@ -167,7 +172,7 @@ pub struct Scheduling {
     pub runtime_class_name: Option<String>,
 }
 
-/// Whether members run apart.
+/// How strictly members are spread over nodes or zones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum Spread {
     Required,
@@ -179,19 +184,19 @@ pub enum Spread {
 /// Whether members run on different nodes.
 pub type AntiAffinity = Spread;
 
-/// Something that is on unless turned off.
+/// A feature that is enabled by default.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Toggle {
-    /// Whether it is there. Default: true. Live.
+    /// Whether the feature is enabled. Default: true. Live.
     pub enabled: bool,
 }
 
-/// Something that is off unless turned on.
+/// A feature that is disabled by default.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ToggleOff {
-    /// Whether it is there. Default: false. Live.
+    /// Whether the feature is enabled. Default: false. Live.
     pub enabled: bool,
 }
 

@@ -1,4 +1,7 @@
-//! Where clients reach brokers.
+//! Manifest types for listeners, through which clients reach brokers.
+//!
+//! A description ends with the effect of changing the field, such as `Live` (applied without a restart) or `Restart`
+//! (rolling restart). `Fixed` means immutable. See [`crate::change_class::ChangeClass`].
 
 use std::collections::BTreeMap;
 
@@ -12,37 +15,38 @@ use super::schema;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Listener {
-    /// Its name, a lower-case letter and up to 11 letters and digits.
+    /// The listener's name: a lower-case letter followed by up to 11 letters and digits.
     #[schemars(regex(pattern = "^[a-z][a-z0-9]{0,11}$"), length(max = 12))]
     pub name: String,
-    /// How a broker is reached: at its pod (`PodIP`), a service of its own (`PodService`), a port of its node
-    /// (`NodePort`), a load balancer of its own (`LoadBalancer`), on the node's network (`HostNetwork`) or at an
-    /// address made from a pattern (`Template`). Live, but to or from `HostNetwork` restart.
+    /// How a broker is reached: at its pod (`PodIP`), its own Service (`PodService`), a port of its node (`NodePort`),
+    /// its own load balancer (`LoadBalancer`), on the node's network (`HostNetwork`) or at an address built from a
+    /// template (`Template`). Live, but a change to or from `HostNetwork` restarts brokers.
     #[serde(rename = "type")]
     pub kind: ListenerType,
-    /// The port, 1024 to 65535; the port two below it opens too. Restart of brokers for `internal`
-    /// and with type `HostNetwork`, else live.
+    /// The port that clients connect to, 1024 to 65535; RocketMQ's VIP channel uses this port minus 2. Restart of
+    /// brokers if the listener is named `internal` or has type `HostNetwork`, otherwise live.
     #[schemars(range(min = 1024, max = 65535))]
     pub port: i32,
-    /// The port of the name servers that answers with this listener's addresses. Default: 9876 plus the place in the
-    /// list. Restart.
+    /// The name server port that returns this listener's addresses in routes. Default: 9876 plus the listener's index
+    /// in the list. Restart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1024, max = 65535))]
     pub name_server_port: Option<i32>,
-    /// The address that clients are told, instead of the one found. Live.
+    /// The address advertised to clients instead of the discovered one. Live.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub advertised: Option<Advertised>,
-    /// Encryption of its connections.
+    /// TLS settings of the listener.
     #[serde(default)]
     pub tls: ListenerTls,
-    /// With type `LoadBalancer`.
+    /// Settings for type `LoadBalancer`.
     #[serde(default)]
     pub load_balancer: LoadBalancer,
-    /// With type `NodePort`.
+    /// Settings for type `NodePort`.
     #[serde(default)]
     pub node_port: NodePort,
-    /// NetworkPolicyPeers that may connect. All listeners lead to one port of a broker: it is open to the peers of any of
-    /// them, and to anyone while one listener has none; ports of name servers are each listener's own. Default: any. Live.
+    /// NetworkPolicy peers that may connect. All listeners share one container port of the broker, which is open to the
+    /// peers of every listener, and to anyone if one listener has no peers. Name server ports are restricted per
+    /// listener. Default: any. Live.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schema::objects")]
     pub network_policy_peers: Vec<Object>,
@@ -59,7 +63,7 @@ pub enum ListenerType {
     Template,
 }
 
-/// An address made from a pattern.
+/// An advertised address, built from templates.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Advertised {
@@ -94,7 +98,7 @@ pub enum TlsMode {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct LoadBalancer {
-    /// Its class. Default: the Kubernetes cluster's. Fixed.
+    /// The load balancer class. Default: the Kubernetes cluster's. Fixed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub class: Option<String>,
@@ -102,7 +106,7 @@ pub struct LoadBalancer {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(inner(length(min = 1, max = 64)))]
     pub source_ranges: Vec<String>,
-    /// Annotations of its service, with the words of `advertised.hostTemplate`. Live.
+    /// Annotations of the Service, with the placeholders of `advertised.hostTemplate`. Live.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub annotations: BTreeMap<String, String>,
 }
@@ -111,15 +115,16 @@ pub struct LoadBalancer {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct NodePort {
-    /// The first; a broker has this plus 10 times its group plus its ordinal. Default: allocated by Kubernetes. Live.
+    /// The first node port; a broker uses this plus 10 times its group index plus its ordinal. Default: allocated by
+    /// Kubernetes. Live.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1024, max = 65535))]
     pub base: Option<i32>,
-    /// Which of a node's addresses clients are told. Default: `ExternalIP`. Live.
+    /// The node address that is advertised to clients. Default: `ExternalIP`. Live.
     pub address_type: AddressType,
 }
 
-/// Which of a node's addresses clients are told.
+/// The node address that is advertised to clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum AddressType {
     #[default]
@@ -127,7 +132,7 @@ pub enum AddressType {
     InternalIP,
 }
 
-/// Returns the listener of a cluster that names none.
+/// Returns the default listeners, for a manifest that lists none.
 pub(super) fn internal() -> Vec<Listener> {
     vec![Listener {
         name: "internal".to_owned(),

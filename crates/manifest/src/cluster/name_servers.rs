@@ -1,4 +1,7 @@
-//! The name servers.
+//! Manifest types for the name servers.
+//!
+//! A description ends with the effect of changing the field, such as `Live` (applied without a restart) or `Restart`
+//! (rolling restart). `Staged` starts an operation with several steps. See [`crate::change_class::ChangeClass`].
 
 use std::collections::BTreeMap;
 
@@ -12,11 +15,11 @@ use super::schema;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct NameServers {
-    /// How many, 1 to 9. Default: 3. Staged; no broker restarts.
+    /// The number of name servers, 1 to 9. Default: 3. Staged; no broker restarts.
     #[schemars(range(min = 1, max = 9))]
     pub replicas: i32,
-    /// How long a name server that starts waits for brokers to register, at most, before it counts as ready; less when
-    /// brokers have come and no more do. A duration up to `10m`. Default: `10s`. Restart.
+    /// The longest time a starting name server waits for brokers to register before it becomes ready; it ends early
+    /// once registrations stop arriving. A duration up to `10m`. Default: `10s`. Restart.
     #[schemars(schema_with = "schema::duration")]
     pub warm_up: String,
     /// Other name servers, host:port, at most 9, that the brokers also register with: those of the cluster that
@@ -27,15 +30,15 @@ pub struct NameServers {
     /// The listener whose addresses external name servers give to clients. Default: `internal`. Live.
     #[schemars(length(min = 1, max = 12))]
     pub external_listener: String,
-    /// Whom external name servers route to the brokers: `ReadOnly`: consumers; `ReadWrite`: producers too. Default:
-    /// `ReadOnly`. Live.
+    /// The clients that external name servers route to the brokers: `ReadOnly`: consumers; `ReadWrite`: producers too.
+    /// Default: `ReadOnly`. Live.
     pub external_access: ExternalAccess,
-    /// More settings of the name server by key, at most 128. Live or restart, by key.
+    /// Additional name server settings by key, at most 128. Live or restart, by key.
     #[schemars(schema_with = "schema::settings", extend("maxProperties" = 128))]
     pub config: BTreeMap<String, String>,
     /// CPU and memory of each name server. Restart.
     pub resources: Resources,
-    /// Where name servers run. Restart.
+    /// Pod scheduling of the name servers. Restart.
     pub scheduling: Scheduling,
     /// A partial PodTemplateSpec, merged last; the name server's own container is called `namesrv`. Restart.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -43,7 +46,7 @@ pub struct NameServers {
     pub pod_template: Option<Object>,
 }
 
-/// Whom external name servers route to the brokers.
+/// The clients that external name servers route to the brokers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum ExternalAccess {
     #[default]

@@ -1,4 +1,7 @@
-//! Logs and metrics.
+//! Manifest types for logging and monitoring.
+//!
+//! A description ends with the effect of changing the field, such as `Live` (applied without a restart) or `Restart`
+//! (rolling restart). See [`crate::change_class::ChangeClass`].
 
 use std::collections::BTreeMap;
 
@@ -8,21 +11,21 @@ use serde::{Deserialize, Serialize};
 use super::kubernetes::ToggleOff;
 use super::schema;
 
-/// What the members log.
+/// Logging of the members.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Logging {
-    /// From which severity on a line is written. Default: `info`. Restart of name servers, one by one; brokers take it
-    /// over.
+    /// The minimum severity that is logged. Default: `info`. Restart of name servers, one by one; brokers apply it
+    /// live.
     pub level: LogLevel,
-    /// How a line looks. Default: `Json`. Restart.
+    /// The format of log lines. Default: `Json`. Restart.
     pub format: LogFormat,
-    /// Levels of single parts, by their name. Live.
+    /// Log levels by target name. Live.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub targets: BTreeMap<String, String>,
 }
 
-/// From which severity on a line is written.
+/// The minimum severity that is logged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum LogLevel {
@@ -34,7 +37,7 @@ pub enum LogLevel {
     Trace,
 }
 
-/// How a log line looks.
+/// The format of log lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum LogFormat {
     #[default]
@@ -55,13 +58,13 @@ impl LogLevel {
     }
 }
 
-/// What is made for Prometheus and Grafana.
+/// Objects created for Prometheus and Grafana.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Monitoring {
     /// A PodMonitor for all members.
     pub pod_monitor: PodMonitor,
-    /// Alerts.
+    /// A PrometheusRule with alerts.
     pub prometheus_rule: PrometheusRule,
     /// A dashboard for Grafana, as a ConfigMap with the label `grafana_dashboard`, by which Grafana's sidecar finds it.
     pub dashboards: ToggleOff,
@@ -71,23 +74,23 @@ pub struct Monitoring {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct PodMonitor {
-    /// Whether it is made. Default: false. Live.
+    /// Whether the PodMonitor is created. Default: false. Live.
     pub enabled: bool,
-    /// Labels by which a Prometheus finds it. Live.
+    /// Labels by which Prometheus selects the PodMonitor. Live.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
-    /// How often metrics are read, a duration. Default: `30s`. Live.
+    /// The scrape interval, a duration. Default: `30s`. Live.
     #[schemars(schema_with = "schema::duration")]
     pub interval: String,
 }
 
-/// Alerts.
+/// A PrometheusRule with alerts.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct PrometheusRule {
-    /// Whether they are made. Default: false. Live.
+    /// Whether the PrometheusRule is created. Default: false. Live.
     pub enabled: bool,
-    /// Labels by which a Prometheus finds them. Live.
+    /// Labels by which Prometheus selects the PrometheusRule. Live.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
 }

@@ -1,4 +1,4 @@
-//! Schemas of texts that are amounts, and of Kubernetes objects that are passed on. Nothing here checks a value.
+//! JSON schemas of durations, quantities, settings and embedded Kubernetes objects. Values are checked elsewhere.
 
 use schemars::{Schema, SchemaGenerator, json_schema};
 use serde_json::Value;
@@ -24,36 +24,36 @@ pub(crate) fn quantity(_: &mut SchemaGenerator) -> Schema {
     })
 }
 
-/// Returns the schema of amounts by resource. Kubernetes' own kinds also take fractions without quotes, such as `cpu:
-/// 0.5`, for which there is no type.
+/// Returns the schema of amounts by resource. The values are untyped because built-in kinds also accept unquoted
+/// fractions, such as `cpu: 0.5`, which no CRD type allows together with strings.
 pub(crate) fn amounts(_: &mut SchemaGenerator) -> Schema {
     json_schema!({ "type": "object", "additionalProperties": {
         "x-kubernetes-preserve-unknown-fields": true, "maxLength": LONGEST_AMOUNT,
     } })
 }
 
-/// Returns the schema of settings by key, texts and numbers.
+/// Returns the schema of a `config` map, whose values are strings or integers.
 pub(crate) fn settings(_: &mut SchemaGenerator) -> Schema {
     let setting = json_schema!({ "x-kubernetes-int-or-string": true, "maxLength": LONGEST_SETTING });
     json_schema!({ "type": "object", "additionalProperties": setting })
 }
 
-/// Whether a value may be a text or a number, which is read as its text.
+/// Returns whether a schema accepts a string or a number. A number is converted to a string.
 pub(crate) fn is_text_or_number(schema: &Value) -> bool {
     schema["x-kubernetes-int-or-string"] == true || is_amount(schema)
 }
 
-/// Whether a value is an amount of a resource.
+/// Returns whether a schema describes a resource amount.
 pub(crate) fn is_amount(schema: &Value) -> bool {
     schema["x-kubernetes-preserve-unknown-fields"] == true && schema.get("type").is_none()
 }
 
-/// Returns the schema of a Kubernetes object that is passed on as it is.
+/// Returns the schema of an embedded Kubernetes object, which is passed through unchanged.
 pub(crate) fn object(_: &mut SchemaGenerator) -> Schema {
     json_schema!({ "type": "object", "x-kubernetes-preserve-unknown-fields": true })
 }
 
-/// Returns the schema of a list of Kubernetes objects that are passed on as they are.
+/// Returns the schema of a list of embedded Kubernetes objects.
 pub(crate) fn objects(generator: &mut SchemaGenerator) -> Schema {
     json_schema!({ "type": "array", "maxItems": 64, "items": object(generator) })
 }

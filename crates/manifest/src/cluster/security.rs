@@ -1,33 +1,37 @@
-//! Encryption and access control.
+//! Manifest types for TLS and access control.
+//!
+//! A description ends with the effect of changing the field, such as `Live` (applied without a restart) or `Restart`
+//! (rolling restart). `Staged` starts an operation with several steps. `Fixed` means immutable. See
+//! [`crate::change_class::ChangeClass`].
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::schema;
 
-/// Encryption.
+/// TLS settings.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Tls {
-    /// Who issues certificates. Staged.
+    /// The source of certificates. Staged.
     pub issuer: TlsIssuer,
     /// How long a certificate is valid, a duration of at least `1m`. Default: `2160h`. Live.
     #[schemars(schema_with = "schema::duration")]
     pub validity: String,
-    /// How long before its end a certificate is renewed, a duration. Default: `720h`. Live.
+    /// How long before its expiry a certificate is renewed, a duration. Default: `720h`. Live.
     #[schemars(schema_with = "schema::duration")]
     pub renew_before: String,
-    /// Whether clients may or must show a certificate. Default: `None`. Live.
+    /// Whether clients may or must present a certificate. Default: `None`. Live.
     pub client_auth: ClientAuth,
-    /// Whether members talk to each other encrypted. Default: `Disabled`. Staged.
+    /// Whether connections between members use TLS. Default: `Disabled`. Staged.
     pub internal: InternalTls,
 }
 
-/// Who issues certificates.
+/// The source of certificates.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct TlsIssuer {
-    /// The operator (`SelfSigned`), cert-manager (`CertManager`), or somebody who fills a secret (`Secret`). Default:
+    /// The operator (`SelfSigned`), cert-manager (`CertManager`), or a Secret that you provide (`Secret`). Default:
     /// `SelfSigned`.
     #[serde(rename = "type")]
     pub kind: IssuerType,
@@ -40,7 +44,7 @@ pub struct TlsIssuer {
     pub secret_name: Option<String>,
 }
 
-/// Who issues certificates.
+/// The source of certificates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum IssuerType {
     #[default]
@@ -53,14 +57,14 @@ pub enum IssuerType {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct IssuerRef {
-    /// Its name.
+    /// The name of the issuer.
     #[schemars(length(min = 1, max = 253))]
     pub name: String,
-    /// Its kind: `Issuer`, `ClusterIssuer` or another. Default: `Issuer`.
+    /// The kind of the issuer: `Issuer`, `ClusterIssuer` or another. Default: `Issuer`.
     #[serde(default = "usual_issuer")]
     #[schemars(length(min = 1, max = 63))]
     pub kind: String,
-    /// The API group of its kind. Default: `cert-manager.io`.
+    /// The API group of the issuer. Default: `cert-manager.io`.
     #[serde(default = "usual_issuer_group")]
     #[schemars(length(min = 1, max = 253))]
     pub group: String,
@@ -74,7 +78,7 @@ fn usual_issuer_group() -> String {
     "cert-manager.io".to_owned()
 }
 
-/// Whether clients may or must show a certificate.
+/// Whether clients may or must present a certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, JsonSchema)]
 pub enum ClientAuth {
     #[default]
@@ -83,7 +87,7 @@ pub enum ClientAuth {
     Required,
 }
 
-/// Whether members talk to each other encrypted.
+/// Whether connections between members use TLS.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum InternalTls {
     #[default]
@@ -95,21 +99,22 @@ pub enum InternalTls {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Acl {
-    /// Whether clients must say who they are. Default: false. Live.
+    /// Whether clients must authenticate. Default: false. Live.
     pub enabled: bool,
-    /// Whether requests without the right are refused (`Enforce`), or logged, counted and served (`Report`). Default:
+    /// Whether unauthorized requests are rejected (`Enforce`), or logged, counted and served (`Report`). Default:
     /// `Enforce`. Live.
     pub enforcement: Enforcement,
-    /// The generation of RocketMQ's access control; `V1` is refused, `gantry access import` converts its files. Default: `V2`. Fixed.
+    /// The version of RocketMQ's ACL; `V1` is rejected, but `gantry access import` converts its files. Default: `V2`.
+    /// Fixed.
     pub version: AclVersion,
     /// The secret with `username` and `password` of the super user; required when enabled. Live.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub super_user_secret_ref: Option<SecretRef>,
-    /// What holds where no policy says anything. Default: `Deny`. Live.
+    /// The decision for topics and groups that no policy matches. Default: `Deny`. Live.
     pub default_policy: AclPolicy,
 }
 
-/// What becomes of requests without the right.
+/// The handling of unauthorized requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum Enforcement {
     Report,
@@ -121,12 +126,12 @@ pub enum Enforcement {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SecretRef {
-    /// Its name.
+    /// The name of the Secret.
     #[schemars(length(min = 1, max = 253))]
     pub name: String,
 }
 
-/// The generation of RocketMQ's access control.
+/// The version of RocketMQ's ACL.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum AclVersion {
     V1,
@@ -134,7 +139,7 @@ pub enum AclVersion {
     V2,
 }
 
-/// What holds where no policy says anything.
+/// The decision for topics and groups that no policy matches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum AclPolicy {
     #[default]
@@ -143,7 +148,7 @@ pub enum AclPolicy {
 }
 
 impl Acl {
-    /// Says whether requests without the right are refused.
+    /// Returns whether unauthorized requests are rejected.
     pub fn is_enforced(&self) -> bool {
         self.enabled && self.enforcement == Enforcement::Enforce
     }

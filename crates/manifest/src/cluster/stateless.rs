@@ -1,10 +1,11 @@
-//! What the roles without state have in common. They are clients of the brokers, and any pod can replace any other.
+//! A common view of the stateless roles: proxy, gateway and console. They are clients of the brokers, and any pod can
+//! replace any other.
 
 use super::ClusterSpec;
 use super::frontend::{Autoscaling, Frontend, FrontendService};
 use super::kubernetes::{Object, Resources, Scheduling};
 
-/// A role without state.
+/// A role whose pods have no persistent state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Stateless {
     Proxy,
@@ -15,7 +16,7 @@ pub enum Stateless {
 impl Stateless {
     pub const ALL: [Stateless; 3] = [Stateless::Proxy, Stateless::Gateway, Stateless::Console];
 
-    /// Returns the name of its field in the spec, its container and its component label.
+    /// Returns the role's name, as used for its spec field, its container and its component label.
     pub fn as_str(self) -> &'static str {
         match self {
             Stateless::Proxy => "proxy",
@@ -25,16 +26,16 @@ impl Stateless {
     }
 }
 
-/// The fields that such roles share.
+/// The fields that all stateless roles share.
 #[derive(Debug, Clone, Copy)]
 pub struct StatelessSpec<'a> {
     pub role: Stateless,
     pub enabled: bool,
     pub replicas: i32,
     pub autoscaling: Option<&'a Autoscaling>,
-    /// `None`: a plain `ClusterIP`.
+    /// `None` means a plain `ClusterIP` Service.
     pub service: Option<&'a FrontendService>,
-    /// A full reference instead of prefix and version.
+    /// A full image reference that replaces prefix and version.
     pub image: Option<&'a str>,
     pub network_policy_peers: &'a [Object],
     pub resources: &'a Resources,
@@ -43,7 +44,7 @@ pub struct StatelessSpec<'a> {
 }
 
 impl ClusterSpec {
-    /// Returns every role without state, enabled or not.
+    /// Returns every stateless role, enabled or not.
     pub fn stateless(&self) -> [StatelessSpec<'_>; 3] {
         let ClusterSpec { proxy, gateway, console, image, .. } = self;
         [
@@ -52,7 +53,7 @@ impl ClusterSpec {
             StatelessSpec {
                 role: Stateless::Console,
                 enabled: console.enabled,
-                // Sessions are in its memory.
+                // Login sessions are held in memory, so there is only one pod.
                 replicas: 1,
                 autoscaling: None,
                 service: None,
@@ -65,7 +66,7 @@ impl ClusterSpec {
         ]
     }
 
-    /// Returns those that are enabled.
+    /// Returns the enabled stateless roles.
     pub fn stateless_in_effect(&self) -> impl Iterator<Item = StatelessSpec<'_>> {
         self.stateless().into_iter().filter(|spec| spec.enabled)
     }

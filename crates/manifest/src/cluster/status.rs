@@ -1,5 +1,5 @@
-//! What the operator reports. Found anew by observation, but for `nextGroupIndex`, `drain.startedAt` and the
-//! controllers' identity, which are written before they are used.
+//! The status of a `RocketMQCluster`. The operator derives it from observation on every reconcile, except for
+//! `nextGroupIndex`, `drain.startedAt` and the controllers' identity, which it records before using them.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -7,14 +7,14 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// What the operator found and does.
+/// The observed state of the cluster and the operations in progress.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ClusterStatus {
-    /// The generation of the spec that all else here is about.
+    /// The generation of the spec that this status describes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// What holds; the message of each names the next action.
+    /// The cluster's conditions; each message names the next action.
     #[schemars(
         length(max = 16),
         extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"])
@@ -23,10 +23,10 @@ pub struct ClusterStatus {
     /// The version that all members run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
-    /// The version that members are being brought to.
+    /// The version that members are being updated to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub target_version: Option<String>,
-    /// Where clients connect.
+    /// The addresses that clients connect to.
     pub endpoints: Endpoints,
     /// The name servers.
     pub name_servers: NameServersStatus,
@@ -44,12 +44,12 @@ pub struct ClusterStatus {
     /// The console, if enabled.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub console: Option<StatelessStatus>,
-    /// The restart in progress.
+    /// The rolling restart in progress.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rollout: Option<RolloutStatus>,
-    /// Volumes that change or are gone.
+    /// Volumes that are being resized or are lost.
     pub storage: StorageStatus,
-    /// Certificates and when they end.
+    /// Certificates and their expiry.
     pub certificates: Vec<Certificate>,
     /// The last change of a master, in mode `Controller`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -57,43 +57,43 @@ pub struct ClusterStatus {
     /// The latest failover of the last hour that may have lost acknowledged messages. A later, clean one does not replace it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lossy_failover: Option<LastFailover>,
-    /// The operator that wrote this.
+    /// The operator that wrote this status.
     pub operator: OperatorStatus,
 }
 
-/// Something that holds or does not, as Kubernetes has it.
+/// A standard Kubernetes condition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Condition {
-    /// What.
+    /// The type of the condition.
     #[serde(rename = "type")]
     #[schemars(length(min = 1, max = 63))]
     pub kind: String,
     /// `True`, `False` or `Unknown`.
     #[schemars(regex(pattern = "^(True|False|Unknown)$"), length(max = 7))]
     pub status: String,
-    /// Why, in one word.
+    /// The reason, in one CamelCase word.
     #[schemars(length(min = 1, max = 63))]
     pub reason: String,
-    /// Why, in words, and what to do.
+    /// A human-readable explanation, with the next action.
     #[schemars(length(max = 1024))]
     pub message: String,
-    /// Since when, RFC 3339.
+    /// The time of the last status change, RFC 3339.
     #[schemars(length(max = 64))]
     pub last_transition_time: String,
-    /// The generation of the spec it is about.
+    /// The generation of the spec that the condition describes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
 }
 
-/// Where clients connect.
+/// The addresses that clients connect to.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Endpoints {
-    /// Name servers by name, joined by `;`.
+    /// The DNS names of the name servers, joined by `;`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name_servers: Option<String>,
-    /// Name servers by address, joined by `;`.
+    /// The IP addresses of the name servers, joined by `;`.
     #[serde(skip_serializing_if = "Option::is_none", rename = "nameServerIPs")]
     pub name_server_ips: Option<String>,
     /// The proxy.
@@ -116,19 +116,19 @@ pub struct Endpoints {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct NameServersStatus {
-    /// How many there are.
+    /// The number of name servers.
     pub replicas: i32,
-    /// How many of them are ready.
+    /// The number of ready name servers.
     pub ready: i32,
 }
 
-/// The pods of a role without state.
+/// The pods of a stateless role.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct StatelessStatus {
-    /// How many there should be.
+    /// The desired number of pods.
     pub replicas: i32,
-    /// How many are ready.
+    /// The number of ready pods.
     pub ready: i32,
 }
 
@@ -136,22 +136,22 @@ pub struct StatelessStatus {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ControllersStatus {
-    /// How many there are.
+    /// The number of controllers.
     pub replicas: i32,
-    /// How many of them are ready.
+    /// The number of ready controllers.
     pub ready: i32,
-    /// The pod that leads them.
+    /// The pod of the Raft leader.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub leader: Option<String>,
-    /// Not reported: the metric `gantry_controller_raft_term` has their term.
+    /// Not reported: see the metric `gantry_controller_raft_term`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub term: Option<i64>,
-    /// The identity of their Raft group.
+    /// The identity of the Raft group.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub identity: Option<String>,
-    /// Whether that group has begun: empty controllers have lost their state from then on.
+    /// Whether the Raft group has been bootstrapped. From then on, an empty controller has lost its state.
     pub initialized: bool,
-    /// Each of them.
+    /// The status of each controller.
     #[schemars(length(max = 5))]
     pub members: Vec<ControllerMember>,
 }
@@ -160,16 +160,16 @@ pub struct ControllersStatus {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ControllerMember {
-    /// Its pod.
+    /// The controller's pod.
     pub pod: String,
-    /// Its identity in the Raft group.
+    /// The controller's node id in the Raft group.
     pub node_id: String,
-    /// `leader`, `follower`, `learner`, `empty`, or `unknown` while it does not answer.
+    /// `leader`, `follower`, `learner`, `empty`, or `unknown` while it does not respond.
     pub role: String,
     /// Not reported: it would change with every heartbeat. See `role`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_contact: Option<String>,
-    /// Whether it is ready.
+    /// Whether the controller is ready.
     pub ready: bool,
 }
 
@@ -177,25 +177,25 @@ pub struct ControllerMember {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct BrokersStatus {
-    /// How many groups there are.
+    /// The number of broker groups.
     pub groups: i32,
-    /// The label selector of their pods.
+    /// The label selector of the broker pods.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub selector: Option<String>,
     /// Groups whose members are all ready.
     pub ready_groups: i32,
-    /// Groups that take messages.
+    /// Groups that accept messages.
     pub writable_groups: i32,
-    /// How many members all groups have.
+    /// The number of members in all groups.
     pub members: i32,
-    /// How many of them are known to be in sync, masters included: one that does not answer is not.
+    /// The number of members known to be in sync, masters included. An unreachable member does not count.
     pub in_sync_members: i32,
-    /// The number of the next group; none is used twice.
+    /// The index of the next new group; indexes are never reused.
     pub next_group_index: i32,
-    /// What an acknowledged message survives: `Strict`, `Standard` or `Fast`.
+    /// The durability of acknowledged messages: `Strict`, `Standard` or `Fast`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub durability: Option<String>,
-    /// Each group.
+    /// The status of each group.
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["index"]))]
     pub group_statuses: Vec<GroupStatus>,
 }
@@ -204,12 +204,12 @@ pub struct BrokersStatus {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct GroupStatus {
-    /// Its number.
+    /// The group's index.
     pub index: i32,
-    /// Its broker name.
+    /// The group's broker name.
     #[serde(default)]
     pub name: String,
-    /// The pod of its master.
+    /// The pod of the master.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub master: Option<String>,
     /// The master's epoch, in mode `Controller`.
@@ -219,14 +219,14 @@ pub struct GroupStatus {
     #[serde(default)]
     #[schemars(length(max = 5))]
     pub in_sync: Vec<i32>,
-    /// `Joining`, `Active`, `Draining`, `Removing` or `Fenced`.
+    /// `Joining`, `Active`, `Draining` or `Removing`.
     #[serde(default)]
     #[schemars(with = "String", extend("default" = ""))]
     pub state: GroupState,
-    /// How far its drain is.
+    /// The progress of the group's drain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drain: Option<DrainStatus>,
-    /// Each member.
+    /// The status of each member.
     #[serde(default)]
     #[schemars(
         length(max = 5),
@@ -235,25 +235,25 @@ pub struct GroupStatus {
     pub members: Vec<MemberStatus>,
 }
 
-/// Where a group is in its life.
+/// The lifecycle state of a broker group.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize, JsonSchema,
 )]
 pub enum GroupState {
-    /// Led to by no route, until it has the topics of the others.
+    /// Not in any route until it has the topics of the other groups.
     Joining,
-    /// Takes no messages; goes when its consumers have read everything, or comes back.
+    /// Accepts no messages. It is removed once its consumers have read everything, unless the drain is cancelled.
     Draining,
-    /// Goes; nothing brings it back.
+    /// Being removed; this cannot be cancelled.
     Removing,
-    /// Serves. So does a group of which no state is recorded, or one that nobody knows: no drain begins by itself.
+    /// Serves clients. A missing or unknown state is also read as `Active`, so that no drain starts by accident.
     #[default]
     #[serde(other)]
     Active,
 }
 
 impl GroupState {
-    /// Returns the state as it stands in the status.
+    /// Returns the state as it is written in the status.
     pub fn as_str(self) -> &'static str {
         match self {
             GroupState::Joining => "Joining",
@@ -270,13 +270,13 @@ impl fmt::Display for GroupState {
     }
 }
 
-/// How far a drain is.
+/// The progress of a drain.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct DrainStatus {
     /// `Requested`, `WriteDisabled`, `Draining`, `Removing` or `Done`.
     pub phase: String,
-    /// Since when, RFC 3339.
+    /// The start of the drain, RFC 3339.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub started_at: Option<String>,
     /// Messages that consumers have not read.
@@ -290,67 +290,67 @@ pub struct DrainStatus {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MemberStatus {
-    /// Its place in the group.
+    /// The member's ordinal in the group.
     pub ordinal: i32,
-    /// Its pod.
+    /// The member's pod.
     #[serde(default)]
     pub pod: String,
-    /// Its broker id.
+    /// The member's broker id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub broker_id: Option<i64>,
-    /// The identity of the store it must have; its own as long as none is recorded.
+    /// The store id that the member must have; the member's own until one is recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub store_id: Option<String>,
     /// `master` or `slave`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<String>,
-    /// Where clients reach it.
+    /// The address that clients connect to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub address: Option<String>,
-    /// Bytes of the master's log that it does not have; only the magnitude.
+    /// The replication lag behind the master in bytes, as an order of magnitude.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag_bytes: Option<i64>,
-    /// Use of its disk in percent.
+    /// Disk usage in percent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disk_used_percent: Option<i32>,
-    /// The settings it runs with.
+    /// The hash of the settings that the member runs with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub config_hash: Option<String>,
-    /// Whether it is ready.
+    /// Whether the member is ready.
     #[serde(default)]
     pub ready: bool,
-    /// Why it is not, or what needs a person though it is.
+    /// The reason why the member is not ready, or a warning for an administrator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
 }
 
-/// A restart in progress.
+/// A rolling restart in progress.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct RolloutStatus {
-    /// Which.
+    /// The identifier of the rollout.
     pub id: String,
-    /// Why.
+    /// The reason for the rollout.
     pub reason: String,
-    /// Members that are done.
+    /// The number of members that have restarted.
     pub done: i32,
-    /// Members in all.
+    /// The total number of members.
     pub total: i32,
-    /// The member at work.
+    /// The member that is restarting.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub current: Option<String>,
-    /// What it waits for.
+    /// The condition that the rollout is waiting for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub waiting_for: Option<String>,
 }
 
-/// Volumes that change or are gone.
+/// Volumes that are being resized or are lost.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct StorageStatus {
-    /// Volumes that grow.
+    /// Volumes that are being expanded.
     pub resizing: Vec<String>,
-    /// Volumes that are gone.
+    /// Volumes that are lost.
     pub lost: Vec<String>,
 }
 
@@ -358,9 +358,9 @@ pub struct StorageStatus {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Certificate {
-    /// Its secret and its key there.
+    /// The Secret that holds the certificate, and its key in that Secret.
     pub name: String,
-    /// When it ends, RFC 3339.
+    /// The expiry, RFC 3339.
     pub not_after: String,
 }
 
@@ -368,26 +368,26 @@ pub struct Certificate {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct LastFailover {
-    /// The group's number.
+    /// The group's index.
     pub group: i32,
-    /// The pod that led.
+    /// The pod of the previous master.
     pub from: String,
-    /// The pod that leads.
+    /// The pod of the new master.
     pub to: String,
-    /// The epoch that began.
+    /// The new master's epoch.
     pub epoch: i64,
-    /// `MasterEnded`, `MasterSilent`, `MasterUnfit`, `MasterIsolated`, `Switchover`, `Unclean` or `Rebuilt`.
+    /// The cause of the change: `MasterEnded`, `MasterSilent`, `MasterUnfit`, `MasterIsolated`, `Switchover`, `Unclean` or `Rebuilt`.
     pub cause: String,
     /// Whether the new master may lack acknowledged messages.
     pub possible_loss: bool,
-    /// When the master was missed, RFC 3339.
+    /// The time at which the previous master was lost, RFC 3339.
     pub at: String,
-    /// Not reported: `elected` includes the time until it was noticed.
+    /// Not reported: `elected` includes the detection time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub detected: Option<String>,
-    /// How long from then until another was elected, a duration.
+    /// The duration from `at` until a new master was elected.
     pub elected: String,
-    /// How long from then until the group took messages again, a duration; empty until it does.
+    /// The duration from `at` until the group accepted messages again; empty until it does.
     pub writable: String,
 }
 
@@ -395,6 +395,6 @@ pub struct LastFailover {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct OperatorStatus {
-    /// Its version.
+    /// The operator's version.
     pub version: String,
 }

@@ -1,16 +1,20 @@
-//! Where messages are kept and for how long.
+//! Manifest types for the brokers' storage and retention.
+//!
+//! A description ends with the effect of changing the field, such as `Live` (applied without a restart) or `Restart`
+//! (rolling restart). `Operator` affects only the operator's behavior. `Staged` starts an operation with several steps.
+//! `Fixed` means immutable. See [`crate::change_class::ChangeClass`].
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::schema;
 
-/// Where messages are kept and for how long.
+/// Message storage and retention.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Storage {
-    /// Whether messages outlive the member: `PersistentVolumeClaim`: kept until deleted explicitly; `EmptyDir`: gone
-    /// when the member is, for tests, needs `flush.mode: Async`. Default: `PersistentVolumeClaim`. Fixed.
+    /// The kind of volume: `PersistentVolumeClaim` is retained until deleted explicitly; `EmptyDir` is deleted with the
+    /// pod, is meant for tests and requires `flush.mode: Async`. Default: `PersistentVolumeClaim`. Fixed.
     #[serde(rename = "type")]
     pub kind: StorageType,
     /// The size of each member's volume, a quantity; required with a `PersistentVolumeClaim`. Staged; volumes only grow.
@@ -21,42 +25,43 @@ pub struct Storage {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub storage_class_name: Option<String>,
-    /// The volume attributes class of the volumes; Kubernetes before 1.34 ignores it unless told otherwise. Live.
+    /// The volume attributes class of the volumes; Kubernetes before 1.34 ignores it unless the feature is enabled. Live.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub volume_attributes_class_name: Option<String>,
     /// The access mode of the volumes. Default: `ReadWriteOnce`. Fixed.
     pub access_mode: AccessMode,
-    /// A second volume for the log itself; adding or removing it later is refused.
+    /// A separate volume for the commit log; it cannot be added or removed later.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub commit_log: Option<CommitLog>,
-    /// What becomes of the volumes of members that were scaled in. Default: `Retain`. Operator.
+    /// Whether the volumes of members removed by a scale-in are retained. Default: `Retain`. Operator.
     pub when_scaled: WhenScaled,
-    /// What happens when a volume is gone: `Block`: wait for a person; `Replace`: copy from other members. Default:
-    /// `Block`. Operator.
+    /// The reaction to a lost volume: `Block` waits for an administrator; `Replace` copies the data from other members.
+    /// Default: `Block`. Operator.
     pub on_lost_volume: LostVolume,
-    /// How long messages are kept, a duration of whole hours, at least 1h. Default: `72h`. Live.
+    /// How long messages are retained, a duration of whole hours, at least 1h. Default: `72h`. Live.
     #[schemars(schema_with = "schema::duration")]
     pub file_reserved_time: String,
-    /// Disk use in percent, 50 to 94, from which old messages go early; 5 higher, writes stop. Default: 85. Live.
+    /// The disk usage in percent, 50 to 94, above which old messages are deleted early; writes stop 5 points higher.
+    /// Default: 85. Live.
     #[schemars(range(min = 50, max = 94))]
     pub disk_full_percent: i32,
 }
 
-/// A volume for the log itself.
+/// A separate volume for the commit log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CommitLog {
-    /// Its size, a quantity. Staged, and only grows.
+    /// The size of the volume, a quantity. Staged; volumes only grow.
     #[schemars(schema_with = "schema::quantity")]
     pub size: String,
-    /// Its storage class. Default: the Kubernetes cluster's. Fixed.
+    /// The storage class of the volume. Default: the Kubernetes cluster's. Fixed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub storage_class_name: Option<String>,
 }
 
-/// Whether messages outlive the member.
+/// The kind of volume that holds the messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum StorageType {
     #[default]
@@ -64,7 +69,7 @@ pub enum StorageType {
     EmptyDir,
 }
 
-/// Who may mount a volume at once.
+/// The access mode of a PersistentVolumeClaim.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum AccessMode {
     #[default]
@@ -72,7 +77,7 @@ pub enum AccessMode {
     ReadWriteOncePod,
 }
 
-/// What becomes of the volumes of members that were scaled in.
+/// Whether the volumes of members removed by a scale-in are retained.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum WhenScaled {
     #[default]
@@ -80,7 +85,7 @@ pub enum WhenScaled {
     Delete,
 }
 
-/// What happens when a volume is gone.
+/// The reaction to a lost volume.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum LostVolume {
     #[default]

@@ -1,38 +1,38 @@
-//! The rules between fields, and between a change and what was before, as the API server evaluates them (CEL).
-//! `validate.rs` says the first kind again, with both values in its words.
+//! The CEL rules that the API server evaluates: cross-field rules, and transition rules that compare an update with the
+//! previous value. `validate.rs` repeats the cross-field rules, with both values in its messages.
 //!
-//! A rule with `oldSelf` runs on changes only, so it stands alone. They are one table and not attributes of the types:
-//! kube's `KubeSchema` copies a type to look at it, which one whose fields take their defaults from the type as a
-//! whole does not survive.
+//! A rule with `oldSelf` runs only on updates, so it is never combined with another check. The rules are a table and
+//! not attributes of the types, because kube's `KubeSchema` derives from a copy of the type, which fails for types with
+//! a container-level `serde(default)`.
 
 use serde_json::{Value, json};
 
 use crate::config_keys::identity_keys;
 
-/// A rule at a place of the schema.
+/// A CEL rule and its location in the schema.
 pub(crate) struct Rule {
-    /// The object that is `self`; empty is the whole cluster, `[]` every entry of a list.
+    /// The path of the object that is `self`. Empty means the whole cluster, and `[]` every entry of a list.
     at: &'static str,
-    /// The field that is blamed, below `at`.
+    /// The field that a violation is reported on, relative to `at`.
     field: &'static str,
     rule: String,
     message: &'static str,
-    /// What a rule with `oldSelf` says, for those who have no API server.
+    /// The meaning of a rule with `oldSelf`, so that it can be checked without an API server.
     pub(crate) transition: Option<Transition>,
 }
 
-/// What a change may not do to a field.
+/// A restriction on how a field may change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Transition {
-    /// It stays as it is, also when it is absent.
+    /// The value cannot change, be added or be removed.
     Fixed,
-    /// The same for a key of a map.
+    /// The value of a map key cannot change, be added or be removed.
     FixedKey,
-    /// It stays there, or absent.
+    /// The field cannot be added or removed.
     FixedPresence,
-    /// An amount only grows.
+    /// A quantity cannot decrease.
     Grows,
-    /// Once it has this value it keeps it.
+    /// The field cannot change once it has this value.
     Keeps(&'static str),
 }
 
@@ -42,7 +42,7 @@ impl Transition {
         let (new, old) = (format!("self{field}"), format!("oldSelf{field}"));
         match self {
             Transition::Fixed => format!("has({new}) == has({old}) && (!has({new}) || {new} == {old})"),
-            // Through `has` the API server takes the value for one of any length, and the rule for too expensive.
+            // With `has`, the API server assumes an unbounded value and rejects the rule as too expensive.
             Transition::FixedKey => {
                 let split =
                     |path: &str| path.rsplit_once('.').map(|(map, key)| (map.to_owned(), key.to_owned()));
@@ -66,7 +66,7 @@ impl Transition {
 }
 
 impl Rule {
-    /// Returns the path of the field and what is said when the rule is broken.
+    /// Returns the path of the field and the message for a violation.
     pub(crate) fn blames(&self) -> (String, &'static str) {
         (format!("{}{}", self.at, self.field), self.message)
     }
@@ -96,9 +96,9 @@ fn change(at: &'static str, field: &'static str, transition: Transition, message
     Rule { at, field, rule: transition.rule(field), message, transition: Some(transition) }
 }
 
-/// Returns what volumes decide and not the manifest before: one that asked for a size or a class that cannot be had must be
-/// corrected. The API server knows no volumes, so it has no such rules; whoever sees none takes the manifest before for what
-/// there is.
+/// Returns the rules that apply to existing volumes and not to the previous manifest, so that an unavailable size or
+/// class can still be corrected. The API server cannot see volumes, so these rules are not in the CRD. A caller that
+/// cannot see volumes either compares with the previous manifest.
 pub(crate) fn of_volumes() -> [Rule; 2] {
     const STORAGE: &str = "spec.brokers.storage";
     [

@@ -1,4 +1,5 @@
-//! The CustomResourceDefinitions of the three kinds, made from the types. `read.rs` checks all that their rules do, and more.
+//! Generates the CustomResourceDefinitions of the three document kinds from the types. `read.rs` repeats their CEL
+//! rules and adds further checks.
 
 use std::sync::LazyLock;
 
@@ -27,7 +28,7 @@ pub fn definition(kind: Kind) -> &'static Value {
     &DEFINITIONS[kind as usize]
 }
 
-/// Returns all three as they are committed and applied.
+/// Returns the three definitions as YAML, as they are committed and applied.
 pub fn definitions_yaml() -> String {
     format!("{HEAD}{}", Kind::ALL.map(|kind| to_yaml(definition(kind))).join("---\n"))
 }

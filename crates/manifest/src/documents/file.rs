@@ -1,4 +1,4 @@
-//! The documents and Secrets of one file. A file has one author, so namespaces mean nothing in it.
+//! Reads the documents and Secrets of one manifest file. A file has a single author, so namespaces are ignored.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,7 +45,7 @@ pub fn load(text: &str) -> Result<Documents, Problems> {
     collect(values, cluster.as_deref())
 }
 
-/// Reads documents that must all refer to one cluster.
+/// Reads documents that must all refer to the same cluster.
 pub(crate) fn collect(values: Vec<Value>, cluster: Option<&str>) -> Result<Documents, Problems> {
     let (mut documents, mut all) = (Documents::default(), Vec::new());
     let (mut titles, mut declared) = (BTreeSet::new(), BTreeMap::new());
@@ -89,7 +89,7 @@ pub(crate) fn collect(values: Vec<Value>, cluster: Option<&str>) -> Result<Docum
     if all.is_empty() { Ok(documents) } else { Err(Problems(all)) }
 }
 
-/// Reads a Secret. No problem repeats a value.
+/// Reads a Secret. Problems never quote its values.
 fn secret(value: &Value, problems: &mut Vec<Problem>) -> SecretData {
     let mut refuse = |path: &str, text: &str| problems.push(Problem::plain(path, text));
     if value["apiVersion"] != "v1" {
@@ -141,7 +141,7 @@ fn decode(base64: &Value) -> Option<String> {
     crate::encoding::decode(&ByteString::deserialize(base64).ok()?.0).ok()
 }
 
-/// Keys become names of files.
+/// Returns whether `key` is a valid Secret key. Keys are used as file names.
 fn is_key(key: &str) -> bool {
     let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     (1..=253).contains(&key.len()) && key.bytes().all(allowed) && key != "." && !key.starts_with("..")

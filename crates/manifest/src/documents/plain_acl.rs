@@ -1,5 +1,5 @@
-//! The `plain_acl.yml` of RocketMQ's access control 1.0 as `RocketMQUser` and `Secret` documents. What has no counterpart
-//! is named; an account with a mistake is left out, never guessed at.
+//! Converts a `plain_acl.yml` of RocketMQ's ACL 1.0 to `RocketMQUser` and `Secret` documents. Settings without an
+//! equivalent are reported, and an invalid account is skipped.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::{Action, Kind, check_resource, read};
 use crate::parse::{API_VERSION, one_line, to_yaml, values};
 
-/// Version 1.0 refuses shorter names and secrets.
+/// The minimum length of access keys and secret keys in ACL 1.0.
 const SHORTEST: usize = 7;
 const FILE_KEYS: [&str; 3] = ["accounts", "globalWhiteRemoteAddresses", "dataVersion"];
 const ACCOUNT_KEYS: [&str; 8] = [
@@ -25,16 +25,16 @@ const ACCOUNT_KEYS: [&str; 8] = [
 const NO_WHITE_LIST: &str =
     "no address is exempt any more; give its clients a user with policies, and limit those with sourceIPs";
 
-/// What a file comes to.
+/// The result of converting a file.
 #[derive(Default)]
 pub struct Import {
     /// The documents, with passwords.
     pub yaml: String,
-    /// What was not carried over, each with its remedy; without passwords.
+    /// The settings that were not converted, each with its remedy. Contains no passwords.
     pub findings: Vec<String>,
 }
 
-/// Typed, so that a secret such as `00123456` stays the text that it is.
+/// The structure of a `plain_acl.yml`. Typed parsing keeps a secret such as `00123456` a string.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct File {
@@ -55,10 +55,10 @@ struct Account {
     group_perms: Option<Vec<String>>,
 }
 
-/// Converts a file for the cluster of this name.
+/// Converts a file to documents that refer to `cluster`.
 ///
 /// # Errors
-/// It is no `plain_acl.yml`.
+/// The text is not a `plain_acl.yml`.
 pub fn import(text: &str, cluster: &str) -> Result<Import, String> {
     let tree = values(text).map_err(|problems| problems.to_string())?.pop().unwrap_or_default();
     if FILE_KEYS.iter().all(|key| tree.get(key).is_none()) {
@@ -126,6 +126,7 @@ impl Account {
         ]
     }
 
+    /// Returns warnings about settings of this account that have no equivalent in ACL 2.0.
     fn losses(&self) -> Vec<String> {
         let addresses = self.white_remote_address.iter().filter(|address| !address.trim().is_empty());
         let mut losses: Vec<String> =
@@ -139,7 +140,7 @@ impl Account {
     }
 }
 
-/// Returns the policies on topics or on groups.
+/// Converts an account's permissions on topics or on groups to policies.
 fn policies(
     kind: &str,
     default: Option<&str>,
@@ -160,7 +161,7 @@ fn policies(
     let mut policies = Vec::new();
     for line in named.unwrap_or_default() {
         let entry = line.split_once('=').and_then(|(name, word)| Some((name.trim(), allowed(word)?)));
-        // A star matched nothing in 1.0, and would match much now.
+        // A `*` matches nothing in ACL 1.0, but would be a wildcard in ACL 2.0.
         let is_plain = |name: &str| !name.contains('*') && check_resource(&format!("{kind}:{name}")).is_ok();
         let Some((name, actions)) = entry.filter(|(name, _)| is_plain(name)) else {
             faults.push(format!(
@@ -170,7 +171,8 @@ fn policies(
             continue;
         };
         policies.push(policy("Custom", name, actions));
-        // In 1.0 a named permission replaces the default; now the default would add the actions that it lacks.
+        // In ACL 1.0 a named permission replaces the default. In 2.0 the default would add the missing actions, so deny
+        // them.
         if !actions.is_empty()
             && by_default.unwrap_or_default().iter().any(|action| !actions.contains(action))
         {
@@ -198,7 +200,7 @@ fn unknown_keys(map: &Value, known: &[&str]) -> Vec<String> {
         .collect()
 }
 
-/// Returns a name that Kubernetes takes and no earlier account has.
+/// Returns a valid Kubernetes name that no earlier account has taken.
 fn document_name(user: &str, taken: &mut BTreeSet<String>) -> String {
     let plain = user.to_ascii_lowercase().replace(|letter: char| !letter.is_ascii_alphanumeric(), "-");
     let stem = Some(plain.trim_matches('-')).filter(|stem| !stem.is_empty()).unwrap_or("user");

@@ -1,4 +1,4 @@
-//! One document, checked by its schema and by the rules between its fields.
+//! Parses one document and validates it against its schema and the cross-field rules.
 
 use std::net::IpAddr;
 use std::sync::LazyLock;
@@ -15,19 +15,19 @@ use crate::problem::{Problem, Problems};
 use crate::units::parse_duration;
 use crate::{null_keys, structure};
 
-/// Names that begin so belong to the brokers.
+/// Name prefixes that are reserved for the brokers.
 const RESERVED: [&str; 4] = ["%", "rmq_sys_", "RMQ_SYS_", "CID_RMQ_SYS_"];
-/// A mounted Secret takes about this long to change.
+/// A mounted Secret takes about this long to update.
 const SHORTEST_ROTATION: Duration = Duration::from_secs(60);
 
 static SCHEMAS: LazyLock<[Value; 3]> =
     LazyLock::new(|| Kind::ALL.map(|kind| structure::around(spec_schema(kind))));
 
 impl Document {
-    /// Reads an object as an API server returns it. One that breaks a rule comes back with its `problem`.
+    /// Reads an object as the API server returns it. An invalid document is returned with `problem` set.
     ///
     /// # Errors
-    /// It cannot be read at all.
+    /// The object cannot be deserialized at all.
     pub fn read(kind: Kind, object: &Value) -> Result<Document, Problems> {
         let metadata = &object["metadata"];
         let text = |field: &str| metadata[field].as_str().unwrap_or_default().to_owned();
@@ -58,12 +58,12 @@ impl Document {
     }
 }
 
-/// Reads what a person has written, and returns it with all of its problems.
+/// Parses a document as the user wrote it, and returns it with all of its problems.
 pub(super) fn check(kind: Kind, mut written: Value) -> Result<(Document, Problems), Problems> {
     let mut problems = Problems::default();
     structure::check_value(&SCHEMAS[kind as usize], "", &mut written, &mut problems);
     for problem in &mut problems.0 {
-        // Someone may have put the password itself there.
+        // Never quote the value: the user may have put the password itself there.
         if problem.path.starts_with("spec.password")
             || (kind == Kind::User && problem.text.starts_with("unknown field"))
         {
@@ -112,7 +112,7 @@ fn typed(kind: Kind, written: &Value) -> serde_json::Result<Document> {
 /// Checks the resource of a policy.
 ///
 /// # Errors
-/// What a resource looks like.
+/// A description of the expected format.
 pub fn check_resource(resource: &str) -> Result<(), &'static str> {
     let is_pattern = |name: &str, also: &str| {
         let stem = name.strip_suffix('*').unwrap_or(name);
@@ -131,7 +131,7 @@ pub fn check_resource(resource: &str) -> Result<(), &'static str> {
 /// Checks a source address of a policy.
 ///
 /// # Errors
-/// What one looks like.
+/// A description of the expected format.
 pub fn check_source(source: &str) -> Result<(), &'static str> {
     match source.parse::<IpAddr>().is_ok() || is_range(source) {
         true => Ok(()),

@@ -1,5 +1,5 @@
-//! `spec.allowedNamespaces`, a label selector. One with a mistake selects nothing: read leniently, a misspelt field
-//! would leave the empty selector, which selects everything.
+//! The label selector in `spec.allowedNamespaces`. It is parsed strictly, and an invalid one selects nothing: ignoring
+//! a misspelt field would leave the empty selector, which selects everything.
 
 use std::collections::BTreeMap;
 
@@ -35,10 +35,10 @@ enum Operator {
 }
 
 impl Selector {
-    /// Reads one.
+    /// Parses a selector.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// A description of why it is invalid.
     pub fn read(given: &Value) -> Result<Selector, String> {
         let selector =
             Selector::deserialize(given).map_err(|error| format!("must be a label selector: {error}"))?;
@@ -53,13 +53,13 @@ impl Selector {
         }
     }
 
-    /// Whether it selects a namespace, if the name is enough to tell.
+    /// Returns whether the selector matches a namespace, or `None` if that depends on labels other than its name.
     pub fn selects_name(&self, namespace: &str) -> Option<bool> {
         let mut keys = self.match_labels.keys().chain(self.match_expressions.iter().map(|one| &one.key));
         keys.all(|key| key == NAME).then(|| self.selects(&[(NAME.to_owned(), namespace.to_owned())].into()))
     }
 
-    /// Whether it selects what has these labels.
+    /// Returns whether the selector matches these labels.
     pub fn selects(&self, labels: &BTreeMap<String, String>) -> bool {
         let holds = |one: &Requirement| {
             let value = labels.get(&one.key);

@@ -1,15 +1,15 @@
-//! The fields of `RocketMQTopic`, `RocketMQConsumerGroup` and `RocketMQUser`. Defaults are those of brokers, so that a
-//! document without fields adopts what a client or `mqadmin` has created.
+//! The fields of `RocketMQTopic`, `RocketMQConsumerGroup` and `RocketMQUser`. The defaults equal the brokers' defaults,
+//! so a document without fields adopts what a client or `mqadmin` has created.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::schema;
 
-/// Names of topics and groups.
+/// The pattern of topic and group names.
 const NAME_PATTERN: &str = "^[|a-zA-Z0-9_-][%|a-zA-Z0-9_-]*$";
 
-/// What all three kinds have.
+/// The fields that all three kinds share.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CommonSpec {
@@ -27,16 +27,17 @@ pub struct CommonSpec {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ClusterRef {
-    /// Its name.
+    /// The name of the cluster.
     #[schemars(length(min = 1, max = 36))]
     pub name: String,
-    /// Its namespace; the cluster's `spec.allowedNamespaces` must select the document's. Default: the document's.
+    /// The namespace of the cluster, whose `spec.allowedNamespaces` must select the document's namespace. Default: the
+    /// document's.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub namespace: Option<String>,
 }
 
-/// What deleting a document does.
+/// The effect of deleting a document.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum ReclaimPolicy {
     #[default]
@@ -44,7 +45,7 @@ pub enum ReclaimPolicy {
     Delete,
 }
 
-/// Whether brokers are changed.
+/// Whether brokers are updated to match the document.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum Management {
     #[default]
@@ -68,9 +69,9 @@ pub struct TopicSpec {
     /// Queues that producers write to, on each broker group; at most `readQueues`.
     #[schemars(range(min = 1, max = 1024))]
     pub write_queues: i32,
-    /// What clients may do.
+    /// The operations that clients may perform.
     pub permission: Permission,
-    /// Which broker groups take its messages.
+    /// The broker groups that store the topic's messages.
     pub placement: Placement,
     /// How old messages are removed. `Compaction` is not supported yet.
     pub cleanup_policy: CleanupPolicy,
@@ -93,7 +94,7 @@ impl Default for TopicSpec {
     }
 }
 
-/// The messages that a topic is for.
+/// The type of messages that a topic accepts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum MessageType {
     #[default]
@@ -107,7 +108,7 @@ pub enum MessageType {
     Mixed,
 }
 
-/// What clients may do with a topic.
+/// The operations that clients may perform on a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum Permission {
     #[default]
@@ -116,7 +117,7 @@ pub enum Permission {
     Write,
 }
 
-/// Which broker groups take a topic's messages.
+/// The broker groups that store a topic's messages.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Placement {
@@ -207,7 +208,7 @@ pub enum RetryPolicy {
     Exponential,
 }
 
-/// A user and its rights.
+/// A user and its permissions.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct UserSpec {
@@ -215,14 +216,14 @@ pub struct UserSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 127))]
     pub user_name: Option<String>,
-    /// A super user may do everything, whatever its policies say.
+    /// A super user may do everything, regardless of its policies.
     #[serde(rename = "type")]
     pub kind: UserType,
-    /// A disabled user is refused.
+    /// Requests of a disabled user are rejected.
     pub state: UserState,
     /// Where the password comes from. Default: generated.
     pub password: Password,
-    /// All of its rights; others are removed.
+    /// The complete list of the user's permissions; any others are removed.
     #[schemars(length(max = 1024))]
     pub policies: Vec<Policy>,
 }
@@ -235,7 +236,7 @@ pub enum UserType {
     Super,
 }
 
-/// Whether a user is admitted.
+/// Whether a user can authenticate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum UserState {
     #[default]
@@ -285,7 +286,7 @@ fn usual_key() -> String {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Generate {
-    /// Letters and digits in the next password.
+    /// The number of letters and digits in the next password.
     #[schemars(range(min = 16, max = 128))]
     pub length: i32,
     /// How often the password is replaced: at least `1m`, and at least `overlap`. Default: never.
@@ -300,7 +301,7 @@ impl Default for Generate {
     }
 }
 
-/// What a user may or may not do with a resource.
+/// Allows or denies actions on a resource.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Policy {
@@ -321,7 +322,7 @@ pub struct Policy {
     pub kind: PolicyType,
 }
 
-/// What is done with a resource.
+/// An action on a resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Action {
     All,
@@ -334,7 +335,7 @@ pub enum Action {
     List,
 }
 
-/// What a policy decides.
+/// Whether a policy allows or denies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 pub enum Effect {
     #[default]

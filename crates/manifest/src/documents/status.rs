@@ -1,4 +1,4 @@
-//! What is reported about a document. It holds nothing that changes with traffic, so an idle operator writes nothing.
+//! The status of a document. It contains nothing that changes with traffic, so an idle operator does not write it.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,20 +9,21 @@ use crate::cluster::status::Condition;
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Status {
-    /// The generation of the spec that this is about.
+    /// The generation of the spec that this status describes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// `Ready`.
+    /// The `Ready` condition.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<Condition>,
-    /// With `Observe`, what differs; with `Managed`, what was last changed behind the document's back and set back.
+    /// With `Observe`, the differences from the brokers; with `Managed`, the last changes made outside the document,
+    /// which were reverted.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub drift: Vec<String>,
     /// A topic's queues on each broker group.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 1024))]
     pub groups: Vec<Queues>,
-    /// When producers were led away from a topic's surplus queues, RFC 3339.
+    /// When writes to a topic's surplus queues were stopped, RFC 3339.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub draining_since: Option<String>,
     /// The Secret with a user's name, password and addresses.
@@ -37,7 +38,7 @@ pub struct Status {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Queues {
-    /// The broker group.
+    /// The index of the broker group.
     pub index: i64,
     /// Queues that consumers read.
     pub read_queues: i32,

@@ -1,4 +1,5 @@
-//! The rules of mode `Controller`: what is only allowed with it, and the times that keep two masters from acknowledging.
+//! Validation rules for mode `Controller`: the fields that require it, and the timing that prevents two masters from
+//! acknowledging messages.
 
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use crate::cluster::{Brokers, ClusterSpec, Controllers, StorageType};
 use crate::problem::Problem;
 use crate::units::{ByteSize, QUANTITY_FORM, parse_duration, parse_quantity};
 
-/// A controller that has lost its majority may go on giving leases for this long.
+/// A controller that has lost its majority may continue to grant leases for this long.
 const LEASE_MARGIN: Duration = Duration::from_millis(500);
 const FLOOR: &str = "spec.brokers.replication.minInSyncReplicas";
 const ALL_ACK: &str = "spec.brokers.replication.allAckInSyncStateSet";

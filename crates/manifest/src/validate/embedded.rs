@@ -1,5 +1,5 @@
-//! Kubernetes objects inside a manifest, such as tolerations: read as Kubernetes' own types, so that what it would drop
-//! or refuse later is refused here, with its place.
+//! Validates Kubernetes objects embedded in a manifest, such as tolerations. They are parsed into Kubernetes' own
+//! types, so that anything the API server would later drop or reject is reported here with its path.
 
 use k8s_openapi::api::core::v1::{Affinity, PodTemplateSpec, Toleration, TopologySpreadConstraint};
 use k8s_openapi::api::networking::v1::NetworkPolicyPeer;
@@ -11,10 +11,10 @@ use serde_json::{Map, Value, json};
 use crate::null_keys::{self, UNKNOWN};
 use crate::problem::{Problem, child};
 
-/// Lists that may be absent where only a part of an object is given.
+/// Required lists that a partial object may omit.
 const PARTS: [&str; 1] = ["containers"];
 
-/// What texts may be, by the end of their place, list entries aside.
+/// The allowed values of enum-like strings, by path suffix without list indexes.
 const CHOICES: &[(&str, &[&str])] = &[
     ("tolerations.operator", &["Exists", "Equal"]),
     ("tolerations.effect", &["NoSchedule", "PreferNoSchedule", "NoExecute"]),
@@ -44,7 +44,7 @@ pub(crate) fn check<T: Serialize + DeserializeOwned>(path: &str, given: &Map<Str
     problems
 }
 
-/// Whether one of the embedded types has a field of this name.
+/// Returns whether any of the embedded types has a top-level field of this name.
 pub(crate) fn is_top_level_field(name: &str) -> bool {
     let types = [
         has_field::<Affinity>,
@@ -57,8 +57,8 @@ pub(crate) fn is_top_level_field(name: &str) -> bool {
     types.iter().any(|has_field| has_field(name, &|value| value))
 }
 
-/// Whether `T` has a field in the object that `embed` puts in its place. The types do not list their fields, but they
-/// ignore an unknown one whatever its value, and no known one ignores a nested list.
+/// Returns whether `T` has a field `name` in the nested object that `embed` wraps into a `T`. The types cannot list
+/// their fields, so this probes with a nested list: an unknown field is ignored, and a known one never is.
 fn has_field<T: Serialize + DeserializeOwned>(name: &str, embed: &dyn Fn(Value) -> Value) -> bool {
     let read = |object| serde_json::from_value::<T>(embed(object)).ok().map(|read| json!(read));
     read(json!({})).is_none_or(|without| read(json!({ name: [[true]] })) != Some(without))
@@ -85,7 +85,7 @@ fn unknown_nulls<T: Serialize + DeserializeOwned>(
     }
 }
 
-/// Finds the innermost place that cannot be read: of what holds it, all else is taken away, level by level.
+/// Finds the innermost value that fails to deserialize, by descending level by level and removing all siblings.
 fn mistyped<T: DeserializeOwned>(path: &str, given: &Value) -> Problem {
     let error =
         |value: &Value| serde_json::from_value::<T>(value.clone()).err().map(|error| error.to_string());
@@ -111,7 +111,8 @@ fn mistyped<T: DeserializeOwned>(path: &str, given: &Value) -> Problem {
     Problem::with_value(&path, &value, expected(&words))
 }
 
-/// Every entry with its name, its place among what is left, and the object or list that holds it alone.
+/// Returns, for each entry of an object or list: its name, its JSON pointer segment once it is the only entry, and a
+/// copy of the container with only that entry.
 fn each_alone(holder: &Value) -> Vec<(String, String, Value)> {
     match holder {
         Value::Object(map) => {
@@ -125,7 +126,7 @@ fn each_alone(holder: &Value) -> Vec<(String, String, Value)> {
     }
 }
 
-/// serde's words in ours.
+/// Translates a serde error message into the wording of validation problems.
 fn expected(words: &str) -> String {
     match words.split_once("expected ").map(|(_, expected)| expected) {
         Some("a boolean") => "must be true or false".to_owned(),
@@ -139,7 +140,8 @@ fn expected(words: &str) -> String {
     }
 }
 
-/// What was read and written again lacks what the type does not know, and has what it requires.
+/// Compares the input with its round trip through the type. Fields that were lost are unknown, and fields that were
+/// added are required.
 fn compare(path: &str, given: &Value, known: &Value, problems: &mut Vec<Problem>) {
     match (given, known) {
         (Value::Object(given), Value::Object(known)) => {

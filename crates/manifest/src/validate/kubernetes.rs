@@ -1,5 +1,5 @@
-//! What Kubernetes would refuse when objects are made from a manifest: names, labels, amounts, addresses and embedded
-//! objects. Said here, a mistake is told with its field before anything is made.
+//! Checks the values that Kubernetes would reject in the objects generated from a manifest: names, labels, quantities,
+//! addresses and embedded objects. This reports an error on the manifest's field before any object is created.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
@@ -18,7 +18,7 @@ use crate::units::{DURATION_FORM, format_duration, parse_amount, parse_duration}
 
 mod stateless;
 
-/// The words of address patterns.
+/// The placeholders of address templates.
 const WORDS: [&str; 6] = ["{cluster}", "{group}", "{ordinal}", "{pod}", "{node}", "{zone}"];
 const HIGHEST_PORT: i32 = 65_535;
 const LONGEST_WINDOW: &str = "168h";
@@ -341,7 +341,7 @@ impl Found {
     }
 }
 
-/// A DNS subdomain, the form of most names in Kubernetes.
+/// Returns whether `name` is a DNS subdomain, the form of most names in Kubernetes.
 pub(crate) fn is_name(name: &str) -> bool {
     let part = |part: &str| {
         let allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
@@ -367,7 +367,7 @@ fn is_label_key(key: &str) -> bool {
     }
 }
 
-/// Something that can be an image's reference, or the front of one.
+/// Returns whether `text` could be an image reference or a prefix of one.
 fn is_image(text: &str) -> bool {
     let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_./:@+".contains(&byte);
     !text.is_empty()
@@ -386,6 +386,7 @@ fn is_host(text: &str) -> bool {
     }
 }
 
+/// Parses address and prefix length separately, as the servers do: `IpNet::from_str` differs in leading zeros.
 pub(crate) fn is_range(text: &str) -> bool {
     let Some((address, bits)) = text.split_once('/') else { return false };
     match (address.parse::<IpAddr>(), bits.parse::<u8>()) {

@@ -1,24 +1,25 @@
-//! Rules of listeners and zones, which only Kubernetes has: the same as in `rules.rs`, with the values in the words.
+//! Validation rules for listeners. They include the CEL rules of `crd/cel.rs`, with the conflicting values in
+//! the messages.
 
 use std::collections::BTreeSet;
 
 use crate::cluster::{ClusterSpec, Listener, ListenerType, Scheduling, Spread};
 use crate::problem::Problem;
 
-/// Taken by replication, health and administration.
+/// Ports reserved for replication, health checks and administration.
 const TAKEN_PORTS: [i32; 6] = [5557, 5558, 5559, 5560, 10912, 10914];
-/// Two above those that nobody but root may open.
+/// A listener also opens the VIP channel port (its port minus 2), which must not be a privileged port.
 const LOWEST_PORT: i32 = 1026;
-/// Of the name servers' pods.
+/// The health port of name server pods, and of group 0 on the host network.
 const HEALTH_PORT: i32 = 5557;
-/// On the network of the node, the group of number g has its ports so much higher than the first: for clients and
-/// replication, for health and administration. Numbers of groups go up to 999.
+/// On the host network, the ports of group g are offset by g times a step: `CLIENT_STEP` for client and replication
+/// ports, `HEALTH_STEP` for health and admin ports.
 const CLIENT_STEP: i32 = 4;
 const HEALTH_STEP: i32 = 2;
 const HIGHEST_GROUP: i32 = 999;
 const REPLICATION_PORT: i32 = 10912;
 const HIGHEST_PORT: i32 = 65_535;
-/// The name server's first port; each listener has the one after that of the listener before.
+/// The default name server port of the first listener. Each further listener gets the next port.
 const NAME_SERVER_PORT: i32 = 9876;
 
 /// Finds what is wrong with listeners and zones.
@@ -98,7 +99,7 @@ fn check_listener(index: usize, listener: &Listener, earlier: &[Listener], probl
     }
 }
 
-/// Whether the port one below the brokers' own is free for clients that must use TLS, in every group.
+/// Returns whether the port one below the brokers' listen port is free in every group, for clients that must use TLS.
 pub fn has_secure_port(spec: &ClusterSpec) -> bool {
     let Some(on_host) = spec.listeners.iter().find(|listener| listener.kind == ListenerType::HostNetwork)
     else {
@@ -108,13 +109,14 @@ pub fn has_secure_port(spec: &ClusterSpec) -> bool {
             .iter()
             .any(|it| it.name == "internal" && taken.contains(&it.port.saturating_sub(1)));
     };
-    // It lies between two ports that meet none of health and administration, which leave no gaps.
+    // Only the replication ports can conflict. The health and admin ports form a range without gaps, and the ports on
+    // both sides of this one are outside it.
     let distance = on_host.port.abs_diff(REPLICATION_PORT + 1);
     let step = CLIENT_STEP.unsigned_abs();
     !distance.is_multiple_of(step) || distance > step * HIGHEST_GROUP.unsigned_abs()
 }
 
-/// Whether two groups on one node could want the same port, or one a port that does not exist.
+/// Returns whether, on the host network, `port` could make two groups on one node collide, or exceed 65535.
 fn meets_another_group(port: i32) -> bool {
     let groups = || 0..=HIGHEST_GROUP;
     let others = groups().flat_map(|group| {

@@ -1,4 +1,4 @@
-//! A manifest's own part of a pod: a partial PodTemplateSpec, which may not touch what the operator needs.
+//! Validates a `podTemplate`: a partial PodTemplateSpec that must not override what the operator manages.
 
 use std::path::Path;
 
@@ -10,7 +10,8 @@ use crate::embedded;
 use crate::nearest::nearest;
 use crate::problem::{Problem, child};
 
-/// Of the main container, each with what to do instead. Nobody knows here which variables `envFrom` brings.
+/// Fields of the main container that the operator manages, each with the remedy. `envFrom` is included because the
+/// variables that it adds cannot be checked.
 const OURS_IN_CONTAINER: [(&str, &str); 8] = [
     ("args", "remove it"),
     ("command", "remove it"),
@@ -22,21 +23,21 @@ const OURS_IN_CONTAINER: [(&str, &str); 8] = [
     ("startupProbe", "remove it"),
 ];
 const OUR_ENVIRONMENT: [&str; 5] = ["NODE_NAME", "POD_IP", "POD_NAME", "POD_NAMESPACE", "POD_UID"];
-/// Such variables are settings, and stronger than the file: two members of a group could become masters.
+/// Variables with this prefix override the configuration file, which could make two members of a group masters.
 const SETTINGS: &str = "GANTRY_";
 const OUR_VOLUMES: [&str; 5] = ["data", "static", "live", "internal", "gantry-access"];
 const OUR_FOLDERS: [&str; 2] = ["/data", "/etc/gantry"];
-/// Selectors stand on them.
+/// The prefix of the labels that selectors depend on.
 const OUR_LABELS: &str = "gantry.rs/";
-/// What others, and our images, put before the name of a role.
+/// Prefixes that users often put before a role's name, taken from image names or from other operators.
 const PREFIXES: [&str; 3] = ["gantry-", "rocketmq-", "rmq-"];
-/// Fields of a pod that the manifest has as its own.
+/// Pod fields that must be set through the given manifest field instead.
 const FIELDS: [(&str, &str); 2] = [
     ("serviceAccountName", "spec.serviceAccountName"),
     ("terminationGracePeriodSeconds", "terminationGracePeriod"),
 ];
 
-/// Finds what is wrong with the template of a role whose main container has that name.
+/// Validates the pod template of a role whose main container is named `main`.
 pub(crate) fn check(path: &str, main: &str, template: &Object) -> Vec<Problem> {
     let mut problems = embedded::check::<PodTemplateSpec>(path, template);
     if !problems.is_empty() {
@@ -104,7 +105,7 @@ pub(crate) fn check(path: &str, main: &str, template: &Object) -> Vec<Problem> {
     problems
 }
 
-/// Returns what is wrong with a container that is not the main one, when it was meant to be, or cannot run.
+/// Returns the error for an additional container that looks like a misnamed main container, or that has no image.
 fn stranger(list: &str, main: &str, container: &Value) -> Option<String> {
     let name = container["name"].as_str().unwrap_or_default();
     if list == "containers" && name == main {

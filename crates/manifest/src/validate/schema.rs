@@ -1,8 +1,7 @@
-//! The structure of a manifest by the schema of its types: unknown, missing and mistyped fields, values out of range,
-//! all in one pass.
+//! Checks a manifest against its schema in one pass: unknown, missing and mistyped fields, and values out of range.
 //!
-//! What is refused is also mended (taken out, or filled with a placeholder), so that the rules of `validate.rs` can
-//! look at the rest and the user hears of everything at once. A mended document is never used for anything else.
+//! Each invalid value is also repaired (removed, or replaced with a placeholder), so that `validate.rs` can check the
+//! rest and all problems are reported at once. A repaired document is never used for anything else.
 
 use std::sync::LazyLock;
 
@@ -28,7 +27,7 @@ const SERVER_SIDE: &[&str] = &[
     "status",
 ];
 
-/// What required fields look like.
+/// Example values of required fields, for error messages.
 const EXAMPLES: &[(&str, &str)] = &[
     ("apiVersion", "gantry.rs/v1alpha1"),
     ("kind", "RocketMQCluster"),
@@ -63,14 +62,14 @@ pub(crate) fn around(spec: &Value) -> Value {
     })
 }
 
-/// Finds what is wrong with a document and mends it.
+/// Checks a cluster document against the schema and repairs it.
 pub(crate) fn check_and_mend(document: &mut Value) -> Problems {
     let mut problems = Problems::default();
     check_value(&DOCUMENT, "", document, &mut problems);
     problems
 }
 
-/// Finds what is wrong with a spec alone.
+/// Checks a spec against the schema.
 pub(crate) fn check_spec(mut spec: Value) -> Problems {
     let mut problems = Problems::default();
     check_value(spec_schema(), "spec", &mut spec, &mut problems);
@@ -81,7 +80,7 @@ fn spec_schema() -> &'static Value {
     &crd::schema()["properties"]["spec"]
 }
 
-/// Checks a value; what is wrong with itself makes it a placeholder, what is wrong inside is mended inside.
+/// Checks a value. An invalid value is replaced with a placeholder; objects and lists are repaired recursively.
 pub(crate) fn check_value(schema: &Value, path: &str, value: &mut Value, problems: &mut Problems) {
     let wrong = match (kind(schema), &mut *value) {
         ("object", Value::Object(object)) => return check_object(schema, path, object, problems),
@@ -110,7 +109,7 @@ fn check_object(schema: &Value, path: &str, object: &mut Map<String, Value>, pro
         schema["required"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
     object.retain(|name, value| {
         let (parent, path) = (path, child(path, name));
-        // As the API server reads it: a known field set to null was not given.
+        // As in the API server, a known field set to null counts as unset.
         if value.is_null() && (fields.get(name).is_some() || SERVER_SIDE.contains(&path.as_str())) {
             return false;
         }
@@ -121,7 +120,7 @@ fn check_object(schema: &Value, path: &str, object: &mut Map<String, Value>, pro
         };
         let before = problems.0.len();
         check_value(field, &path, value, problems);
-        // What is wrong itself falls back to its default; an object is mended from within.
+        // An invalid scalar is removed so that its default applies. Objects and lists were repaired in place.
         problems.0.len() == before
             || required.contains(&name.as_str())
             || value.is_object()
@@ -284,7 +283,7 @@ fn wrong_type(schema: &Value, value: &Value) -> String {
     format!("must be {expected}{remedy}")
 }
 
-/// A value that can be read, for a field that is required or stands in a list.
+/// Returns a value that deserializes, to replace a required field or a list entry.
 fn placeholder(schema: &Value) -> Value {
     if let Some(default) = schema.get("default") {
         return default.clone();
@@ -302,7 +301,8 @@ fn placeholder(schema: &Value) -> Value {
     }
 }
 
-/// Numbers that may stand for a text have become one.
+/// Returns the JSON type of a schema. Fields that accept a string or a number count as strings, because normalization
+/// has converted their numbers.
 fn kind(schema: &Value) -> &str {
     if is_text_or_number(schema) { "string" } else { schema["type"].as_str().unwrap_or_default() }
 }
@@ -320,7 +320,7 @@ mod tests {
     use super::*;
     use crate::cluster::RocketMQCluster;
 
-    /// The smallest good document, with one more field at a path.
+    /// Returns the minimal valid document, with `value` set at `path`.
     fn document_with(path: &[&str], value: Value) -> Value {
         let mut document = json!({
             "apiVersion": "gantry.rs/v1alpha1", "kind": "RocketMQCluster", "metadata": { "name": "dev" },
@@ -335,7 +335,7 @@ mod tests {
         document
     }
 
-    /// Calls `visit` with the path of every field outside lists that holds no other fields.
+    /// Calls `visit` for every leaf field outside lists.
     fn each_leaf<'a>(schema: &'a Value, path: &[&'a str], visit: &mut impl FnMut(&[&str], &Value)) {
         let Some(fields) = schema["properties"].as_object() else { return visit(path, schema) };
         for (name, field) in fields {
@@ -350,7 +350,7 @@ mod tests {
         each_leaf(spec_schema(), &["spec"], &mut |path, schema| {
             let text = schema["description"].as_str().unwrap_or_default();
             assert!(!text.is_empty(), "{path:?} has no description");
-            // Of these the object as a whole says it.
+            // The fields of these objects inherit the object's change class.
             let wholes = [
                 "autoscaling",
                 "commitLog",
@@ -375,7 +375,7 @@ mod tests {
     fn whatever_is_mended_can_be_read() {
         let wrong = [json!(1.5), json!("x"), json!(true), json!([1]), json!([{}]), json!({}), json!(-7)];
         each_leaf(&DOCUMENT, &[], &mut |path, _| {
-            // Also everything on the way to the leaf.
+            // Also replace each ancestor of the leaf.
             for depth in 1..=path.len() {
                 for value in &wrong {
                     let mut document = document_with(&path[..depth], value.clone());

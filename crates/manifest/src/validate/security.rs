@@ -1,4 +1,4 @@
-//! The rules of `spec.tls`, `spec.acl` and the listeners' TLS.
+//! Validation rules for `spec.tls`, `spec.acl` and the listeners' TLS modes.
 
 use std::time::Duration;
 
@@ -7,10 +7,10 @@ use crate::listener_rules::has_secure_port;
 use crate::problem::Problem;
 use crate::units::parse_duration;
 
-/// The least time for a renewal to reach all pods, and between two renewals.
+/// The minimum time for a renewed certificate to reach all pods, and between two renewals.
 const LEAST_MARGIN: Duration = Duration::from_secs(30);
 const LONGEST_VALIDITY: Duration = Duration::from_secs(87_600 * 3_600);
-/// What cert-manager asks of a Certificate.
+/// The minimum validity that cert-manager accepts for a Certificate.
 const CERT_MANAGER_VALIDITY: Duration = Duration::from_secs(3_600);
 const CERT_MANAGER_MARGIN: Duration = Duration::from_secs(300);
 
@@ -51,7 +51,7 @@ fn check_issuer(tls: &Tls) -> Option<Problem> {
     Some(Problem::plain(&format!("spec.tls.issuer.{field}"), text))
 }
 
-/// `structure` has said already which of them cannot be read.
+/// Checks `validity` and `renewBefore`. The schema check has already reported unparsable durations.
 fn check_times(tls: &Tls) -> Option<Problem> {
     let (validity, renew_before) = (parse_duration(&tls.validity)?, parse_duration(&tls.renew_before)?);
     let (shortest, margin) = match tls.issuer.kind {

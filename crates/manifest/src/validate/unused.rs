@@ -1,11 +1,11 @@
-//! Settings that are good and do nothing, because another setting leaves no use for them: they are named, never silently
-//! passed over.
+//! Finds valid settings that have no effect because of another setting, so that they are reported instead of silently
+//! ignored.
 
 use crate::cluster::{ClusterSpec, FlushMode, IdleGroups, ListenerType, LostVolume, StorageType};
 use crate::cluster::{Console, Flush, Frontend, LoadBalancer, NodePort, ScaleIn};
 use crate::problem::Problem;
 
-/// Returns each with the reason.
+/// Returns a warning with the reason for each such setting.
 pub(crate) fn check(spec: &ClusterSpec) -> Vec<Problem> {
     let brokers = &spec.brokers;
     let storage = &brokers.storage;

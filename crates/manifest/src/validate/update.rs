@@ -1,5 +1,5 @@
-//! The rules between a change and what was before (`oldSelf` in `rules.rs`), for those who have no API server, and what
-//! volumes allow.
+//! Checks whether an update of a manifest is allowed, without an API server: the `oldSelf` rules of `crd/cel.rs`, the
+//! volume rules and the version step.
 
 use serde_json::Value;
 
@@ -11,24 +11,25 @@ use crate::units::parse_quantity;
 use crate::validate::Validated;
 use crate::versions::{ALLOWED_JUMPS, can_jump};
 
-/// Checks that a cluster that runs as `before`, volumes included, may become `after`.
+/// Checks that a cluster that runs as `before`, with matching volumes, may be updated to `after`.
 ///
 /// # Errors
-/// Every field whose change is refused, with what it was: the user sets it back.
+/// Every field whose change is rejected, with the previous value to restore.
 pub fn check_change(before: &Validated, after: &Validated) -> Result<(), Problems> {
     let rules = rules().into_iter().chain(of_volumes());
     check_specs(&spec(before), &spec(after), rules)
 }
 
-/// Checks what an API server checks when `before` is edited. Whoever sees the volumes compares with them.
+/// Checks an update without the volume rules, as the API server does. The caller compares with the real volumes.
 ///
 /// # Errors
-/// Every field whose change is refused, with what it was: the user sets it back.
+/// Every field whose change is rejected, with the previous value to restore.
 pub fn check_edit(before: &Validated, after: &Validated) -> Result<(), Problems> {
     check_specs(&spec(before), &spec(after), rules())
 }
 
-/// Returns what [`check_change`] says of a field below `spec.brokers.storage` that volumes hold to what it was.
+/// Returns the problem that [`check_change`] reports when existing volumes prevent a change of `field` under
+/// `spec.brokers.storage`.
 pub fn held_by_volumes(field: &str, was: Option<&str>, asked: Option<&str>) -> Option<Problem> {
     let rule = of_volumes().into_iter().find(|rule| rule.blames().0.ends_with(&format!(".{field}")))?;
     let (path, message) = rule.blames();
@@ -47,7 +48,7 @@ fn check_specs(before: &Value, after: &Value, rules: impl IntoIterator<Item = Ru
     for rule in rules {
         let (path, message) = rule.blames();
         let Some(transition) = rule.transition else { continue };
-        // As at the API server, the rules of an object hold only if it is there before and after.
+        // As in the API server, an object's transition rules apply only if it exists both before and after.
         if path.starts_with("spec.controllers.")
             && [&before, &after].iter().any(|spec| spec["controllers"].is_null())
         {
@@ -61,7 +62,8 @@ fn check_specs(before: &Value, after: &Value, rules: impl IntoIterator<Item = Ru
     if problems.0.is_empty() { Ok(()) } else { Err(problems.sorted()) }
 }
 
-/// Returns a field before and after, by its path; below a list `[]`, one for each entry that was there before.
+/// Returns the old and new value at a path. For a path through a list (`[]`), returns one pair per entry that exists in
+/// both.
 fn pairs<'a>(
     path: &str,
     before: &'a Value,
@@ -170,7 +172,7 @@ mod tests {
                     "spec.brokers.storage.size: \"1Gi\": cannot shrink: volumes only grow; set it back to \"2Gi\"",
                 ],
             ),
-            // A default is as good as what was written.
+            // A default equals the same value written out.
             (storage(json!({})), storage(json!({ "accessMode": "ReadWriteOnce" })), vec![]),
             (
                 storage(json!({})),

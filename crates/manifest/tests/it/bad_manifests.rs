@@ -1,4 +1,4 @@
-//! What users get wrong, and the exact words they read: YAML in, all problems out.
+//! Checks the exact error messages for invalid manifests.
 
 use manifest::load;
 

@@ -1,4 +1,4 @@
-//! What a good manifest becomes: defaults, the effective form, and the members that run.
+//! Tests of valid manifests: defaults, the effective manifest and the members' properties.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -293,7 +293,7 @@ spec:
     assert_eq!(load(SMALLEST).unwrap().only_on_kubernetes(), [""; 0]);
 }
 
-/// What the API server returns is a manifest too: with every default filled in, it asks for nothing more.
+/// The API server returns manifests with every default filled in, which must not count as settings.
 #[test]
 fn a_manifest_with_every_default_filled_in_means_the_same() {
     for text in [SMALLEST, EVERYTHING] {
@@ -304,7 +304,7 @@ fn a_manifest_with_every_default_filled_in_means_the_same() {
     }
 }
 
-/// A cluster of the API server carries what only the server writes.
+/// An object from the API server also has fields that only the server writes.
 #[test]
 fn what_an_api_server_returns_is_read_like_the_file_it_was_made_from() {
     for text in [SMALLEST, EVERYTHING] {
@@ -344,7 +344,7 @@ fn whatever_an_api_server_returns_is_read_or_refused() {
     assert_eq!(deletion.policy, manifest::cluster::DeletionPolicy::Delete);
 }
 
-/// `deploy/` is part of the product: each file in it must run.
+/// `deploy/` is part of the product, so each file in it must be valid.
 #[test]
 fn the_example_manifests_are_good() {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy");

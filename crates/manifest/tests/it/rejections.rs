@@ -1,8 +1,9 @@
-//! The bad manifests of `tests/e2e/refusals`: who refuses each, at which field and with which words. There a real API
-//! server and a running operator are asked; here what stands in their place, so that it is known after each change.
+//! Checks the invalid manifests in `tests/e2e/refusals`: which component rejects each, on which field and with which
+//! message. The e2e test uses a real API server and operator; this one uses their in-process equivalents, so that it
+//! runs on every change.
 //!
-//! A file's first line is `# api-server: FIELD: WORDS` or `# operator REASON: FIELD: WORDS`. Of two documents the first is
-//! good, and the second is an edit of it.
+//! A file's first line is `# api-server: FIELD: WORDS` or `# operator REASON: FIELD: WORDS`. If a file has two
+//! documents, the first is valid and the second is an update of it.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -12,7 +13,7 @@ use serde_json::Value;
 
 use crate::rules::client_side;
 
-/// What the API server says of a value by the schema alone, in words of its own.
+/// Fragments of the API server's own messages for schema violations.
 const BY_SCHEMA: [&str; 11] = [
     "should be",
     "supported values",
@@ -29,7 +30,7 @@ const BY_SCHEMA: [&str; 11] = [
 
 struct Refusal {
     file: String,
-    /// `None`: the API server.
+    /// The operator's condition reason, or `None` if the API server rejects the manifest.
     reason: Option<String>,
     field: String,
     words: String,
@@ -68,14 +69,14 @@ fn read(file: &str, text: &str) -> Refusal {
     Refusal { file: file.to_owned(), reason, field, words, before: documents.pop(), bad }
 }
 
-/// What the rules of the definition say of a manifest as the API server keeps it.
+/// Returns the CEL rule violations of a manifest as the API server stores it.
 fn rules_say(refusal: &Refusal) -> Vec<(String, String)> {
     let kept = |text: &String| crd::with_defaults(&serde_yaml::from_str::<Value>(text).unwrap());
     let schema = &crd::definition()["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
     client_side::complaints(schema, &kept(&refusal.bad), refusal.before.as_ref().map(kept).as_ref())
 }
 
-/// What is said here of a manifest or of its edit.
+/// Returns the problems that this crate finds in a manifest or in its update.
 fn we_say(refusal: &Refusal) -> Vec<Problem> {
     match (load(&refusal.bad), &refusal.before) {
         (Err(problems), _) => problems.0,
@@ -131,7 +132,7 @@ fn what_the_operator_refuses_passes_the_api_server_and_is_refused_here_with_fiel
         let file = &refusal.file;
         assert_eq!(rules_say(&refusal), [], "{file}");
         let ours = we_say(&refusal);
-        // What needs a look at the cluster that runs is the planner's to say.
+        // The planner reports the rules that need the state of the running cluster.
         let observed =
             ["UnsupportedVersionJump", "UnknownGroupIndex", "ShrinkRefused"].contains(&reason.as_str());
         if observed && load(&refusal.bad).is_ok() {

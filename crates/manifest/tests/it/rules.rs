@@ -1,5 +1,5 @@
-//! Each rule of the definition accepts one manifest and refuses another, by itself, as an API server would evaluate it.
-//! A real one is asked the same by `tests/e2e/rules.rs`.
+//! Checks that each CEL rule of the CRD accepts one manifest and is the only rule to reject another.
+//! `tests/e2e/rules.rs` runs the same cases against a real API server.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,7 @@ fn schema() -> &'static Value {
     &crd::definition()["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
 }
 
-/// What the rules say against a cluster: where, and the message.
+/// Returns the CEL rule violations of a cluster, as paths and messages.
 fn complaints(new: &Value, old: Option<&Value>) -> Vec<(String, String)> {
     client_side::complaints(schema(), &crd::with_defaults(new), old.map(crd::with_defaults).as_ref())
 }
@@ -54,7 +54,7 @@ fn each_rule_accepts_what_it_should_and_refuses_by_itself_what_it_should_not() {
     assert_eq!(refused.len() + 1, rules.len(), "{refused:#?}");
 }
 
-/// The policy of `charts/gantry-crds`.
+/// Tests the admission policy of `charts/gantry-crds`.
 #[test]
 fn a_protected_clusters_deletion_is_refused_with_the_field_and_the_remedy() {
     let text = include_str!("../../../deploy/kubernetes/crds.yaml");
@@ -90,7 +90,7 @@ fn a_clusters_name_begins_every_members_name() {
     }
 }
 
-/// The committed definition is what everybody reads and applies.
+/// The committed CRD is the one that users apply.
 #[test]
 fn the_committed_definition_is_current() {
     let committed = include_str!("../../crds/rocketmqclusters.yaml");
@@ -103,7 +103,7 @@ fn the_committed_definition_is_current() {
     assert_eq!(read, *crd::definition(), "what is written reads differently");
 }
 
-/// Who runs a manifest without an API server must hear of everything that the rules refuse.
+/// Without an API server, local validation must reject everything that the CEL rules reject.
 #[test]
 fn whatever_a_rule_refuses_at_first_sight_is_refused_here_too() {
     for case in cases().into_iter().filter(|case| case.refuses.old.is_none()) {

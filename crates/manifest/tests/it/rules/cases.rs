@@ -1,16 +1,17 @@
-//! For each rule of the definition a manifest that it accepts and one that it refuses. Nothing here evaluates them: the
-//! tests of the definition do, and those on a real API server.
+//! For each CEL rule of the CRD, a manifest that it accepts and one that it rejects. The cases are shared by the
+//! in-process tests and the tests on a real API server.
 
 use serde_json::{Value, json};
 
-/// A rule, told by its message, with specs it accepts and refuses; both are put over the smallest good one.
+/// A rule, identified by its message, with a spec that it accepts and one that it rejects. Both are merged into the
+/// minimal valid spec.
 pub struct Case {
     pub message: &'static str,
     pub accepts: Change,
     pub refuses: Change,
 }
 
-/// What was before, for rules of changes, and what is.
+/// The new spec, and for transition rules the previous one.
 pub struct Change {
     pub old: Option<Value>,
     pub new: Value,
@@ -37,7 +38,7 @@ fn replication(fields: Value) -> Value {
     brokers(json!({ "replication": fields }))
 }
 
-/// With controllers, and the mode that allows them.
+/// Returns a spec with these controller fields and mode `Controller`.
 fn controllers(fields: Value) -> Value {
     json!({ "controllers": fields, "brokers": { "replication": { "mode": "Controller" } } })
 }
@@ -56,7 +57,7 @@ fn listeners(more: &[Value]) -> Value {
     json!({ "listeners": internal.iter().chain(more).collect::<Vec<_>>() })
 }
 
-/// Returns a case for each rule, and two where a rule refuses for two reasons.
+/// Returns one case per rule, or two if a rule can fail in two ways.
 pub fn cases() -> Vec<Case> {
     let cannot_shrink = "cannot shrink: volumes only grow";
     let keep_class = "cannot change: volumes keep their class";
@@ -252,7 +253,7 @@ pub fn cases() -> Vec<Case> {
     ]
 }
 
-/// Puts one object over another, as a merge patch does.
+/// Merges one object into another, like a JSON merge patch.
 fn merged(mut base: Value, over: &Value) -> Value {
     for (key, value) in over.as_object().unwrap() {
         match value {
@@ -264,7 +265,7 @@ fn merged(mut base: Value, over: &Value) -> Value {
     base
 }
 
-/// Returns the smallest good cluster with a spec put over its own.
+/// Returns the minimal valid cluster with a patch merged into its spec.
 pub fn cluster(name: &str, over: &Value) -> Value {
     let spec = json!({ "version": "0.1.0", "brokers": { "storage": { "size": "10Gi" } } });
     json!({

@@ -1,10 +1,10 @@
-//! The rules as they can be evaluated without an API server: the evaluator at hand knows no types of values, so amounts are
-//! given to it as texts, and rules without the question for their type. A real API server is asked the rules themselves.
+//! Evaluates the CEL rules without an API server. The evaluator has no `type()`, so type checks are removed from the
+//! rules and sizes are passed as strings. The e2e tests run the unmodified rules.
 
 use kube_cel::Validator;
 use serde_json::Value;
 
-/// What the rules of a schema say against a value: where, and the message.
+/// Returns the CEL rule violations of a value, as paths and messages.
 pub fn complaints(schema: &Value, new: &Value, old: Option<&Value>) -> Vec<(String, String)> {
     let schema = serde_json::from_str(&without_types(schema.to_string())).unwrap();
     let result = Validator::new().validate(&schema, &as_texts(new), old.map(as_texts).as_ref());

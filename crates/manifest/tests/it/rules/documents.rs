@@ -1,4 +1,4 @@
-//! Topics, groups and users: what is refused in a file and by the definitions, and the import of a `plain_acl.yml`.
+//! Tests of topic, group and user documents: validation in files and by the CRDs, and the import of a `plain_acl.yml`.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -141,7 +141,7 @@ fn a_selector_with_a_mistake_is_refused_instead_of_selecting_everything() {
     assert_eq!(Selector::read(&one("NotIn", json!(["shop"]))).unwrap().selects_name("shop"), None);
 }
 
-/// Returns the users and rights of an import, in the form of the files `plain_acl/*.expected`.
+/// Returns the users and permissions of an import, in the format of the files `plain_acl/*.expected`.
 fn imported(yaml: &str) -> BTreeSet<String> {
     let (documents, mut lines) = (documents::load(yaml).unwrap(), BTreeSet::new());
     for document in &documents.declared {
