@@ -1,4 +1,4 @@
-//! Prints the page on troubleshooting; `make generate` keeps it in `docs/troubleshooting.md`.
+//! Prints the troubleshooting page. `make generate` writes it to `docs/troubleshooting.md`.
 
 fn main() {
     print!("{}", planner::manual::page());

@@ -1,8 +1,9 @@
-//! The Secret `<cluster>-access`, which every member mounts: its keys, the record of what is in it, and the step that
-//! fills a Secret. What it should hold is decided in `plan/access/`.
+//! The Secret `<cluster>-access`, which every member mounts: its keys, the record of its contents, and the step that
+//! writes a Secret. `plan/access/` decides the contents.
 //!
-//! Modes, certificates and users are in this one Secret because a kubelet replaces a volume as a whole: no member ever
-//! has a mode without what the mode needs. Plans are made from the record, an annotation, and hold nothing secret.
+//! Security modes, certificates and users share one Secret because the kubelet updates a volume atomically, so a member
+//! never sees a mode without the files that the mode needs. The planner reads only the record, which is an annotation,
+//! so plans contain no secrets.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -20,23 +21,23 @@ use crate::names::Names;
 use crate::object::Object;
 use crate::step::Action;
 
-/// Where it is mounted.
+/// Mount path of the access Secret.
 pub const FOLDER: &str = "/etc/gantry/access";
-/// The name of that volume.
+/// Name of the pod volume for the access Secret.
 pub(crate) const VOLUME: &str = "gantry-access";
-/// Components whose pods say which revision of it they have taken over.
+/// Components whose pods report which revision of the access Secret they have loaded.
 pub const SERVERS: [&str; 5] = ["broker", "controller", "namesrv", "proxy", "gateway"];
-/// The file that tells the console how to connect to members: as proxies do.
+/// Key of the console's TLS client settings. The console shares them with the proxies.
 pub const CONSOLE_TLS: &str = "tls-proxy.properties";
-/// Its keys with lines `name:secret`.
+/// Key of the inner user's file. Like `SUPER_USERS`, it has one `name:secret` per line.
 pub const INNER_USERS: &str = "inner-users";
 pub const SUPER_USERS: &str = "super-users";
-/// As whom members and their operator sign.
+/// User that members and the operator sign their requests as.
 pub const INNER_USER: &str = "gantry-inner";
-/// The name in the certificate that members show each other.
+/// DNS name in the certificate that members present to each other.
 pub const MEMBER_NAME: &str = "members.gantry.internal";
 
-/// The keys of a certificate in a Secret. What is out of use is empty.
+/// Secret keys under which a certificate is stored. Unused keys have empty values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Keys {
     pub certificate: &'static str,
@@ -44,93 +45,96 @@ pub struct Keys {
     pub authorities: &'static str,
 }
 
-/// Of the certificate that clients see. Authorities' and users' Secrets have the same, as usual in Kubernetes.
+/// Keys of the client-facing certificate. CA Secrets and user-provided TLS Secrets use the same standard Kubernetes
+/// keys.
 pub const SERVER: Keys = Keys { certificate: "tls.crt", key: "tls.key", authorities: "ca.crt" };
-/// Of the one that members show each other.
+/// Keys of the certificate that members present to each other.
 pub const MEMBER: Keys = Keys { certificate: "member.crt", key: "member.key", authorities: "member-ca.crt" };
 
-/// What is in the Secret. Times are seconds since 1970.
+/// Non-secret description of the access Secret's contents. Times are Unix seconds.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Record {
-    /// Another one with every change of content: its time, or later.
+    /// Increases with every change of content. It is at least the time of that change.
     pub revision: i64,
-    /// When all members were found to have this revision; 0 if none had to be waited for.
+    /// When all members were seen to have loaded this revision, or 0 if there was no member to wait for.
     pub delivered: Option<i64>,
-    /// Whether the change that is on its way is more than a renewal.
+    /// Whether the change being delivered is more than a certificate renewal.
     pub switching: bool,
     pub posture: Posture,
     pub server: Option<Chain>,
     pub member: Option<Chain>,
-    /// Versions of the Secrets that these were copied from.
+    /// Versions of the Secrets that the super user and the inner user were copied from.
     pub super_user: Option<String>,
     pub inner_user: Option<String>,
 }
 
-/// What members ask of those who connect.
+/// TLS and access control modes that members enforce on incoming connections.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Posture {
-    /// Those that are not `Disabled`, by name.
+    /// TLS mode by listener name. Listeners in mode `Disabled` are omitted.
     pub listeners: BTreeMap<String, TlsMode>,
     pub client_auth: ClientAuth,
-    /// Between members. `Permissive` uses TLS where both sides have it.
+    /// TLS mode between members. `Permissive` uses TLS if both sides support it.
     pub internal: TlsMode,
     pub acl: Option<Enforcement>,
     pub default_policy: AclPolicy,
 }
 
-/// A certificate and the authorities that are trusted beside it.
+/// Describes a certificate and the CAs that are trusted along with it.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Chain {
-    /// Where the certificate came from.
+    /// Source of the certificate.
     pub issuer: String,
     pub names: BTreeSet<String>,
     pub validity_s: i64,
+    /// Expiry of the certificate.
     pub until: i64,
-    /// Where the newest authority came from, and the version of that.
+    /// Source of the newest trusted CA.
     pub trusted: String,
+    /// Version of the `trusted` source.
     pub version: String,
-    /// Whether former authorities are still trusted beside it.
+    /// Whether previous CAs are still trusted as well.
     pub trusts_former: bool,
 }
 
-/// A write to a Secret, as far as it can be said without drawing or reading a secret.
+/// A planned write to a Secret. It describes the entries without generating or reading any secret value.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Issue {
     /// The Secret without its data.
     pub object: Object,
-    /// The uid and version that it must still have; without them it is created.
+    /// The uid and resource version that the Secret must still have. `None` creates the Secret.
     pub over: Option<(String, String)>,
-    /// Other keys stay as they are.
+    /// Entries to write. Other keys keep their values.
     pub entries: Vec<Entry>,
 }
 
-/// Something to put into a Secret.
+/// An entry to write to a Secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Entry {
     Text {
         key: String,
         text: String,
     },
-    /// These keys of these Secrets, one after the other.
+    /// The concatenated values of the given (Secret, key) pairs.
     Copy {
         key: &'static str,
         from: Vec<(String, &'static str)>,
     },
-    /// [`INNER_USERS`] with a secret that is drawn.
+    /// [`INNER_USERS`] with a newly generated secret.
     InnerUser,
-    /// [`SUPER_USERS`] with `username` and `password` of that Secret.
+    /// [`SUPER_USERS`] with the `username` and `password` of the Secret `from`.
     SuperUser {
         from: String,
     },
-    /// A self-signed authority under [`SERVER`]'s keys. It keeps its private key, if it has one.
+    /// A self-signed CA, stored under the [`SERVER`] keys. An existing private key is reused.
     Authority {
         name: String,
         until: i64,
     },
-    /// A new private key, and a certificate that the authority in that Secret signs.
+    /// A new private key, and a certificate signed by the CA in the Secret `authority`.
     Certificate {
         keys: Keys,
         authority: String,
@@ -140,7 +144,7 @@ pub enum Entry {
 }
 
 impl Record {
-    /// Reads it from the Secret's metadata.
+    /// Reads the record from the Secret's annotation.
     pub fn read(secret: &Value) -> Option<Record> {
         serde_json::from_str(secret["metadata"]["annotations"][CONTENTS].as_str()?).ok()
     }
@@ -170,7 +174,7 @@ impl fmt::Display for Posture {
 }
 
 impl Issue {
-    /// Returns the write, given the texts that its entries stand for. That action holds secrets: never log it.
+    /// Returns the write action, given the resolved values of the entries. The action contains secrets: never log it.
     pub fn with(&self, texts: BTreeMap<String, String>) -> Action {
         let mut object = self.object.clone();
         for (key, text) in texts {
@@ -182,7 +186,8 @@ impl Issue {
         }
     }
 
-    /// Returns the write with a placeholder for whatever is secret; it also passes for a line of a file of users.
+    /// Returns the write action with a placeholder for every secret value. The placeholder is also a valid line of a
+    /// users file.
     pub(crate) fn rehearsed(&self) -> Action {
         let drawn = |key: &str| (key.to_owned(), "placeholder: not issued yet".to_owned());
         let texts = self.entries.iter().flat_map(|entry| match entry {
@@ -202,13 +207,14 @@ pub fn is_server(pod: &PodFacts) -> bool {
     pod.labels.get(COMPONENT).is_some_and(|component| SERVERS.contains(&component.as_str()))
 }
 
-/// Returns the text under a key of a Secret, unless it is empty or no UTF-8.
+/// Returns the value of a Secret's key, or `None` if it is empty or not UTF-8.
 pub fn text(secret: &Value, key: &str) -> Option<String> {
     let bytes = ByteString::deserialize(&secret["data"][key]).ok()?;
     decode(&bytes.0).ok().filter(|text| !text.is_empty())
 }
 
-/// Returns the Secrets of others that a manifest's `spec` refers to: those of [`crate::facts::Facts::secrets`].
+/// Returns the names of the external Secrets that `spec` refers to. The operator reads them into
+/// [`crate::observed::Observed::secrets`].
 pub fn sources(names: &Names, spec: &Value) -> Vec<String> {
     let issuer = &spec["tls"]["issuer"];
     let named = [&issuer["secretName"], &spec["acl"]["superUserSecretRef"]["name"]];

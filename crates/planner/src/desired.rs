@@ -1,4 +1,3 @@
-//! The manifest, the facts and the time at one place: what every decision and every object is made from.
 
 use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::{ClusterSpec, Listener, ListenerType, TlsMode};
@@ -10,37 +9,37 @@ use crate::labels::{FINALIZER, Part};
 use crate::names::{INTERNAL, Names};
 use crate::object::{Kind, ObjectRef};
 
-/// What is wanted, and what is known.
+/// The desired state of a cluster, together with its observed state.
 pub(crate) struct Desired<'a> {
     pub(crate) validated: &'a Validated,
     pub(crate) effective: Effective,
     pub(crate) names: Names,
     pub(crate) facts: &'a Facts,
-    /// What members were given for TLS and access control.
+    /// Record of the current access Secret, if it exists.
     pub(crate) access: Option<Record>,
-    /// To the second: it goes into objects.
+    /// Truncated to whole seconds, because it is written into objects.
     pub(crate) now: Timestamp,
 }
 
 /// The ports of a broker's pod.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Ports {
-    /// For clients; the fast port is two below.
+    /// Client port. The fast (VIP channel) port is this port minus 2.
     pub(crate) listen: i32,
     pub(crate) ha: i32,
     pub(crate) health: i32,
     pub(crate) admin: i32,
 }
 
-/// Kubernetes' own finalizer of what was deleted with `--cascade=foreground`.
+/// Finalizer that Kubernetes adds on deletion with `--cascade=foreground`.
 const FOREGROUND: &str = "foregroundDeletion";
 
 const HA: i32 = 10_912;
 pub(crate) const HEALTH: i32 = 5557;
 pub(crate) const ADMIN: i32 = 5558;
-/// Where controllers serve brokers, tools and each other.
+/// Controller port for brokers, tools and other controllers.
 pub(crate) const CONTROLLER: i32 = 9878;
-/// The first listener's; each further one has the next, unless it says.
+/// Name server port of the first listener. Each further listener defaults to the next port.
 const NAME_SERVER: i32 = 9876;
 
 impl<'a> Desired<'a> {
@@ -64,8 +63,8 @@ impl<'a> Desired<'a> {
         cluster.deleting && !(self.spec().deletion.protection && is_held)
     }
 
-    /// Whether nothing is to be written. Who deletes a cluster says so after whoever paused it, and nothing would ever go on
-    /// that waited for the pause to end.
+    /// Whether all writes are suspended. Deletion overrides `spec.paused`: it is the later request, and would otherwise
+    /// wait forever.
     pub(crate) fn is_paused(&self) -> bool {
         self.spec().paused && !self.ends()
     }
@@ -82,8 +81,8 @@ impl<'a> Desired<'a> {
         self.spec().listeners.iter().find(|listener| listener.kind == ListenerType::HostNetwork)
     }
 
-    /// Returns the ports of a group's brokers. A broker listens once; further listeners are addresses whose services
-    /// lead to it. On the network of the node, groups keep out of each other's way.
+    /// Returns the ports of a group's brokers. A broker has one client port, and the Services of all listeners forward
+    /// to it. On the host network, each group gets its own ports to avoid conflicts.
     pub(crate) fn ports(&self, group: u32) -> Ports {
         let step = i32::try_from(group).unwrap_or(0);
         let port = |listener: Option<&Listener>| listener.map_or(10_911, |listener| listener.port);
@@ -98,13 +97,15 @@ impl<'a> Desired<'a> {
         }
     }
 
-    /// Returns the port at which a group's brokers accept nothing but TLS, where there is room for one.
+    /// Returns the TLS-only port of a group's brokers, if the port layout has room for one.
     pub(crate) fn secure_port(&self, group: u32) -> Option<i32> {
         manifest::has_secure_port(self.spec()).then(|| self.ports(group).listen - 1)
     }
 
-    /// Whether a listener's services lead there. Members use `internal` too, so it waits until they were told. Others do not
-    /// wait, or a new listener would be open for as long as its certificate is missing.
+    /// Whether a listener's Services must target the TLS-only port.
+    ///
+    /// Members use the `internal` listener too, so it switches only after the access Secret has the mode. Other
+    /// listeners switch immediately. Otherwise a new listener would accept plaintext until its certificate exists.
     pub(crate) fn requires_tls(&self, listener: &Listener) -> bool {
         let told = self.access.as_ref().filter(|_| listener.name == INTERNAL);
         told.map_or(listener.tls.mode, |record| record.posture.mode(INTERNAL)) == TlsMode::Required
@@ -118,14 +119,14 @@ impl<'a> Desired<'a> {
         self.validated.times().renew_before.as_secs().cast_signed()
     }
 
-    /// Returns each listener with the name servers' port that answers with its addresses.
+    /// Returns each listener with the name server port that serves its addresses.
     pub(crate) fn listeners(&self) -> impl Iterator<Item = (&'a Listener, i32)> {
         (NAME_SERVER..)
             .zip(&self.spec().listeners)
             .map(|(usual, listener)| (listener, listener.name_server_port.unwrap_or(usual)))
     }
 
-    /// Returns the name servers' port for brokers and inside clients.
+    /// Returns the name server port for brokers and in-cluster clients.
     pub(crate) fn name_server_port(&self) -> i32 {
         self.listeners().find(|(listener, _)| listener.name == INTERNAL).map_or(NAME_SERVER, |(_, port)| port)
     }

@@ -1,13 +1,19 @@
-//! From the documents of one cluster and what its masters have, to calls and a status for each document. Nothing is
-//! changed or deleted that no document names, but for rights that another namespace has lost.
+//! Plans the topic, consumer group and user documents of one cluster. Compares them with the masters' tables and
+//! returns admin calls and a status for each document.
 //!
-//! | File | Idea |
+//! A *document* is a `RocketMQTopic`, `RocketMQConsumerGroup` or `RocketMQUser` custom resource. Its *entity* is the
+//! topic, consumer group or user on the brokers. Unless its `management` is `Managed`, differences are only reported.
+//!
+//! Only entities that a document names are changed or deleted. The exception is permissions that another namespace has
+//! lost, which are revoked.
+//!
+//! | File | Purpose |
 //! |---|---|
-//! | `facts.rs` | what a plan is made from |
-//! | `claims.rs` | which document counts for a name, and what another namespace may reach |
-//! | `topics.rs`, `groups.rs`, `users.rs` | one document against every master |
-//! | `passwords.rs` | which password holds, rotation, the Secret for applications |
-//! | `outcome.rs` | what comes of one document, and its status |
+//! | `observed.rs` | the input of a plan |
+//! | `claims.rs` | name ownership and isolation between namespaces |
+//! | `topics.rs`, `groups.rs`, `users.rs` | compare one document with every master |
+//! | `passwords.rs` | password selection, rotation and the credentials Secret |
+//! | `outcome.rs` | the result and status of one document |
 
 use std::time::Duration;
 
@@ -33,17 +39,17 @@ pub use facts::{
 };
 pub use outcome::{Outcome, Reason, SecretChange};
 
-/// Between two looks for drift.
+/// Interval between drift checks.
 pub const RESYNC: Duration = Duration::from_secs(600);
-/// The file that says which document manages what, for the console.
+/// File that maps each entity to the document that manages it. The console reads it.
 pub const OWNERS: &str = "owners.json";
 
-/// Returns the name of the ConfigMap, or folder, with a cluster's owners and claims.
+/// Returns the name of the ConfigMap (or directory) that stores a cluster's owners and claims.
 pub fn record_name(cluster: &str) -> String {
     format!("{cluster}-documents")
 }
 
-/// What to do, in this order: store the claims, make the calls, then act on each outcome.
+/// The plan for all documents. Execute it in this order: store the claims, make the calls, then apply each outcome.
 #[derive(Debug)]
 pub struct Plan {
     pub claims: Claims,
@@ -52,7 +58,7 @@ pub struct Plan {
     pub calls: Vec<Call>,
     /// One for each document, in the same order.
     pub outcomes: Vec<Outcome>,
-    /// When to look again if nothing happens before.
+    /// Delay until the next reconcile, unless an event triggers one earlier.
     pub again: Duration,
 }
 
@@ -65,7 +71,7 @@ pub struct Call {
     pub change: Change,
 }
 
-/// What becomes of a topic, group or user. Settings that are not named here stay as they are.
+/// A change to a topic, group or user. Settings that are not listed keep their values.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
     Topic(Topic),
@@ -75,14 +81,14 @@ pub enum Change {
 }
 
 impl Plan {
-    /// Notes that a call failed, so that nothing is done that counts on it.
+    /// Marks the outcomes that depend on a failed call as failed.
     pub fn failed(&mut self, entity: &Entity, why: &str) {
         let concerned = self.outcomes.iter_mut().filter(|outcome| outcome.manages.as_ref() == Some(entity));
         concerned.for_each(|outcome| outcome.fail(why));
         self.again = self.again.min(Reason::Failed.again());
     }
 
-    /// Returns the topics that name servers are to forget once the calls are made.
+    /// Returns the topics to delete from the name servers after the calls are made.
     pub fn deleted_topics(&self) -> Vec<Entity> {
         let deleted = self.outcomes.iter().filter(|outcome| outcome.reason == Reason::Deleted);
         deleted
@@ -92,7 +98,7 @@ impl Plan {
     }
 }
 
-/// Plans. `draw` returns a random password of a length.
+/// Plans all documents. `generate_password` returns a random password of the given length.
 pub fn plan(facts: &Facts, now: Timestamp, draw: &mut dyn FnMut(usize) -> String) -> Plan {
     let (claims, admissions) = claims::admit(facts);
     let owners = json!({ "topics": {}, "groups": {}, "users": {} });
@@ -119,7 +125,7 @@ pub fn plan(facts: &Facts, now: Timestamp, draw: &mut dyn FnMut(usize) -> String
     plan
 }
 
-/// One document while it is compared with the masters.
+/// State of the comparison of one document with the masters.
 struct Look<'a> {
     facts: &'a Facts,
     document: &'a Document,
@@ -145,7 +151,7 @@ impl<'a> Look<'a> {
         if document.deleting && !document.reclaims() {
             return;
         }
-        // Deleted from only some masters, it would live on where no document looks any more.
+        // Wait for all masters: after a partial deletion the entity would remain on some of them without a document.
         let needs_all = document.deleting || self.facts.reached().next().is_none();
         if needs_all && self.facts.unreached().is_some() {
             return;
@@ -157,7 +163,7 @@ impl<'a> Look<'a> {
         }
     }
 
-    /// Has a master changed because of these differences, if there are any.
+    /// Records the differences and plans `change` on the master. Does nothing if there are no differences.
     fn correct(&mut self, master: &Master, differences: Vec<String>, change: Change) {
         if !differences.is_empty() {
             self.differences.push(format!("{}: {}", master.name, differences.join(", ")));
@@ -189,7 +195,7 @@ impl<'a> Look<'a> {
             outcome.note_drift(differences);
         }
         if let Some(why) = facts.unreached().filter(|_| outcome.reason.is_ready()) {
-            // Or each restart of a master would rewrite every status twice.
+            // Keep a ready status. Otherwise every master restart would rewrite every status twice.
             outcome.keeps_status =
                 before.is_some_and(Reason::is_ready) && calls.is_empty() && !document.deleting;
             outcome.say(Reason::ClusterNotReady, why);
@@ -201,7 +207,7 @@ impl<'a> Look<'a> {
     }
 }
 
-/// Says how a field differs, if it does.
+/// Describes how a field differs, or returns `None` if the values are equal.
 fn difference<T: PartialEq + std::fmt::Display>(field: &str, found: T, wanted: T) -> Option<String> {
     (found != wanted).then(|| format!("{field} is {found} instead of {wanted}"))
 }
@@ -210,7 +216,7 @@ fn missing() -> Vec<String> {
     vec!["missing".to_owned()]
 }
 
-/// Returns how long ago something was; zero if clocks disagree.
+/// Returns the time elapsed since `of`, or zero if clock skew puts it in the future.
 fn age(of: Timestamp, now: Timestamp) -> Duration {
     Duration::try_from(now.duration_since(of)).unwrap_or_default()
 }

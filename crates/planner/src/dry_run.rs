@@ -1,8 +1,7 @@
-//! A rehearsal: all that a plan comes to when everything goes well. Planned steps are taken on facts alone, again and again,
-//! until nothing is left to do.
+//! Dry run: executes plans against a simulated cluster, repeatedly, until no steps remain.
 //!
-//! Kubernetes is ideal here: writes work, pods start, members answer, consumers read everything. What does not run at the
-//! start stays so, unless its pod is made anew.
+//! The simulation is optimistic: writes succeed, pods start, members respond and consumers read everything. A pod that
+//! is failing at the start keeps failing until it is recreated.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -35,47 +34,47 @@ const MOST_LOOKS: usize = 20_000;
 /// A member that has not been ready for so long is taken not to start at all.
 pub(crate) const SLOWEST_START: Duration = Duration::from_secs(120);
 
-/// How a rehearsal went.
+/// The result of a dry run.
 #[derive(Debug, Clone, Default)]
 pub struct Rehearsal {
-    /// What was done and what was waited for, in order.
+    /// Executed steps and waits, in order.
     pub moments: Vec<Moment>,
-    /// When groups took no messages, in the order in which that began.
+    /// Write pauses of broker groups, in order of their start.
     pub pauses: Vec<Pause>,
-    /// What is left at the end: that of which a person has to do something, or what never ended.
+    /// Waits that remain at the end: they need an administrator, or they timed out.
     pub waiting: Vec<Waiting>,
-    /// What failover, TLS and access control do not cover in this cluster.
+    /// Limitations of failover, TLS and access control in this cluster.
     pub limits: Vec<String>,
-    /// The facts at the end.
+    /// The observed state at the end.
     pub after: Facts,
 }
 
-/// One thing that happened.
+/// An entry in the timeline of a dry run.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Moment {
     Step(Step),
-    /// Told once, when it first appears.
+    /// A wait, recorded only when it first appears.
     Waits(Waiting),
 }
 
-/// A group that takes messages stops taking them.
+/// A period in which a writable group does not accept messages.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Pause {
     pub group: u32,
-    /// The pods that restart in it and that messages wait for.
+    /// The pods whose restarts block writes during the pause.
     pub restarts: Vec<String>,
-    /// Whether others take messages all the while, so that producers go there.
+    /// Whether another group is writable throughout, so that producers can use it.
     pub others_take: bool,
-    /// Whether it ends.
+    /// Whether the group becomes writable again.
     pub ends: bool,
 }
 
-/// Returns the facts of a cluster of this manifest that is made anew and complete.
+/// Returns the observed state of a cluster that was created from this manifest and has converged.
 pub fn settled(validated: &Validated, operator: &OperatorSettings, now: Timestamp) -> Facts {
     rehearse(validated, &new_cluster(validated, operator), now).after
 }
 
-/// Returns the facts of a Kubernetes that has nothing of the cluster but its own object.
+/// Returns the observed state of a Kubernetes that contains only the `RocketMQCluster` object.
 pub fn new_cluster(validated: &Validated, operator: &OperatorSettings) -> Facts {
     let node = NodeFacts {
         external_ip: Some("198.51.100.1".to_owned()),
@@ -166,14 +165,14 @@ fn limits(validated: &Validated) -> Vec<String> {
     of_listeners.chain(of_floor.into_iter().chain(alone).map(str::to_owned)).collect()
 }
 
-/// What is told of a rehearsal.
+/// Collects the timeline and the write pauses of a dry run.
 #[derive(Default)]
 struct Notes {
     moments: Vec<Moment>,
     told: BTreeSet<Waiting>,
-    /// Groups that took messages at the last look.
+    /// Groups that were writable at the previous reconcile.
     taking: BTreeSet<u32>,
-    /// Pauses that have not ended, by group.
+    /// Index in `pauses` of each group's ongoing pause.
     open: BTreeMap<u32, usize>,
     pauses: Vec<Pause>,
     waiting: Vec<Waiting>,
@@ -201,7 +200,7 @@ impl Notes {
                 _ => None,
             })
         };
-        // One that restarts at this look stops now, others have stopped since the last one.
+        // A group stops accepting writes if it restarts in this reconcile or became unwritable since the previous one.
         let stops: BTreeSet<u32> = self
             .taking
             .iter()
@@ -244,7 +243,7 @@ impl Notes {
     }
 }
 
-/// Seconds and messages count down: that is one thing to wait for.
+/// Masks countdowns such as `30s`, so that one wait is not recorded repeatedly.
 fn without_numbers(waiting: &Waiting) -> Waiting {
     let mut message = String::new();
     for word in waiting.message.split(' ') {
@@ -255,7 +254,7 @@ fn without_numbers(waiting: &Waiting) -> Waiting {
     Waiting { message, ..waiting.clone() }
 }
 
-/// Whether two times are far enough apart that a member that is not ready will not be.
+/// Whether a member has been unready for so long that it is assumed to be unable to start.
 fn is_slow(since: Option<Timestamp>, now: Timestamp) -> bool {
     since.is_some_and(|since| elapsed(since, now) > SLOWEST_START)
 }

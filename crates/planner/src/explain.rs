@@ -1,4 +1,5 @@
-//! Why a cluster is not ready: condition, object, reason, action. Pure.
+//! Diagnoses why a cluster is not ready, for `gantry explain`. Each finding names a condition or object, a reason and a
+//! remedy.
 
 use std::fmt::Write;
 
@@ -18,54 +19,54 @@ use crate::{faults, manual};
 
 mod objects;
 
-/// What is known of a cluster.
+/// The Kubernetes objects that a diagnosis is based on.
 pub struct Seen<'a> {
     pub cluster: &'a ClusterFacts,
     pub pods: &'a [Pod],
     pub claims: &'a [PersistentVolumeClaim],
-    /// Its StatefulSets.
+    /// The cluster's StatefulSets.
     pub sets: &'a [Value],
-    /// Of the whole namespace.
+    /// All events in the namespace.
     pub events: &'a [Event],
-    /// Where they are known.
+    /// `None` if the StorageClasses could not be read.
     pub classes: Option<&'a [StorageClass]>,
-    /// The operator's, where it is known.
+    /// The operator's Lease, if it could be read.
     pub lease: Option<Lease>,
-    /// All clusters that are known; needed where it [`waits_for_others`].
+    /// All known clusters. Needed only if [`waits_for_others`] is true.
     pub others: &'a [ClusterFacts],
 }
 
-/// Why a cluster is as it is.
+/// The diagnosis of a cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Explanation {
     pub cluster: String,
     pub ready: bool,
-    /// In one sentence.
+    /// One-sentence summary.
     pub headline: String,
-    /// What stands in the way, the first cause first.
+    /// The problems found, root causes first.
     pub findings: Vec<Finding>,
 }
 
-/// One thing that is not as it should be.
+/// One problem and its remedy.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Finding {
     /// A condition or an object.
     pub what: String,
-    /// In one word.
+    /// One-word reason.
     pub reason: String,
-    /// What was found, in words.
+    /// Description of the problem.
     pub message: String,
     /// What the reason means.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub means: String,
-    /// What to do.
+    /// Suggested remedy.
     pub action: String,
-    /// Where more about it stands.
+    /// Link to the troubleshooting guide.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub link: Option<String>,
 }
 
-/// How long a lease may be overdue before it is said that nobody has it: clocks differ.
+/// How long the Lease may be overdue before the operator is reported as down. Allows for clock skew.
 const LATE_S: i64 = 30;
 
 /// Finds everything that is not as it should be.
@@ -76,13 +77,13 @@ pub fn explain(seen: &Seen, now: Timestamp) -> Explanation {
     let is_ready = of_now && !cluster.deleting && ready.is_some_and(|ready| ready.status == "True");
     let mut findings = of_operator(seen, now);
     let deletion_waits = cluster.deleting && !of_now;
-    // Of a cluster that is to go it does not matter how it was.
+    // The previous state of a cluster that is being deleted is irrelevant.
     if !deletion_waits {
         let causes = objects::findings(seen);
         let conditions = of_conditions(cluster, &causes);
         findings.extend(causes);
         findings.extend(restarts_first(cluster, seen.others));
-        // A condition has room for one fault, and is not repeated.
+        // A condition shows only one fault. Add the other faults without repeating that one.
         let others = of_faults(cluster).into_iter().filter(|fault| {
             !conditions.iter().any(|said| {
                 said.reason == fault.reason
@@ -104,7 +105,7 @@ pub fn explain(seen: &Seen, now: Timestamp) -> Explanation {
     Explanation { cluster: cluster.name.clone(), ready: is_ready, headline, findings }
 }
 
-/// What the operator would say of a manifest.
+/// Explains whether the operator would accept a manifest.
 pub fn of_manifest(loaded: &Result<Validated, Problems>) -> Explanation {
     match loaded {
         Ok(manifest) => Explanation {
@@ -179,7 +180,8 @@ fn of_operator(seen: &Seen, now: Timestamp) -> Vec<Finding> {
     findings
 }
 
-/// A cluster stays until every finalizer of it is gone, and ours only an operator takes away.
+/// Explains a pending deletion. A cluster exists until all of its finalizers are removed, and only the operator removes
+/// its own.
 fn deletion_waits(cluster: &ClusterFacts, look: &str) -> Finding {
     let finalizers: Vec<&str> = cluster.finalizers.iter().map(String::as_str).collect();
     let remedy = match cluster.finalizers.contains(FINALIZER) {
@@ -201,12 +203,12 @@ fn deletion_waits(cluster: &ClusterFacts, look: &str) -> Finding {
     }
 }
 
-/// Whether a cluster's pods are to restart, and those of others do.
+/// Whether a cluster's rolling restart is waiting for the restarts of other clusters.
 pub fn waits_for_others(cluster: &ClusterFacts) -> bool {
     cluster.status.conditions.iter().any(|condition| condition.message.contains(OTHERS_FIRST))
 }
 
-/// Names the clusters that restart pods while this one waits for its turn.
+/// Returns a finding for each cluster whose rolling restart this cluster is waiting for.
 fn restarts_first(cluster: &ClusterFacts, others: &[ClusterFacts]) -> Vec<Finding> {
     if !waits_for_others(cluster) {
         return Vec::new();
@@ -236,7 +238,7 @@ fn restarts_first(cluster: &ClusterFacts, others: &[ClusterFacts]) -> Vec<Findin
 
 const LOSSY: &str = "status.lossyFailover";
 
-/// What brokers report in `attention`, and a failover that may have lost messages.
+/// Returns findings for the warnings that brokers report and for a failover that may have lost messages.
 fn of_faults(cluster: &ClusterFacts) -> Vec<Finding> {
     let lossy = cluster.status.lossy_failover.iter();
     let mut findings = Vec::from_iter(
@@ -244,7 +246,7 @@ fn of_faults(cluster: &ClusterFacts) -> Vec<Finding> {
     );
     for member in cluster.status.brokers.group_statuses.iter().flat_map(|group| &group.members) {
         let mut own: Vec<Finding> = Vec::new();
-        // The message of a member that is not ready begins with why.
+        // The first part of an unready member's message is the reason why it is not ready.
         let parts =
             member.message.iter().flat_map(|message| message.split("; ")).skip(usize::from(!member.ready));
         for part in parts {
@@ -261,7 +263,7 @@ fn of_faults(cluster: &ClusterFacts) -> Vec<Finding> {
     findings
 }
 
-/// Returns by how much a lease is overdue, if nobody has it.
+/// Returns how many seconds the Lease is overdue, if that exceeds the grace period.
 fn overdue_s(lease: &Lease, now: Timestamp) -> Option<i64> {
     let spec = lease.spec.as_ref()?;
     let renewed = spec.renew_time.as_ref()?.0.as_second();
@@ -269,8 +271,8 @@ fn overdue_s(lease: &Lease, now: Timestamp) -> Option<i64> {
     (overdue > LATE_S).then_some(overdue)
 }
 
-/// Conditions in the order of causes; Ready stands for them unless none of them says more. What the causes among the
-/// objects say already is left out.
+/// Returns findings for unhealthy conditions, causes before effects. `Ready` is included only if no other condition has
+/// the same information. Conditions that `causes` already explain are omitted.
 fn of_conditions(cluster: &ClusterFacts, causes: &[Finding]) -> Vec<Finding> {
     let is_trouble = |condition: &&Condition| {
         let Condition { kind, status, reason, .. } = condition;
@@ -308,7 +310,7 @@ fn of_conditions(cluster: &ClusterFacts, causes: &[Finding]) -> Vec<Finding> {
         found.push(ready);
     }
     found.dedup_by(|later, earlier| later.reason == earlier.reason && later.message == earlier.message);
-    // That a member is not ready says less than why.
+    // Omit a generic "not ready" condition if an object's finding gives the cause.
     let is_said = |condition: &&Condition| {
         let only_members = ["MemberNotReady", "Creating", "PodDoesNotRun", "NoPod", "NoVolume"];
         let only_members = only_members.contains(&condition.reason.as_str());
@@ -322,7 +324,7 @@ fn of_conditions(cluster: &ClusterFacts, causes: &[Finding]) -> Vec<Finding> {
 }
 
 impl Finding {
-    /// Whether a text names one of the objects, or what they are part of.
+    /// Whether `text` mentions one of the finding's objects, or the pod of one of its PVCs.
     fn is_about(&self, text: &str) -> bool {
         let names = self.what.split([' ', ',']).skip(1).filter(|name| !name.is_empty());
         names.map(|name| name.trim_start_matches("data-")).any(|name| text.contains(name))
@@ -333,7 +335,7 @@ fn says_the_same(ready: &Condition, other: &Condition) -> bool {
     ready.reason == other.reason || ready.message == other.message || ready.message.contains(&other.message)
 }
 
-/// What to do where the manual sends its readers here.
+/// Replacement remedies for the reasons whose troubleshooting entry recommends `gantry explain` itself.
 const HERE: [(&str, &str); 9] = [
     ("Blocked", "Do what the message says: it names the object and the way out."),
     ("Creating", "Wait. If it takes more than a few minutes, mend what is named above."),
@@ -384,7 +386,7 @@ fn of_reason(what: &str, reason: &str, message: &str) -> Finding {
     }
 }
 
-/// Writes an explanation for people.
+/// Formats an explanation as text.
 pub fn text(explanation: &Explanation) -> String {
     let mut out = format!("{}: {}\n", explanation.cluster, explanation.headline);
     for finding in &explanation.findings {
@@ -395,7 +397,7 @@ pub fn text(explanation: &Explanation) -> String {
         if !finding.means.is_empty() {
             let _ = writeln!(out, "  means: {}", finding.means);
         }
-        // The manual has a word for the name.
+        // Remedies use NAME as a placeholder for the cluster's name.
         let action = finding.action.replace("NAME", &explanation.cluster);
         let _ = writeln!(out, "  do:    {action}");
         if let Some(link) = &finding.link {
@@ -493,7 +495,7 @@ mod tests {
         assert_eq!(words.matches(why).count(), 1, "said once: {words}");
     }
 
-    /// As the person on call has it: a class of priority that is missing keeps all pods of a group away.
+    /// A missing PriorityClass prevents all pods of a group from being created.
     #[test]
     fn at_night_the_root_cause_is_said_first_and_nothing_twice() {
         let why = "the master of group 0 is not ready: mq-broker-0-0 is not there";
@@ -589,7 +591,7 @@ with its own volume. In mode `Controller` bring back a member that was in sync; 
             explanation.findings[1].message,
             "the manifest is at generation 3, what was written and told is of 2"
         );
-        // A clock that is a little off is no operator that is down.
+        // A small clock skew is not reported as the operator being down.
         let close = (now() - 40.seconds()).to_string();
         assert!(explained(&cluster(2, &GOOD), Some(lease(&close))).ready);
         let mut new = cluster(1, &[]);

@@ -1,5 +1,5 @@
-//! Faults that leave every pod running and ready: what brokers report in `attention`, and a failover that may have lost
-//! messages. Conditions, events, alerts and `gantry explain` all take them from here.
+//! Faults that leave every pod running and ready: warnings that brokers report in `attention`, and failovers that may
+//! have lost messages. Conditions, events, alerts and `gantry explain` all use this module.
 
 use manifest::cluster::ClusterStatus;
 use manifest::cluster::status::{GroupStatus, LastFailover};
@@ -11,12 +11,12 @@ use crate::step::Waiting;
 pub const ADVISORY: [&str; 4] = ["DeadLetters", LOG_REPAIRED, "StoragePressure", "TransactionsUndecided"];
 pub const LOG_REPAIRED: &str = "LogRepaired";
 pub(crate) const POSSIBLE_LOSS: &str = "PossibleLoss";
-/// Stands for a reason that this version does not know.
+/// Substitute for a reason that this version does not know.
 pub(crate) const UNKNOWN: &str = "BrokerFault";
 /// How long a failover that may have lost messages is reported.
 pub(crate) const LOSS_REPORTED_S: i64 = 3_600;
 
-/// The faults that brokers report, the worst first: reason, severity of its alert, summary of its alert.
+/// The faults that brokers report, most severe first: reason, alert severity, alert summary.
 pub(crate) const OF_BROKERS: [(&str, &str, &str); 8] = [
     (POSSIBLE_LOSS, "critical", "{{ $labels.pod }} has truncated confirmed messages and set them aside"),
     ("LogDamaged", "critical", "{{ $labels.pod }} has unreadable messages and has found no good copy yet"),
@@ -28,14 +28,14 @@ pub(crate) const OF_BROKERS: [(&str, &str, &str); 8] = [
     ("TableNearLimit", "warning", "a metadata table of {{ $labels.pod }} is nearly full"),
 ];
 
-/// Splits `Reason: words`, if a text has that form.
+/// Splits an entry of the form `Reason: text`.
 pub(crate) fn parse(entry: &str) -> Option<(&str, &str)> {
     entry.split_once(": ").filter(|(reason, _)| {
         reason.starts_with(char::is_uppercase) && reason.chars().all(char::is_alphanumeric)
     })
 }
 
-/// Returns the faults of a broker, the worst first, and after them its repairs, which do not block.
+/// Returns a broker's faults, most severe first, followed by its repairs, which do not block.
 pub(crate) fn of_broker(desired: &Desired, pod: &str) -> Vec<Waiting> {
     let answer = desired.facts.members.get(pod).and_then(|answer| answer.known());
     let entries = answer.into_iter().flat_map(|answer| &answer.attention).filter_map(|entry| parse(entry));
@@ -53,7 +53,7 @@ pub(crate) fn of_broker(desired: &Desired, pod: &str) -> Vec<Waiting> {
     worst_first(found.collect())
 }
 
-/// Returns the same of a whole cluster.
+/// Returns the faults of the whole cluster, most severe first.
 pub(crate) fn all(desired: &Desired, groups: &[GroupStatus], lossy: Option<&LastFailover>) -> Vec<Waiting> {
     let loss =
         lossy.map(|lossy| Waiting { reason: POSSIBLE_LOSS, message: describe_loss(lossy), blocked: true });
@@ -67,12 +67,12 @@ fn worst_first(mut found: Vec<Waiting>) -> Vec<Waiting> {
     found
 }
 
-/// Says which failover may have lost messages.
+/// Describes a failover that may have lost messages.
 pub fn describe_loss(LastFailover { group, to, at, cause, .. }: &LastFailover) -> String {
     format!("the failover of group {group} to {to} at {at} ({cause}) may have lost acknowledged messages")
 }
 
-/// Returns what a status says is wrong, a line each. Changes in progress are not faults.
+/// Returns one line for each fault in a status. Changes in progress are not faults.
 pub fn of_status(status: &ClusterStatus) -> Vec<String> {
     let bad = status.conditions.iter().filter(|condition| match condition.kind.as_str() {
         "Available" => condition.status != "True",

@@ -1,11 +1,11 @@
-//! A hash of JSON that is the same on every machine, in every version, whatever the order of keys in memory.
+//! A hash of JSON values that is stable across machines, versions and key order.
 
 use serde_json::Value;
 
 const START: u64 = 0xcbf2_9ce4_8422_2325;
 const PRIME: u64 = 0x0000_0100_0000_01b3;
 
-/// Returns 16 hexadecimal digits (FNV-1a, 64 bits): enough to tell versions of one object apart.
+/// Returns the 64-bit FNV-1a hash as 16 hex digits, enough to distinguish versions of one object.
 pub fn hash(value: &Value) -> String {
     let mut state = START;
     add_value(&mut state, value);
@@ -42,7 +42,7 @@ fn add_value(state: &mut u64, value: &Value) {
     }
 }
 
-/// With its length, so that two texts in a row are not two others.
+/// Adds a length prefix, so that `["ab", "c"]` and `["a", "bc"]` hash differently.
 fn add_text(state: &mut u64, text: &str) {
     add(state, format!("\"{}:", text.len()).as_bytes());
     add(state, text.as_bytes());
@@ -64,7 +64,7 @@ mod tests {
         assert_eq!(hash(&json!({ "a": 1, "b": [true, null] })), hash(&json!({ "b": [true, null], "a": 1 })));
         assert_ne!(hash(&json!(["ab", "c"])), hash(&json!(["a", "bc"])));
         assert_ne!(hash(&json!("1")), hash(&json!(1)));
-        // Children carry it: another function would write all of them again.
+        // Child resources store this hash, so changing the function would rewrite all of them.
         assert_eq!(hash(&json!({ "a": "b" })), "6cec9fd9e492b796");
         assert_eq!(hash8(&json!({ "a": "b" })).len(), 8);
     }

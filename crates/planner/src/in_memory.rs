@@ -1,8 +1,8 @@
-//! A Kubernetes in memory with one cluster in it: keeps objects as an API server does, carries out steps, and makes of
-//! StatefulSets and Deployments what their controllers make of them. Rehearsals, `gantry up` and the model of the tests run on it, so that a
-//! step is carried out in one place.
+//! An in-memory Kubernetes that holds one cluster. It stores objects like an API server, executes steps, and simulates
+//! the StatefulSet and Deployment controllers. Dry runs, `gantry up` and the model tests share it, so each step has one
+//! simulated implementation.
 //!
-//! Whoever uses it plays the rest: when pods start, what members say, what becomes of a volume.
+//! The caller simulates the rest: pod startup, member responses and volume contents.
 
 use std::collections::BTreeMap;
 
@@ -19,61 +19,61 @@ pub use written::Addresses;
 mod deployments;
 mod written;
 
-/// Stands for what is drawn by whoever makes a secret.
+/// Placeholder for a generated secret value, in base64.
 const DRAWN: &str = "ZHJhd24=";
 
-/// Everything that an API server knows of a cluster.
+/// The state that an API server stores for one cluster.
 #[derive(Debug, Clone)]
 pub struct Kubernetes {
     pub cluster: ClusterFacts,
     pub objects: BTreeMap<ObjectRef, Observed>,
     pub pods: BTreeMap<String, PodFacts>,
     pub claims: BTreeMap<String, ClaimFacts>,
-    /// Of claims that name none.
+    /// Default StorageClass for PVCs that name none.
     pub storage_class: String,
     pub addresses: Addresses,
-    /// The last number that was given to an object or a version.
+    /// The last number assigned as a uid or resource version.
     pub last: u64,
-    /// What was written last into maps where others have entries too: that, and only that, goes with the next write.
+    /// Entries that the last write put into maps shared with other writers. The next write removes only these.
     written: BTreeMap<ObjectRef, Value>,
 }
 
-/// What came of a step.
+/// The result of executing a step.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Taken {
     Done,
-    /// What it was planned for is another by now, or gone. Nothing was done.
+    /// The target has changed or was deleted since the step was planned. Nothing was done.
     TooLate,
-    /// A volume claim is gone, and what was on its volume.
+    /// The named PVC and the data on its volume were deleted.
     Freed(String),
-    /// Nothing was written: members have to do something.
+    /// Nothing was written. The caller must perform this call on the members.
     Asks(Errand),
 }
 
-/// What a step asks of members.
+/// A call to members that a step requires.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Errand {
-    /// Take over these settings.
+    /// Applies live settings on a broker.
     Push { pod: String, properties: BTreeMap<String, String> },
-    /// Make the topics and subscription groups of the others on a new group.
+    /// Copies the topics and subscription groups of other groups to a new group.
     CopyMetadata { from: Vec<u32>, to: u32 },
-    /// Make what only a group has that goes on the others.
+    /// Copies the topics and subscription groups that exist only on a draining group to the other groups.
     HandOver { from: u32, what: OnlyHere },
-    /// Carry this order out.
+    /// Sends a command to a controller.
     Order { pod: String, order: Order },
 }
 
-/// What the controllers of StatefulSets and Deployments did, by names.
+/// Changes made by the StatefulSet and Deployment controllers, with the names of the created pods and PVCs.
 #[derive(Debug, Default)]
 pub struct Ran {
     pub pods: Vec<String>,
     pub claims: Vec<String>,
-    /// Whether it changed anything at all.
+    /// Whether anything changed.
     pub changed: bool,
 }
 
 impl Kubernetes {
-    /// Returns one that has nothing but the cluster's own object.
+    /// Creates an instance that contains only the `RocketMQCluster` object.
     pub fn new(cluster: ClusterFacts, storage_class: &str, addresses: Addresses) -> Kubernetes {
         Kubernetes {
             cluster,
@@ -87,7 +87,7 @@ impl Kubernetes {
         }
     }
 
-    /// Returns what an API server says; what others know is missing.
+    /// Returns the part of the observed state that comes from the API server.
     pub fn facts(&self) -> Facts {
         Facts {
             cluster: self.cluster.clone(),
@@ -98,18 +98,18 @@ impl Kubernetes {
         }
     }
 
-    /// Returns a number that was never given before.
+    /// Returns a new unique number for a uid or resource version.
     pub fn fresh(&mut self) -> String {
         self.last += 1;
         self.last.to_string()
     }
 
-    /// Whether the cluster was deleted and nothing holds it any more.
+    /// Whether the cluster was deleted and has no finalizers left.
     pub fn is_gone(&self) -> bool {
         self.cluster.deleting && self.cluster.finalizers.is_empty()
     }
 
-    /// Whether everything still is what a step was planned for.
+    /// Whether the action's preconditions, such as uid and resource version, still hold.
     pub fn holds(&self, action: &Action) -> bool {
         let is = |known: Option<(&String, &String)>, uid: &String, version: Option<&String>| {
             known.is_some_and(|known| known.0 == uid && version.is_none_or(|read| read == known.1))
@@ -145,7 +145,7 @@ impl Kubernetes {
         }
     }
 
-    /// Carries a step out.
+    /// Executes an action.
     pub fn take(&mut self, action: &Action, now: Timestamp) -> Taken {
         if !self.holds(action) {
             return Taken::TooLate;
@@ -209,7 +209,7 @@ impl Kubernetes {
         Taken::Done
     }
 
-    /// A volume becomes as large as it is asked to be.
+    /// Applies a PVC patch. A resize completes immediately.
     fn patch_claim(&mut self, name: &str, patch: &Value) {
         let version = self.fresh();
         let Some(claim) = self.claims.get_mut(name) else { return };
@@ -224,7 +224,7 @@ impl Kubernetes {
         claim.resource_version = version;
     }
 
-    /// Deletes a claim and returns whether it is gone: it stays as long as a pod runs with it.
+    /// Deletes a PVC and returns whether it was removed. A PVC that a pod uses is only marked for deletion.
     pub fn delete_claim(&mut self, name: &str) -> bool {
         let pod = name.strip_prefix(DATA).and_then(|name| name.strip_prefix('-')).unwrap_or(name);
         let is_used = self.pods.contains_key(pod);
@@ -235,7 +235,7 @@ impl Kubernetes {
         !self.claims.contains_key(name)
     }
 
-    /// Removes an object; with a StatefulSet or a Deployment its pods go.
+    /// Removes an object. Removing a StatefulSet or Deployment also terminates its pods.
     pub fn remove(&mut self, reference: &ObjectRef) {
         if let Some(gone) = self.objects.remove(reference).filter(|_| reference.kind == Kind::Deployment) {
             self.selected_by(&gone.json).into_iter().for_each(|pod| pod.terminating = true);
@@ -246,7 +246,8 @@ impl Kubernetes {
         }
     }
 
-    /// A pod has ended. Returns the name of its claim, if that only waited for it.
+    /// Removes a pod that has terminated. If the deletion of its PVC was pending, removes the PVC too and returns its
+    /// name.
     pub fn pod_has_gone(&mut self, name: &str) -> Option<String> {
         self.pods.remove(name);
         let claim = format!("{DATA}-{name}");
@@ -255,7 +256,7 @@ impl Kubernetes {
         Some(claim)
     }
 
-    /// Makes an object what it is to be.
+    /// Creates or updates an object.
     fn put(&mut self, object: &Object, now: Timestamp) {
         let number = self.fresh();
         let reference = &object.reference;
@@ -344,7 +345,7 @@ impl Kubernetes {
     }
 }
 
-/// Whether a pod is one of a StatefulSet.
+/// Whether a pod belongs to a StatefulSet.
 fn is_of(pod: &str, set: &str) -> bool {
     pod.rsplit_once('-').is_some_and(|(start, _)| start == set)
 }

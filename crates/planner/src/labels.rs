@@ -1,63 +1,67 @@
-//! Labels and annotations: how children are found again, and what is noted on them.
+//! Labels that identify a cluster's child resources, and annotations that store state or requests.
 
 use std::collections::BTreeMap;
 
 use manifest::cluster::Stateless;
 
-/// Of the cluster that an object belongs to.
+/// Name of the cluster that an object belongs to.
 pub const CLUSTER: &str = "gantry.rs/cluster";
 /// `broker`, `controller`, `namesrv`, `proxy`, `gateway` or `console`.
 pub const COMPONENT: &str = "gantry.rs/component";
-/// The number of a broker's group.
+/// Index of a broker's group.
 pub const GROUP: &str = "gantry.rs/group";
-/// On pods, `master` or `slave`: for people and selectors, never read by the planner.
+/// On pods: `master` or `slave`. For administrators and selectors. The planner never bases a decision on it.
 pub const ROLE: &str = "gantry.rs/role";
-/// On the operator's own pods and its lease, whatever its release is called: name and value.
+/// Label (name and value) on the operator's own pods and its Lease, independent of the Helm release name.
 pub const OPERATOR: (&str, &str) = ("app.kubernetes.io/name", "gantry-operator");
-/// Kubernetes' own, on every pod of a StatefulSet.
+/// Set by Kubernetes on every pod of a StatefulSet.
 pub const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
 
-/// On children: a hash of what they should be.
+/// On child resources: hash of the desired object.
 pub const INTENT_HASH: &str = "gantry.rs/intent-hash";
-/// On pod templates: a hash of the rest of it; a pod with another one has to restart.
+/// On pod templates: hash of the rest of the template. A pod with a different hash must restart.
 pub const TEMPLATE_HASH: &str = "gantry.rs/template-hash";
-/// On live settings: since when the group has its permission, and since when it knows these name servers.
+/// On the live settings ConfigMap: when the group's permission last changed.
 pub const PERMISSION_SINCE: &str = "gantry.rs/permission-since";
+/// On the live settings ConfigMap: when the name server list last changed.
 pub const NAME_SERVERS_SINCE: &str = "gantry.rs/name-servers-since";
-/// On Secrets that are issued: what is in them. For an authority its end, else a [`crate::access::Record`].
+/// On issued Secrets: describes the contents. The expiry for a CA, otherwise a [`crate::access::Record`].
 pub const CONTENTS: &str = "gantry.rs/contents";
-/// On pods: changed to make their kubelet update their volumes.
+/// On pods: changed to make the kubelet refresh their volumes.
 pub const REFRESHED: &str = "gantry.rs/refreshed";
-/// On volume claims: whose they are and which store is on them.
+/// On PVCs: uid of the owning cluster.
 pub const CLUSTER_UID: &str = "gantry.rs/cluster-uid";
+/// On PVCs: id of the store on the volume.
 pub const STORE_ID: &str = "gantry.rs/store-id";
-/// On volume claims: which volume attributes class was asked for, and when.
+/// On PVCs: which VolumeAttributesClass was requested, and when.
 pub const ATTRIBUTES_ASKED: &str = "gantry.rs/attributes-class-asked";
 
-/// On the cluster, requests of a person: restart all members (any new text, such as the time), let masters of that
-/// rollout restart, take over volumes of the cluster of that uid, give up the stores of these pods (`pod,pod`).
+/// On the cluster: any new value, such as the current time, restarts all members.
 pub const RESTART: &str = "gantry.rs/restart";
+/// On the cluster: id of the rollout whose master restarts are approved.
 pub const APPROVE: &str = "gantry.rs/approve";
+/// On the cluster: uid of an earlier cluster whose volumes are adopted.
 pub const ADOPT: &str = "gantry.rs/adopt";
+/// On the cluster: comma-separated pods whose stores are discarded and replaced.
 pub const REPLACE: &str = "gantry.rs/replace-store";
 
-/// On the cluster, each a list of [`crate::request::Request`]: have a master hand over; elect a member that may lack
-/// acknowledged messages.
+/// On the cluster: requested switchovers, as a list of [`crate::observed::switchover::Request`].
 pub const SWITCHOVER: &str = "gantry.rs/switchover";
+/// On the cluster: requested elections of members that may lack acknowledged messages, in the format of [`SWITCHOVER`].
 pub const ELECT_UNCLEAN: &str = "gantry.rs/elect-unclean";
-/// On the cluster: give up the lost state of the controllers that had this identity.
+/// On the cluster: identity of the controllers whose lost state is to be discarded.
 pub const REBUILD_CONTROLLERS: &str = "gantry.rs/rebuild-controllers";
-/// On brokers' pods and their templates: controllers give them their roles.
+/// On broker pods and their templates: controllers assign the broker's role.
 pub const CONTROLLED: &str = "gantry.rs/controlled";
-/// On a member's service: since when it leads to the master instead.
+/// On a member's Service: when it was redirected to the master.
 pub const TURNED_SINCE: &str = "gantry.rs/turned-since";
-/// On the cluster: the operator that acts for it, as the namespace and the name of its lease.
+/// On the cluster: the operator that manages it, as the namespace and name of its Lease.
 pub const OPERATED_BY: &str = "gantry.rs/operator";
 
-/// On the cluster: it goes when the planner has seen everything go that must not outlive it.
+/// Finalizer on the cluster. It is removed once everything that must not outlive the cluster has been deleted.
 pub const FINALIZER: &str = "gantry.rs/cluster";
 
-/// What a child belongs to within its cluster.
+/// The part of a cluster that a child resource belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Part {
     Cluster,
@@ -70,7 +74,7 @@ pub enum Part {
 }
 
 impl Part {
-    /// Returns the role in names of images, binaries and labels.
+    /// Returns the component name used in images, binaries and labels.
     pub fn component(self) -> &'static str {
         match self {
             Part::Cluster => "cluster",
@@ -94,10 +98,10 @@ pub fn selector(cluster: &str, part: Part) -> BTreeMap<String, String> {
     labels
 }
 
-/// Returns all labels of a child.
+/// Returns all labels of a child resource.
 pub fn labels(cluster: &str, part: Part, version: &str) -> BTreeMap<String, String> {
     let mut labels = selector(cluster, part);
-    // A label has no place for `+build`.
+    // Label values cannot contain the `+` of `+build`.
     let version = version.replace('+', "_");
     let usual = [
         ("name", "gantry"),

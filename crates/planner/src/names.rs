@@ -1,9 +1,9 @@
-//! What everything is called: objects, pods, addresses. Names are a function of the cluster's, so that they stay.
+//! Names of a cluster's objects, pods and hosts. They are derived from the cluster's name, so they are stable.
 
 use manifest::cluster::Stateless;
 use manifest::{Effective, Validated};
 
-/// Names of one cluster's things.
+/// Builds the names for one cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Names {
     pub cluster: String,
@@ -12,15 +12,15 @@ pub struct Names {
     pub domain: String,
 }
 
-/// Returns groups in words: `group 0`, `groups 0, 1`.
+/// Formats group indexes as `group 0` or `groups 0, 1`.
 pub fn groups_in_words(groups: &[u32]) -> String {
     let numbers = groups.iter().map(u32::to_string).collect::<Vec<_>>().join(", ");
     let plural = if groups.len() == 1 { "" } else { "s" };
     format!("group{plural} {numbers}")
 }
 
-/// Returns the names of all members that a new cluster has: name servers, controllers, brokers group by group, then
-/// proxies and gateways as `gantry up` numbers them.
+/// Returns the names of all members of a new cluster: name servers, controllers, brokers by group, then proxies and
+/// gateways as `gantry up` numbers them.
 pub fn members(effective: &Effective) -> Vec<String> {
     let names = Names { cluster: effective.name.clone(), namespace: String::new(), domain: String::new() };
     let name_servers = (0..effective.name_servers.replicas).map(|ordinal| names.name_server(ordinal));
@@ -61,17 +61,17 @@ impl Names {
         format!("{}-access", self.cluster)
     }
 
-    /// Returns the name of the Secret that keeps the inner user beyond the cluster.
+    /// Returns the name of the Secret with the inner user. It outlives the cluster.
     pub fn inner_user_secret(&self) -> String {
         format!("{}-inner-user", self.cluster)
     }
 
-    /// Returns the name of the Secret with the authority of issuer `SelfSigned`.
+    /// Returns the name of the Secret with the CA of issuer `SelfSigned`.
     pub fn authority(&self) -> String {
         format!("{}-ca", self.cluster)
     }
 
-    /// Returns the name of the Secret with the authority that members trust among themselves.
+    /// Returns the name of the Secret with the CA for TLS between members.
     pub fn members_authority(&self) -> String {
         format!("{}-members-ca", self.cluster)
     }
@@ -89,7 +89,7 @@ impl Names {
         format!("{}-dashboards", self.cluster)
     }
 
-    /// Returns the name of the name servers' StatefulSet, of the service over all of them, and of their policies.
+    /// Returns the name of the name servers' StatefulSet, their common Service and their policies.
     pub fn name_servers(&self) -> String {
         format!("{}-namesrv", self.cluster)
     }
@@ -102,7 +102,7 @@ impl Names {
         format!("{}-namesrv-{ordinal}-{listener}", self.cluster)
     }
 
-    /// Returns the name of the service that gives name servers their names, also those that are not ready.
+    /// Returns the name of the headless Service that gives name servers their DNS names, even when they are not ready.
     pub fn name_servers_headless(&self) -> String {
         format!("{}-namesrv-hl", self.cluster)
     }
@@ -129,7 +129,7 @@ impl Names {
         format!("{}-{}", self.cluster, role.as_str())
     }
 
-    /// Returns the name of what is over all brokers.
+    /// Returns the name of objects that cover all brokers.
     pub fn brokers(&self) -> String {
         format!("{}-broker", self.cluster)
     }
@@ -162,31 +162,32 @@ impl Names {
         format!("{}-broker-{group}-live", self.cluster)
     }
 
-    /// Returns the name of a member's volume claim.
+    /// Returns the name of a broker's PVC.
     pub fn claim(&self, group: u32, ordinal: u32) -> String {
         format!("{DATA}-{}", self.broker(group, ordinal))
     }
 
-    /// Returns the name under which a service is found from anywhere in the Kubernetes cluster.
+    /// Returns the fully qualified DNS name of a Service.
     pub fn service_host(&self, service: &str) -> String {
         format!("{service}.{}.svc.{}", self.namespace, self.domain)
     }
 
-    /// Returns the name of a pod below its headless service.
+    /// Returns the DNS name of a pod under its headless Service.
     pub fn pod_host(&self, pod: &str, headless: &str) -> String {
         self.service_host(&format!("{pod}.{headless}"))
     }
 }
 
-/// The volume with the console's password, and the key in its Secret.
+/// Name of the volume with the console's password.
 pub const CONSOLE_LOGIN: &str = "login";
+/// Key of the console's password in its Secret.
 pub const CONSOLE_PASSWORD: &str = "password";
 /// The volume with a broker's store.
 pub const DATA: &str = "data";
-/// The listener that brokers and clients inside use; the one that always is.
+/// The listener that brokers and in-cluster clients use. It always exists.
 pub const INTERNAL: &str = "internal";
 
-/// Returns the number at the end of a pod's or claim's name.
+/// Returns the ordinal at the end of a pod or PVC name.
 pub fn ordinal_of(name: &str) -> Option<u32> {
     name.rsplit_once('-')?.1.parse().ok()
 }

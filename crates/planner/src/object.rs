@@ -1,10 +1,10 @@
-//! Kubernetes objects as the planner hands them around: which one, and its JSON.
+//! The planner's representation of a Kubernetes object: a reference and its JSON.
 
 use std::fmt;
 
 use serde_json::Value;
 
-/// A kind of child.
+/// The kind of a child resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Kind {
     ServiceAccount,
@@ -22,7 +22,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// Every kind that the planner makes.
+    /// Every kind that the planner creates.
     pub const ALL: [Kind; 12] = [
         Kind::ServiceAccount,
         Kind::Secret,
@@ -38,7 +38,7 @@ impl Kind {
         Kind::Certificate,
     ];
 
-    /// Returns the kind's name as it stands in an object.
+    /// Returns the value of an object's `kind` field.
     pub fn as_str(self) -> &'static str {
         match self {
             Kind::ServiceAccount => "ServiceAccount",
@@ -56,7 +56,7 @@ impl Kind {
         }
     }
 
-    /// Returns group and version as they stand in an object.
+    /// Returns the value of an object's `apiVersion` field.
     pub fn api_version(self) -> &'static str {
         match self {
             Kind::ServiceAccount | Kind::Secret | Kind::ConfigMap | Kind::Service => "v1",
@@ -69,7 +69,7 @@ impl Kind {
         }
     }
 
-    /// Returns the name of its resource, as it stands in paths.
+    /// Returns the resource name used in API paths.
     pub fn plural(self) -> &'static str {
         match self {
             Kind::ServiceAccount => "serviceaccounts",
@@ -94,7 +94,7 @@ impl fmt::Display for Kind {
     }
 }
 
-/// Names one child; all are in the cluster's namespace.
+/// Identifies a child resource in the cluster's namespace.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ObjectRef {
     pub kind: Kind,
@@ -113,7 +113,7 @@ impl fmt::Display for ObjectRef {
     }
 }
 
-/// A child as it should be: complete but for what Kubernetes fills in.
+/// The desired state of a child resource, without the fields that Kubernetes fills in.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Object {
     pub reference: ObjectRef,

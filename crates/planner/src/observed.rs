@@ -1,7 +1,3 @@
-//! What was observed, and only that: the cluster's own object, its children, its pods and volumes, and what its members
-//! say. The operator fills it in; nothing here knows how.
-//!
-//! An answer that did not come is [`Answer::Unknown`] and never a zero, an empty list or the answer of before.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,10 +9,10 @@ use serde_json::Value;
 use crate::names::ordinal_of;
 use crate::object::ObjectRef;
 
-/// What is recorded of a group.
+/// The recorded state of a broker group.
 pub use manifest::cluster::status::{GroupState, GroupStatus};
 
-/// Something asked of someone who may not answer.
+/// The result of a query that may have failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Answer<T> {
     #[default]
@@ -25,7 +21,7 @@ pub enum Answer<T> {
 }
 
 impl<T> Answer<T> {
-    /// Returns what is known, if it is.
+    /// Returns the value, if the query succeeded.
     pub fn known(&self) -> Option<&T> {
         match self {
             Answer::Known(value) => Some(value),
@@ -37,16 +33,17 @@ impl<T> Answer<T> {
 /// Which member of a group is its master.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Leader {
-    /// Whoever decides about it does not say.
+    /// Neither the controllers nor the brokers report a master.
     #[default]
     Unknown,
+    /// The group is known to have no master.
     Nobody,
-    /// The one with this ordinal.
+    /// The member with this ordinal.
     Member(u32),
 }
 
 impl Leader {
-    /// Who leads where nobody elects.
+    /// The master in the replication modes without elections.
     pub const FIXED: Leader = Leader::Member(0);
 
     /// Returns the master's ordinal, if there is one and it is known.
@@ -57,7 +54,7 @@ impl Leader {
         }
     }
 
-    /// Returns what a member is in its group, as far as known.
+    /// Returns a member's role, if the master is known.
     pub fn role_of(self, ordinal: u32) -> Option<BrokerRole> {
         match self {
             Leader::Unknown => None,
@@ -67,38 +64,38 @@ impl Leader {
     }
 }
 
-/// Everything a plan is made from, together with the manifest and the time.
+/// The observed state. With the manifest and the time, it is the complete input of a plan.
 #[derive(Debug, Clone, Default)]
 pub struct Facts {
     pub operator: OperatorSettings,
     pub cluster: ClusterFacts,
-    /// Children by kind and name: all that carry the cluster's label, and all that have a name of ours (see
-    /// [`Observed::foreign`]). Pods and volume claims are not among them.
+    /// Objects that have the cluster's label or the name of one of its child resources (see [`ObservedObject::foreign`]).
+    /// Excludes pods and PVCs.
     pub objects: BTreeMap<ObjectRef, Observed>,
     /// Pods with the cluster's label.
     pub pods: Vec<PodFacts>,
-    /// Volume claims with the cluster's label.
+    /// PVCs with the cluster's label.
     pub claims: Vec<ClaimFacts>,
-    /// What each broker answered to `GET /admin/v1/status`, by pod.
+    /// Each broker's response to `GET /admin/v1/status`, by pod.
     pub members: BTreeMap<String, Answer<MemberFacts>>,
-    /// The same of controllers.
+    /// Each controller's status, by pod.
     pub controllers: BTreeMap<String, Answer<ControllerFacts>>,
-    /// Unknown also when the operator may not read storage classes.
+    /// Unknown if the read failed or the operator lacks permission.
     pub storage_classes: Answer<BTreeMap<String, StorageClassFacts>>,
-    /// Nodes by name; unknown also when the operator may not read nodes.
+    /// Nodes by name. Unknown if the read failed or the operator lacks permission.
     pub nodes: Answer<BTreeMap<String, NodeFacts>>,
-    /// For each group whose state is `Draining`: what consumers have not read.
+    /// Drain progress of each group in state `Draining`.
     pub drains: BTreeMap<u32, Answer<DrainFacts>>,
-    /// For each group whose state is `Joining`: how many topics and subscription groups it lacks that it has to start
-    /// with, found by reading both lists again.
+    /// For each group in state `Joining`: the number of topics and subscription groups that it still lacks, from a
+    /// fresh comparison with the other groups.
     pub copies: BTreeMap<u32, Answer<u32>>,
-    /// Those of [`crate::access::sources`] that were looked at; `None` for one that does not exist.
+    /// The Secrets from [`crate::access::sources`] that were read. `None` if the Secret does not exist.
     pub secrets: BTreeMap<String, Option<SecretFacts>>,
-    /// By pod, the revision of the Secret `<cluster>-access` that it runs with. Asked until all have the newest.
+    /// The revision of the Secret `<cluster>-access` that each pod has loaded. Queried until all pods have the newest.
     pub mounted: BTreeMap<String, Answer<i64>>,
 }
 
-/// What somebody else's Secret is good for; an error says why not.
+/// Validation results for a Secret that the operator does not own: whether it is usable as a certificate and as a user.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SecretFacts {
     /// Changes with its content.
@@ -107,33 +104,33 @@ pub struct SecretFacts {
     pub user: Result<(), String>,
 }
 
-/// A certificate with its key. Times are seconds since 1970.
+/// The validity of a certificate that has a matching key. Times are Unix seconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CertificateFacts {
     pub since: i64,
     pub until: i64,
-    /// Whether there is a `ca.crt` beside it.
+    /// Whether the Secret also has a `ca.crt`.
     pub has_authority: bool,
 }
 
-/// What the operator was started with and found out about its Kubernetes.
+/// The operator's configuration and the capabilities that it discovered in Kubernetes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OperatorSettings {
-    /// Its version.
+    /// The operator's version.
     pub version: String,
-    /// Put before `gantry-broker` and so on where a manifest does not say.
+    /// Default prefix of image names such as `gantry-broker`.
     pub image_prefix: String,
-    /// Secrets for the registry where a manifest names none; they must exist in the cluster's namespace.
+    /// Default image pull Secrets. They must exist in the cluster's namespace.
     pub pull_secrets: Vec<String>,
-    /// Its namespace, and the labels of its pods there: who may connect to the admin port.
+    /// The operator's namespace. With `pod_labels`, it selects the pods that may connect to the admin port.
     pub namespace: String,
     pub pod_labels: BTreeMap<String, String>,
-    /// Whether the kinds of the Prometheus operator exist here.
+    /// Whether the Prometheus Operator's CRDs are installed.
     pub monitoring_kinds: bool,
-    /// Whether cert-manager's kind does.
+    /// Whether cert-manager's Certificate CRD is installed.
     pub certificate_kind: bool,
-    /// Clusters whose pods restart now, as namespace and name, while there are so many that this one may not begin. What has
-    /// begun goes on.
+    /// Clusters (namespace and name) that are restarting pods. Set only while their number prevents this cluster from
+    /// starting a rolling restart. One that has already started continues.
     pub others_first: Vec<String>,
 }
 
@@ -152,7 +149,7 @@ impl Default for OperatorSettings {
     }
 }
 
-/// The `RocketMQCluster` itself, beside its spec.
+/// The metadata and status of the `RocketMQCluster`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ClusterFacts {
     pub name: String,
@@ -164,13 +161,13 @@ pub struct ClusterFacts {
     pub finalizers: BTreeSet<String>,
     /// Whether it has a deletion timestamp.
     pub deleting: bool,
-    /// As it was last read; empty for a new cluster.
+    /// The status as last read. Empty for a new cluster.
     pub status: ClusterStatus,
 }
 
 impl ClusterFacts {
-    /// Returns which member of a group is its master by the status, for those who have not asked controllers. Where nobody
-    /// elects, it is the first one for good.
+    /// Returns a group's master according to the status, for callers that have not queried the controllers. Without
+    /// elections it is always member 0.
     pub fn leader(&self, group: u32) -> Leader {
         match self.group(group).filter(|group| group.epoch.is_some()) {
             Some(group) => {
@@ -180,13 +177,13 @@ impl ClusterFacts {
         }
     }
 
-    /// Returns what the status says of a group.
+    /// Returns a group's recorded status.
     pub fn group(&self, group: u32) -> Option<&GroupStatus> {
         self.status.brokers.group_statuses.iter().find(|known| u32::try_from(known.index) == Ok(group))
     }
 }
 
-/// A child as the API server has it.
+/// A child resource as read from the API server.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Observed {
     pub json: Value,
@@ -195,11 +192,12 @@ pub struct Observed {
     pub created: Option<Timestamp>,
     /// Whether it has a deletion timestamp.
     pub deleting: bool,
-    /// Whether it has a name of ours, but the cluster is not its controller: never written, never deleted.
+    /// Whether it has the name of a child resource but is not owned by the cluster. Such an object is never written or
+    /// deleted.
     pub foreign: bool,
 }
 
-/// A pod.
+/// The fields of a pod that the planner uses.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct PodFacts {
     pub name: String,
@@ -212,22 +210,22 @@ pub struct PodFacts {
     pub image: String,
     /// Names of the ConfigMaps it mounts.
     pub config_maps: BTreeSet<String>,
-    /// Whether it mounts the Secret `<cluster>-access`, as pods of older operators do not.
+    /// Whether it mounts the Secret `<cluster>-access`. Pods created by older operators do not.
     pub mounts_access: bool,
     pub node: Option<String>,
     pub host_ip: Option<String>,
     /// Whether its condition `Ready` is true.
     pub ready: bool,
-    /// Since when it is what `ready` says.
+    /// When `ready` last changed.
     pub ready_since: Option<Timestamp>,
     pub terminating: bool,
     /// Why it does not run, such as `CrashLoopBackOff`, `ImagePullBackOff` or `Unschedulable`.
     pub trouble: Option<String>,
-    /// The same in the scheduler's words, if it is the scheduler that says so.
+    /// The scheduler's message, if the pod cannot be scheduled.
     pub why: Option<String>,
 }
 
-/// A volume claim.
+/// The fields of a PersistentVolumeClaim that the planner uses.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ClaimFacts {
     pub name: String,
@@ -241,23 +239,23 @@ pub struct ClaimFacts {
     pub capacity: Option<String>,
     pub storage_class: Option<String>,
     pub attributes_class: Option<String>,
-    /// Whether it waits for its first volume: nothing was ever stored there, and Kubernetes changes nothing of it.
+    /// Whether it was never bound. It then holds no data, and Kubernetes does not allow changes to it.
     pub unbound: bool,
     /// Whether its phase is `Lost`: its volume is gone.
     pub lost: bool,
-    /// Since when it has the condition `FileSystemResizePending`: its file system grows while it is mounted or when its pod
-    /// starts again, by its driver. 1970 when the condition does not say.
+    /// When the condition `FileSystemResizePending` was set, or the Unix epoch if it has no timestamp. Depending on the
+    /// driver, the file system grows online or at the next pod start.
     pub file_system_resize_pending: Option<Timestamp>,
     pub deleting: bool,
 }
 
-/// What a broker says about itself.
+/// The status that a broker reports.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct MemberFacts {
     pub version: String,
     pub broker_id: i64,
     pub master: bool,
-    /// The epoch that it leads or follows in; 0 where nobody was elected.
+    /// The epoch of its current role, or 0 without elections.
     pub epoch: u64,
     pub store_id: Option<String>,
     pub store: StoreState,
@@ -273,26 +271,26 @@ pub struct MemberFacts {
     /// Its `brokerPermission`.
     pub permission: u8,
     pub disk_used_percent: Option<u32>,
-    /// What needs a person though it is ready: each a reason, `: ` and a few words.
+    /// Warnings for an administrator that do not affect readiness, each as `Reason: text`.
     pub attention: Vec<String>,
 }
 
-/// What a controller says about itself and the groups.
+/// The status that a controller reports for itself and the broker groups.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ControllerFacts {
-    /// Its id in the Raft group, which belongs to its disk.
+    /// Raft node id, which is tied to the controller's disk.
     pub node_id: String,
-    /// That of its Raft group; none on an empty disk.
+    /// Identity of its Raft group, or `None` on an empty disk.
     pub identity: Option<String>,
-    /// Whether it leads a majority. Only then is what follows up to date.
+    /// Whether it is the leader and has a quorum. Only then are the following fields up to date.
     pub leads: bool,
     /// The members of the Raft group, by id.
     pub peers: BTreeMap<String, PeerFacts>,
     /// The revision of the live settings it runs with.
     pub config_revision: u64,
-    /// Changes when there is news of a group.
+    /// Changes whenever the state of a broker group changes.
     pub revision: u64,
-    /// `minInSyncReplicas`, as it holds.
+    /// The `minInSyncReplicas` in effect.
     pub floor: u32,
     /// By broker name.
     pub groups: BTreeMap<String, ElectionFacts>,
@@ -302,29 +300,28 @@ pub struct ControllerFacts {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct PeerFacts {
     pub voter: bool,
-    /// Whether it answers the leader and has its entries.
+    /// Whether it responds to the leader and has the leader's log entries.
     pub caught_up: bool,
 }
 
-/// What controllers know of a group. Members are named by their ordinals.
+/// The controllers' state for a broker group. Members are identified by ordinal.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ElectionFacts {
     /// 0 before the first election.
     pub epoch: u64,
-    /// Who was elected, unless it has restarted since.
+    /// The elected master, unless it has restarted since the election.
     pub master: Option<u32>,
-    /// The sync state set.
     pub set: BTreeSet<u32>,
-    /// Those that controllers hear from.
+    /// Members whose heartbeats reach the controllers.
     pub alive: BTreeSet<u32>,
-    /// The store that each has registered with.
+    /// The store id that each member registered with.
     pub stores: BTreeMap<u32, String>,
-    /// Why nobody can be elected, in words.
+    /// Why no master can be elected.
     pub waiting_for: Option<String>,
     pub last_failover: Option<FailoverFacts>,
 }
 
-/// A change of master. Times are since 1970.
+/// A change of master. Times are Unix milliseconds.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct FailoverFacts {
     pub from: Option<u32>,
@@ -342,7 +339,7 @@ pub struct FailoverFacts {
 pub enum StoreState {
     #[default]
     Ok,
-    /// It reads its log after a start.
+    /// The broker is recovering its commit log after a start.
     Recovering,
     /// It has the store of another member.
     StoreIdentityMismatch,
@@ -350,52 +347,52 @@ pub enum StoreState {
     VolumeLost,
 }
 
-/// A storage class.
+/// The fields of a StorageClass that the planner uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct StorageClassFacts {
     pub can_expand: bool,
-    /// Whether it is used where none is named.
+    /// Whether it is the default StorageClass.
     pub is_default: bool,
 }
 
-/// A node.
+/// The fields of a node that the planner uses.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct NodeFacts {
     pub external_ip: Option<String>,
     pub internal_ip: Option<String>,
     pub zone: Option<String>,
-    /// Whether it takes no new pods, as before it is drained.
+    /// Whether it is unschedulable, as it is before a node drain.
     pub cordoned: bool,
 }
 
-/// What keeps a group from going.
+/// The drain progress of a group: everything that still prevents its removal.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct DrainFacts {
-    /// Whether every name server answered and none of their routes leads producers to the group.
+    /// Whether every name server responded and none routes producers to the group.
     pub routes_are_read_only: bool,
-    /// Messages that consumer groups with members have not read, retried and delayed messages among them.
+    /// Unread messages of consumer groups that have consumers, including retry and delayed messages.
     pub remaining: u64,
-    /// Consumer groups that have not read everything and have no members, and for how long nobody has seen one.
+    /// Consumer groups that have unread messages but no consumers.
     pub idle: Vec<IdleGroup>,
-    /// Ordered topics of which members have messages to read: part of `remaining`.
+    /// Ordered topics with unread messages for connected consumers. These messages are included in `remaining`.
     pub unread_ordered: Vec<String>,
-    /// Topics with an order configuration (`ORDER_TOPIC_CONFIG` of a name server) that names the group: their producers
-    /// send to it whatever its routes say.
+    /// Topics whose order configuration (`ORDER_TOPIC_CONFIG` on a name server) names the group. Their producers send
+    /// to it regardless of routes.
     pub order_configured: Vec<String>,
-    /// What only this group has of all that are to stay.
+    /// Metadata that exists on this group but on none of the remaining groups.
     pub only_here: OnlyHere,
-    /// The consumer groups that are furthest behind, at most 10, as they stand in the status.
+    /// Up to 10 consumer groups with the largest lag, formatted for the status.
     pub top_lags: Vec<String>,
 }
 
-/// Topics and subscription groups by name that no group has which takes messages: with this one they would be gone.
+/// Names of topics and subscription groups that no writable group has. They would be lost with the draining group.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct OnlyHere {
     pub topics: Vec<String>,
     pub groups: Vec<String>,
 }
 
-/// A consumer group that has messages to read and nobody who reads.
+/// A consumer group that has unread messages but no consumers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IdleGroup {
     pub name: String,

@@ -4,6 +4,10 @@
 //! all its steps and planning again ends there.
 
 use std::collections::BTreeMap;
+//! Computes the next steps from the observed state. Each decision is in its own file.
+//!
+//! Non-disruptive steps are planned together, and disruptive steps one at a time. Executing all steps and planning
+//! again converges on an empty plan.
 
 use k8s_openapi::jiff::Timestamp;
 use manifest::Validated;
@@ -142,7 +146,7 @@ fn decide(desired: &Desired, seen: &Seen) -> Outcome {
         } else {
             "which groups there are"
         };
-        // Everything else follows from what is recorded.
+        // Persist first. All later steps depend only on what is recorded.
         let status = status::recorded(desired, &outcome);
         let news = news(&recorded, &outcome.records);
         outcome.steps.push(Step {
@@ -157,7 +161,7 @@ fn decide(desired: &Desired, seen: &Seen) -> Outcome {
     outcome
 }
 
-/// Returns what is worth an event of what is recorded, and in words.
+/// Returns the event reason and message for a change of group states, if it warrants an event.
 fn news(before: &Records, after: &Records) -> Option<(&'static str, String)> {
     let entered = |state| {
         let groups = after.groups.iter().filter(move |(_, record)| record.state == state);

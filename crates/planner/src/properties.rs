@@ -1,4 +1,4 @@
-//! Settings as they stand in files of members: a line `key=value` for each.
+//! The format of the configuration files that pods mount: one `key=value` per line.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ pub fn text(settings: &BTreeMap<String, String>) -> String {
     settings.iter().map(|(key, value)| format!("{key}={value}\n")).collect()
 }
 
-/// Reads a properties file that [`text`] has written; `None` is another one.
+/// Parses a file that [`text`] wrote. Returns `None` for any other format.
 pub fn read(text: &str) -> Option<BTreeMap<String, String>> {
     let pair = |line: &str| line.split_once('=').map(|(key, value)| (key.to_owned(), value.to_owned()));
     text.lines().map(pair).collect()

@@ -7,6 +7,10 @@ use k8s_openapi::jiff::Timestamp;
 use manifest::Validated;
 use manifest::cluster::Stateless;
 use serde_json::{Value, json};
+//! Builds the Kubernetes objects of a cluster, one file per object.
+//!
+//! Objects are built as the JSON that is applied. A test round-trips each one through the Kubernetes types to catch
+//! misspelled fields and wrong types.
 
 use crate::desired::Desired;
 use crate::facts::Facts;

@@ -1,4 +1,4 @@
-//! The status: what was found, in the words of the manifest's type. Conditions are in `conditions.rs`.
+//! Builds the cluster's status from the observed state and the plan. Conditions are in `status/conditions.rs`.
 
 use manifest::cluster::status::{
     BrokersStatus, ClusterStatus, DrainStatus, GroupState, GroupStatus, MemberStatus, NameServersStatus,
@@ -22,7 +22,7 @@ use crate::stateless;
 
 mod failover;
 
-/// Returns the status as it is, with what has to be remembered.
+/// Returns the current status with the new group states and Raft identity recorded in it.
 pub(crate) fn recorded(desired: &Desired, outcome: &Outcome) -> ClusterStatus {
     let records = &outcome.records;
     let mut status = desired.facts.cluster.status.clone();
@@ -61,7 +61,7 @@ pub(crate) fn status(desired: &Desired, seen: &Seen, outcome: &Outcome) -> Clust
     let conditions = conditions(desired, seen, outcome, &groups, lossy_failover.as_ref());
     let version = &desired.effective.version;
     let before = &facts.cluster.status;
-    // A new cluster has a version when it has run once.
+    // A new cluster gets a version only after it has been ready once.
     let ran = before.version.is_some() || groups.iter().all(is_ready);
     let all_run = outcome.rollout.total > 0 && outcome.rollout.outdated == 0 && ran;
     let settled = all_run && outcome.refused.is_empty() && !desired.is_paused();
@@ -89,19 +89,19 @@ pub(crate) fn status(desired: &Desired, seen: &Seen, outcome: &Outcome) -> Clust
     }
 }
 
-/// Whether what is said is about the manifest as it stands: not while something of it is still to be written or told, so
-/// that who waits for this generation to be `Ready` waits for what it asks for.
+/// Whether the status reflects the current generation. It does not while steps remain, so a client that waits for
+/// `Ready` at this generation waits until the change is applied.
 pub(crate) fn is_observed(desired: &Desired, outcome: &Outcome) -> bool {
     !desired.is_paused() && outcome.steps.is_empty()
 }
 
 fn brokers(desired: &Desired, outcome: &Outcome, groups: Vec<GroupStatus>) -> BrokersStatus {
-    // One pod for each group: who scales by load takes them for what is counted.
+    // Select one pod per group, because an autoscaler treats the selected pods as the replicas that it scales.
     let mut selector = desired.selector(Part::Brokers);
     selector.insert(ROLE.to_owned(), BrokerRole::Master.as_str().to_owned());
     let selector: Vec<String> = selector.into_iter().map(|(key, value)| format!("{key}={value}")).collect();
     let members = || groups.iter().flat_map(|group| &group.members);
-    // The scale subresource shows how many there are to be when all drains are through.
+    // The scale subresource shows the number of groups that remain after all drains.
     let staying =
         groups.iter().filter(|group| matches!(group.state, GroupState::Joining | GroupState::Active));
     BrokersStatus {
@@ -125,7 +125,7 @@ pub(crate) fn is_ready(group: &GroupStatus) -> bool {
     !group.members.is_empty() && group.members.iter().all(|member| member.ready)
 }
 
-/// Whether a group takes messages.
+/// Whether a group accepts messages.
 pub(crate) fn is_writable(desired: &Desired, group: &GroupStatus) -> bool {
     let master = master(group).filter(|master| master.ready);
     let answer = master.and_then(|master| desired.facts.members.get(&master.pod)?.known());
@@ -134,12 +134,12 @@ pub(crate) fn is_writable(desired: &Desired, group: &GroupStatus) -> bool {
         && full_disk(desired, group).is_none()
 }
 
-/// Returns the member that leads a group, if it is known and its pod is there.
+/// Returns a group's master, if it is known and its pod exists.
 pub(crate) fn master(group: &GroupStatus) -> Option<&MemberStatus> {
     group.members.iter().find(|member| Some(&member.pod) == group.master.as_ref())
 }
 
-/// Returns how full the disk of a group's master is, if that keeps messages out.
+/// Returns the disk usage of a group's master, if it is high enough to reject messages.
 pub(crate) fn full_disk(desired: &Desired, group: &GroupStatus) -> Option<u32> {
     let master = master(group)?;
     let percent = desired.facts.members.get(&master.pod)?.known()?.disk_used_percent?;
@@ -273,7 +273,7 @@ fn why_not_ready(answer: Option<&&MemberFacts>, trouble: Option<String>) -> Stri
     }
 }
 
-/// Lags change all the time: only their magnitude is worth a write.
+/// Rounds down to a power of ten. Lags change constantly, and exact values would cause a status write every time.
 fn magnitude(bytes: u64) -> i64 {
     let power = bytes.checked_ilog10().unwrap_or(0);
     let rounded = if bytes == 0 { 0 } else { 10_u64.saturating_pow(power) };

@@ -1,5 +1,5 @@
-//! What a plan consists of: steps to take now, and what it waits for. Steps say what and why; how they are carried out
-//! is the operator's.
+//! The output of the planner: steps to execute, and what the plan waits for. A step describes what to do and why, and
+//! the operator executes it. A member is a name server, controller or broker of the cluster.
 
 use std::collections::BTreeMap;
 
@@ -10,137 +10,140 @@ use crate::access::Issue;
 use crate::facts::OnlyHere;
 use crate::object::{Kind, Object, ObjectRef};
 
-/// What to do now. All steps of a plan may be taken in order; after them, observe and plan again. When one fails, the
-/// others that disturb nobody are taken all the same, the one that does is not; but what a member does not take holds up
-/// nothing, as a restart may be what mends it.
+/// The steps to execute next. Execute them in order, then observe and plan again.
 ///
-/// Before a step that [`Step::looks_again`] the operator observes live (past its caches), plans again with the same time,
-/// and takes the step only if the new plan has the same action.
+/// If a step fails, the other non-disruptive steps still run, but the disruptive one is skipped. A failed call to a
+/// member skips nothing, because a restart may fix that member.
+///
+/// If [`Step::needs_fresh_read`] is true for a step, the operator reads the state again without its caches and replans
+/// with the same time. It executes the step only if the new plan has the same action.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Plan {
-    /// First what disturbs nobody, then at most one step that does.
+    /// Non-disruptive steps first, then at most one disruptive step.
     pub steps: Vec<Step>,
-    /// What is still to come and why not now.
+    /// Pending work and the reasons why it cannot proceed yet.
     pub waiting: Vec<Waiting>,
-    /// The status by these facts; write it when all steps are taken. Times of conditions that did not change are kept.
+    /// The status to write after all steps are executed. Unchanged conditions keep their transition times.
     pub status: ClusterStatus,
-    /// Whether this cluster cannot become what the manifest says: nothing was planned, the conditions say why.
+    /// Whether the manifest cannot be applied to this cluster. No steps are planned then, and the conditions give the
+    /// reason.
     pub refused: bool,
 }
 
-/// One write.
+/// One write to Kubernetes or call to a member.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Step {
     pub action: Action,
     pub class: Class,
-    /// Why, in words: the message of the event, where there is one.
+    /// Why the step is needed. It is also the message of the step's event.
     pub reason: String,
-    /// The reason of the event to make when the step is taken, such as `RestartRequired`. Other steps make none.
+    /// Reason of the event to emit when the step is executed, such as `RestartRequired`. `None` emits no event.
     pub event: Option<&'static str>,
 }
 
-/// What a step costs.
+/// How disruptive a step is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Class {
-    /// Nobody notices.
+    /// No effect on clients.
     None,
-    /// A member goes, its group serves on.
+    /// One member stops, and its group keeps serving.
     MemberLoss,
-    /// A group takes no messages for a while.
+    /// A group temporarily does not accept messages.
     WritePause,
-    /// Messages are gone.
+    /// Messages are deleted.
     DataRemoval,
 }
 
-/// What a step does. Names are of objects in the cluster's namespace. Every `uid` and `resource_version` is a
-/// precondition: if the object is another by now, the step fails, which harms nothing.
+/// The operation of a step. Names refer to objects in the cluster's namespace. Every `uid` and `resource_version` is a
+/// precondition: if the object has changed, the step fails without effect.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Action {
     /// Adds the finalizer `gantry.rs/cluster` to the cluster's object.
     AddFinalizer,
-    /// Takes the finalizer away again; the last step of all.
+    /// Removes the finalizer. This is the last step of a deletion.
     RemoveFinalizer,
-    /// Replaces the status, with the cluster's resourceVersion as precondition: what it records is used from the next
-    /// plan on, so that a crash forgets nothing. No other step stands beside it.
+    /// Replaces the status, with the cluster's resourceVersion as a precondition. Only later plans use what it records,
+    /// so a crash loses nothing. It is always the only step of its plan.
     RecordStatus(Box<ClusterStatus>),
-    /// Makes a child that was not there: a POST, never an apply, so that someone else's object of that name is left
-    /// alone (409: read it, [`crate::facts::Observed::foreign`]).
+    /// Creates a child resource with a POST instead of an apply, so that an unrelated object of that name is not
+    /// modified. After a 409, the object is read and treated as [`crate::observed::ObservedObject::foreign`].
     Create(Object),
-    /// Makes a secret that was not there, with a random token of 32 hexadecimal bytes under each key in `data`. No later
-    /// step changes what is in it.
+    /// Creates a Secret with a token of 32 random bytes, in hexadecimal, under each of `keys`. No later step changes its
+    /// data.
     CreateSecret { object: Object, keys: Vec<&'static str> },
-    /// Creates or changes a Secret, with what is drawn, signed or copied for it from the Secrets that were observed.
+    /// Creates or updates a Secret with values that are generated, signed or copied from the observed Secrets.
     Issue(Issue),
-    /// Server-side apply with force, manager `gantry-operator/role`.
+    /// Updates a child resource with a merge patch, as field manager `gantry-operator/role`.
     Apply {
         object: Object,
         uid: String,
-        /// Set where a later state must not be overwritten.
+        /// Set if a newer state must not be overwritten.
         resource_version: Option<String>,
     },
-    /// Deletes a child and what it owns.
+    /// Deletes a child resource and its dependents.
     Delete { object: ObjectRef, uid: String },
-    /// Deletes a StatefulSet and leaves its pods (propagation `Orphan`): it is made again with other claim templates.
+    /// Deletes a StatefulSet but keeps its pods (propagation `Orphan`), so that it can be recreated with other volume
+    /// claim templates.
     OrphanStatefulSet { name: String, uid: String },
-    /// Hands a broker or a controller its live settings: `PUT /admin/v1/config`.
+    /// Sends live settings to a broker or controller: `PUT /admin/v1/config`.
     PushConfig { pod: String, revision: u64, properties: BTreeMap<String, String> },
-    /// Makes the topics and subscription groups on a new group's master that any of the others has; repeatable. Of what
-    /// several have, the first one's.
+    /// Copies the topics and subscription groups of the groups `from` to a new group's master. If several have an
+    /// entry, the first one wins. Idempotent.
     CopyMetadata { from: Vec<u32>, to: u32 },
-    /// Makes what only a draining group has on the masters of all groups that take messages; repeatable. What one of them
-    /// has by then is left as it is there.
+    /// Copies the metadata that only a draining group has to the masters of all writable groups, without overwriting
+    /// existing entries. Idempotent.
     HandOver { from: u32, what: OnlyHere },
-    /// Gives a controller an order: `POST /admin/v1/orders`.
+    /// Sends a command to a controller: `POST /admin/v1/orders`.
     Order { pod: String, order: Order },
-    /// Evicts a pod through the Eviction API, which asks its disruption budget.
+    /// Evicts a pod through the Eviction API, which respects its disruption budget.
     Evict { pod: String, uid: String, resource_version: String },
-    /// Deletes a pod that does not run and cannot, as it is, or whose cluster goes: nobody loses anything, and no budget is
-    /// asked.
+    /// Deletes a pod that is failing or whose cluster is being deleted. This loses no availability, so the disruption
+    /// budget is bypassed.
     DeletePod { pod: String, uid: String, resource_version: String },
-    /// Merges into a pod's metadata.
+    /// Applies a merge patch to a pod's metadata.
     PatchPod { pod: String, uid: String, patch: Value },
-    /// Merges into a volume claim.
+    /// Applies a merge patch to a PVC.
     PatchClaim { claim: String, uid: String, patch: Value },
-    /// Deletes a volume claim, and with it, by the usual reclaim policy, the messages.
+    /// Deletes a PVC. With the usual reclaim policy, this also deletes its messages.
     DeleteClaim {
         claim: String,
         uid: String,
-        /// Set where it must not have got a volume meanwhile.
+        /// Set if the PVC must still be unbound.
         resource_version: Option<String>,
     },
 }
 
-/// What controllers are asked to do; each is repeatable. Groups go by their broker names, members by their ordinals.
+/// An idempotent command for the controllers. Groups are identified by broker name, and members by ordinal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Order {
-    /// Begin a Raft group.
+    /// Initializes the controllers' Raft group, with `identity` as its unique id.
     Initialize { identity: String },
-    /// Have a master hand over, if it still leads.
+    /// Switches the master over, if `from` is still the master.
     Switchover { group: String, from: u32, to: u32 },
-    /// Elect a member that may lack acknowledged messages.
+    /// Elects a member that may lack acknowledged messages.
     ElectUnclean { group: String, member: u32 },
-    /// Forget a member, if it still has this store.
+    /// Removes a member, if it still has this store.
     Forget { group: String, member: u32, store_id: String },
-    /// Forget a group that has gone.
+    /// Removes a deleted group.
     ForgetGroup { group: String },
 }
 
-/// Something that is to come, and what has to happen before.
+/// Something that the plan is waiting for.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Waiting {
-    /// In one word; conditions use it where their table has it. A rollout with `AwaitingApproval` or `WindowClosed` goes on
-    /// in days, perhaps.
+    /// One-word reason. Conditions use it if it is one of their reasons. A rollout can wait for days with
+    /// `AwaitingApproval` or `WindowClosed`.
     pub reason: &'static str,
-    /// In words, with what a person can do where one has to.
+    /// Description, with the remedy if an administrator must act.
     pub message: String,
-    /// Whether a person has to do something.
+    /// Whether an administrator must act.
     pub blocked: bool,
 }
 
-/// The event of the step that stops a group, so that it starts again in mode `Controller`.
+/// Event reason of the step that stops a group to restart it in mode `Controller`.
 pub(crate) const MIGRATES: &str = "GroupMigrates";
 
-/// The reason of what waits until other clusters have restarted their pods.
+/// Wait reason of a rolling restart that cannot start because too many other clusters are restarting pods.
 pub(crate) const NOT_ITS_TURN: &str = "NotItsTurn";
 
 impl Waiting {
@@ -164,10 +167,12 @@ impl Action {
 }
 
 impl Step {
-    /// Whether an old view must not lead to this step: what disturbs someone; what is recorded for good; making a
-    /// StatefulSet, which could be that of a group that was removed meanwhile; taking one away, which could have pods by
-    /// now; what decides how many pods there are and what brokers are told, for old records could bring back what was
-    /// removed; a change of a Secret, which could bring back an old authority; orders to controllers; and the last one of all.
+    /// Whether the step must not be based on a stale cache. This applies to:
+    ///
+    /// - disruptive steps, status writes, controller commands and the removal of the finalizer;
+    /// - creating a StatefulSet, whose group may have been removed, or deleting one, which may have pods again;
+    /// - changes to replica counts and live settings, where a stale status could restore something that was removed;
+    /// - updates of a Secret, which could restore an old CA.
     pub fn looks_again(&self) -> bool {
         let lasts = match &self.action {
             Action::RecordStatus(_) | Action::RemoveFinalizer | Action::Order { .. } => true,

@@ -1,4 +1,4 @@
-//! Checks of a manifest that need a look at what runs: `manifest::validate` does the others.
+//! Manifest checks that need the observed state. `manifest::validate` does the static checks.
 
 use manifest::cluster::StorageType;
 use manifest::versions::{ALLOWED_JUMPS, can_jump};
@@ -44,7 +44,7 @@ fn version_jump(desired: &Desired) -> Vec<Waiting> {
 fn unknown_groups(desired: &Desired, seen: &Seen) -> Vec<Waiting> {
     let known = |index: i32| {
         let recorded = &desired.facts.cluster.status.brokers.group_statuses;
-        // One that has gone was known: lists may keep it.
+        // The index of an already removed group may stay in the list.
         index < desired.facts.cluster.status.brokers.next_group_index
             || recorded.iter().any(|group| group.index == index)
             || u32::try_from(index).is_ok_and(|index| seen.groups.contains_key(&index))
@@ -58,7 +58,8 @@ fn unknown_groups(desired: &Desired, seen: &Seen) -> Vec<Waiting> {
         .collect()
 }
 
-/// Volumes outlive their cluster. One of the same name takes them over only when told to, or when it is the same again.
+/// Rejects PVCs left by an earlier cluster of the same name, unless the adopt annotation names that cluster or it is
+/// being recreated with the same topology.
 fn volumes_of_another(desired: &Desired, seen: &Seen) -> Vec<Waiting> {
     if earlier_self(desired, seen).is_some() {
         return Vec::new();
@@ -85,9 +86,11 @@ fn claims<'a>(seen: &'a Seen) -> impl Iterator<Item = &'a ClaimFacts> {
     seen.groups.values().flat_map(|group| group.claims.values().copied()).filter(|claim| !claim.unbound)
 }
 
-/// Returns the uid of the cluster whose volumes are all there is, if this new one has its name and its shape: as many
-/// groups, each with its master and no member more. Whoever deletes a cluster and applies its manifest again means the
-/// same one.
+/// Returns the uid of the deleted cluster that this new cluster recreates, if any.
+///
+/// All existing volumes must belong to that cluster and match this topology: the same number of groups, each with a
+/// volume for member 0 and none beyond `replicasPerGroup`. Deleting a cluster and applying its manifest again is taken
+/// to mean the same cluster.
 pub(crate) fn earlier_self<'a>(desired: &Desired, seen: &'a Seen) -> Option<&'a str> {
     let ours = &desired.facts.cluster.uid;
     let mut earlier =
@@ -107,7 +110,7 @@ pub(crate) fn earlier_self<'a>(desired: &Desired, seen: &'a Seen) -> Option<&'a 
     same.then_some(uid.as_str())
 }
 
-/// Whether nothing was recorded or made yet.
+/// Whether the cluster has no recorded groups and no broker StatefulSets yet.
 fn begins(desired: &Desired, seen: &Seen) -> bool {
     let recorded = &desired.facts.cluster.status.brokers;
     let runs = seen.groups.values().any(|group| group.role.set.is_some());
@@ -135,7 +138,7 @@ fn volumes_of_more_groups(desired: &Desired, seen: &Seen) -> Option<Waiting> {
     })
 }
 
-/// What volumes have they keep, whatever was asked for meanwhile.
+/// Rejects broker storage changes that the existing volumes do not allow.
 fn held_by_volumes(desired: &Desired, seen: &Seen) -> Option<Waiting> {
     let storage = &desired.spec().brokers.storage;
     if storage.kind == StorageType::EmptyDir {
@@ -149,7 +152,10 @@ fn held_by_volumes(desired: &Desired, seen: &Seen) -> Option<Waiting> {
     })
 }
 
-/// The same of controllers. Their volumes also say that masters were elected: the first member may lack messages then.
+/// Rejects controller storage changes that the existing volumes do not allow.
+///
+/// Also rejects a fixed mode for a new cluster that adopts controller volumes: masters were elected, so member 0 may
+/// lack messages.
 fn held_by_controllers(desired: &Desired, seen: &Seen) -> Option<Waiting> {
     let all = &seen.controllers;
     let Some(spec) = desired.spec().controllers_in_effect() else {

@@ -1,5 +1,5 @@
-//! The last manifest that was accepted, in a ConfigMap beside the cluster's children: while an edit of it cannot be
-//! applied, the cluster goes on with this one. It is the operator's: plans know nothing of it.
+//! The ConfigMap that stores the last accepted manifest. While an edited manifest is rejected, the operator keeps
+//! reconciling the cluster with this one. Plans do not include this ConfigMap.
 
 use crate::facts::ClusterFacts;
 use crate::labels::{Part, labels};
@@ -8,18 +8,18 @@ use serde_json::{Value, json};
 
 /// The key of the manifest in the ConfigMap.
 const KEY: &str = "spec.json";
-/// The key of the format.
+/// The key of the format version.
 const FORMAT_KEY: &str = "format";
-/// The format of what an operator keeps in Kubernetes: this ConfigMap and the cluster's status. A change by which an earlier
-/// operator would lose something raises it.
+/// Format version of the state that the operator stores in Kubernetes: this ConfigMap and the cluster's status.
+/// Increase it whenever an older operator would lose data.
 const FORMAT: u32 = 1;
 
-/// Returns which ConfigMap it is.
+/// Returns the kind and name of the ConfigMap.
 pub fn reference(cluster: &str) -> ObjectRef {
     ObjectRef::new(Kind::ConfigMap, format!("{cluster}-accepted"))
 }
 
-/// Returns the ConfigMap as it should be.
+/// Builds the ConfigMap for an accepted `spec`.
 pub fn object(cluster: &ClusterFacts, spec: &Value) -> Object {
     let reference = reference(&cluster.name);
     let json = json!({
@@ -43,9 +43,9 @@ pub fn object(cluster: &ClusterFacts, spec: &Value) -> Object {
     Object { reference, json }
 }
 
-/// Says why this version must leave the cluster alone: a later operator has kept it.
+/// Returns an error message if a newer operator wrote the ConfigMap. This operator must then leave the cluster alone.
 pub fn later(observed: &Value) -> Option<String> {
-    // The first operators wrote none.
+    // A missing format key means the oldest format.
     let format = observed["data"][FORMAT_KEY].as_str()?;
     let is_known = format.parse::<u32>().is_ok_and(|format| format <= FORMAT);
     (!is_known).then(|| {
@@ -56,7 +56,7 @@ pub fn later(observed: &Value) -> Option<String> {
     })
 }
 
-/// Returns the manifest in it.
+/// Returns the `spec` stored in the ConfigMap.
 pub fn spec(observed: &Value) -> Option<Value> {
     serde_json::from_str(observed["data"][KEY].as_str()?).ok()
 }

@@ -1,5 +1,5 @@
-//! What was decided about the cluster for now: on the way from one state to another it is neither the old one nor the
-//! new one. Objects are built from the manifest and the shape.
+//! The topology that the cluster should have at this moment. During a change it lies between the old and the new
+//! manifest. Objects are built from the manifest and this topology.
 
 use std::collections::BTreeMap;
 
@@ -7,44 +7,44 @@ use manifest::cluster::{ControllerStorage, Storage};
 
 use crate::desired::Desired;
 
-/// The numbers that change step by step.
+/// Replica counts and other values that change step by step.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Shape {
-    /// Groups that have objects, by number.
+    /// Groups that have Kubernetes objects, by index.
     pub(crate) groups: BTreeMap<u32, GroupShape>,
     pub(crate) name_servers: NameServersShape,
     /// Only in mode `Controller`.
     pub(crate) controllers: Option<ControllersShape>,
 }
 
-/// A group for now.
+/// Current topology of a broker group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct GroupShape {
-    /// Of its StatefulSet.
+    /// Replicas of the group's StatefulSet.
     pub(crate) replicas: u32,
-    /// Members that have addresses and settings: those above and those still on their way out.
+    /// Number of members that have Services and settings: `replicas`, plus members that are still terminating.
     pub(crate) addressed: u32,
     /// `brokerPermission`.
     pub(crate) permission: u8,
-    /// The store that each member must have, by ordinal; others may have any.
+    /// Expected store id by ordinal. Members without an entry may have any store.
     pub(crate) stores: BTreeMap<u32, String>,
-    /// Members whose services lead to another one, each with that one.
+    /// Maps each member whose Services are redirected to the member that they point to.
     pub(crate) turned: BTreeMap<u32, u32>,
-    /// What its StatefulSet says of volumes.
+    /// Volume claim template of the group's StatefulSet.
     pub(crate) volume: VolumeShape,
 }
 
-/// The part of a claim template that a manifest can change.
+/// The fields of a volume claim template that a manifest can change.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct VolumeShape {
     pub(crate) size: Option<String>,
-    /// `None`: the one that Kubernetes has for those that name none.
+    /// `None` selects the default StorageClass.
     pub(crate) storage_class: Option<String>,
     pub(crate) attributes_class: Option<String>,
 }
 
 impl VolumeShape {
-    /// Returns what a manifest asks for its controllers.
+    /// Returns the template that the manifest specifies for controllers.
     pub(crate) fn of_controllers(storage: &ControllerStorage) -> VolumeShape {
         VolumeShape {
             size: Some(storage.size.clone()),
@@ -53,7 +53,7 @@ impl VolumeShape {
         }
     }
 
-    /// Returns what a manifest asks for.
+    /// Returns the template that the manifest specifies for brokers.
     pub(crate) fn of(storage: &Storage) -> VolumeShape {
         VolumeShape {
             size: storage.size.clone(),
@@ -63,38 +63,38 @@ impl VolumeShape {
     }
 }
 
-/// The name servers for now.
+/// Current topology of the name servers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct NameServersShape {
     pub(crate) replicas: u32,
-    /// Those that brokers and clients are told of.
+    /// Number of name servers in the address list of brokers and clients.
     pub(crate) listed: u32,
-    /// Those that have addresses.
+    /// Number of name servers that have Services.
     pub(crate) addressed: u32,
 }
 
-/// The controllers for now.
+/// Current topology of the controllers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ControllersShape {
     pub(crate) replicas: u32,
-    /// Those that are to be in the Raft group.
+    /// Number of controllers that should be in the Raft group.
     pub(crate) peers: u32,
-    /// Those that have settings and that brokers are told of: one that is on its way out may still lead.
+    /// Number of controllers that have settings and are in the brokers' address list. This includes one that is being
+    /// removed, because it may still be the leader.
     pub(crate) addressed: u32,
-    /// `minInSyncReplicas`.
     pub(crate) floor: u32,
     pub(crate) volume: VolumeShape,
 }
 
-/// Takes messages, serves them.
+/// `brokerPermission` of a group that serves producers and consumers.
 pub(crate) const READ_WRITE: u8 = 6;
-/// Serves messages only.
+/// `brokerPermission` of a group that serves only consumers.
 pub(crate) const READ_ONLY: u8 = 4;
-/// Known to name servers, led to by no route.
+/// `brokerPermission` of a group that is registered with the name servers but appears in no usable route.
 pub(crate) const HIDDEN: u8 = 0;
 
 impl Shape {
-    /// Returns the shape that a new cluster gets at once.
+    /// Returns the topology of a new cluster, which is created in one step.
     pub(crate) fn fresh(desired: &Desired) -> Shape {
         let replicas = desired.replicas_per_group();
         let group = GroupShape {

@@ -1,8 +1,9 @@
-//! Which document counts for a name, and what another namespace may reach.
+//! Name ownership and isolation between namespaces for documents (topic, consumer group and user resources).
 //!
-//! If a document were proof of ownership, anyone could declare an existing topic and read it. So another namespace gets a
-//! name only while nothing has it. That *claim* is stored in the cluster's namespace before the thing is created, and lasts
-//! as long as the thing does, or until a document in the cluster's namespace manages the topic or group.
+//! If a document proved ownership, any namespace could declare an existing topic and read it. So a namespace other than
+//! the cluster's can only *claim* a name that is unused. The claim is stored in the cluster's namespace before the
+//! entity is created. It lasts as long as the entity exists, or until a document in the cluster's namespace manages the
+//! topic or group.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -14,15 +15,16 @@ use super::{Call, Change, Facts, Reason, Rule, Tables, User, record_name};
 const RETRY: &str = "%RETRY%";
 const DEAD_LETTERS: &str = "%DLQ%";
 
-/// The namespace that each name belongs to, other than the cluster's. As text: lines such as `topic orders shop`.
+/// The owning namespace of each entity, unless that is the cluster's namespace. Serialized as lines such as
+/// `topic orders shop`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Claims(BTreeMap<Entity, String>);
 
-/// Why a document does not count.
+/// Why a document is not admitted.
 type Refusal = (Reason, String);
 
 impl Claims {
-    /// Reads the text; a line that is no claim grants nothing.
+    /// Parses the serialized claims. Malformed lines are ignored.
     pub fn read(text: &str) -> Claims {
         let claim = |line: &str| {
             let [noun, name, namespace] = line.split_whitespace().collect::<Vec<_>>()[..] else {
@@ -47,7 +49,7 @@ impl Claims {
         self.0.get(entity).is_some_and(|holder| holder == namespace)
     }
 
-    /// Takes from a user what is beyond a namespace's claims, and returns what that was.
+    /// Removes the user's permissions that exceed the namespace's claims, and returns the removed ones.
     pub(super) fn confine(&self, namespace: &str, user: &mut User) -> Vec<String> {
         let mut taken = Vec::new();
         if std::mem::take(&mut user.is_super) {
@@ -143,7 +145,7 @@ fn admit_one(
         );
         return Err((Reason::Conflict, why));
     }
-    // Adopted, the user would get this document's rights and keep the password that the other namespace knows.
+    // Adoption would give the user this document's permissions while the other namespace still knows its password.
     if let Some(holder) =
         claims.0.get(&entity).filter(|_| !is_foreign && entity.kind == Kind::User && document.is_managed())
     {
@@ -167,7 +169,7 @@ fn admit_one(
     if let Some(problem) = &document.problem {
         return Err((Reason::Invalid, problem.clone()));
     }
-    // The master that does not answer may be the one that has it.
+    // The entity may exist on a master that is unreachable.
     facts.unreached().map_or(Ok(()), |why| Err((Reason::ClusterNotReady, why)))
 }
 
@@ -186,7 +188,8 @@ fn inherits(tables: &Tables, group: &str) -> bool {
         || group.match_indices('_').any(|(at, _)| is_pair(at))
 }
 
-/// Confines the users of other namespaces that no call does: breaking or deleting a document must not preserve rights.
+/// Returns calls that confine the users of other namespaces that `planned` does not cover. An invalid or deleted
+/// document must not preserve permissions.
 pub(super) fn revoke(facts: &Facts, claims: &Claims, planned: &[Call]) -> Vec<Call> {
     let planned: BTreeSet<(u32, &Entity)> = planned.iter().map(|call| (call.master, &call.entity)).collect();
     let (mut calls, none) = (Vec::new(), Claims::default());

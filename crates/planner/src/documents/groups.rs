@@ -1,4 +1,4 @@
-//! A consumer group's document against every master.
+//! Compares a `RocketMQConsumerGroup` resource (the document) with the consumer group on every master.
 
 use manifest::documents::{ConsumeMode, GroupSpec, RetryPolicy};
 

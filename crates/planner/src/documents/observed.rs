@@ -1,4 +1,4 @@
-//! What a plan for documents is made from. Of topics, groups and users it has the settings that documents declare.
+//! The input of a plan for documents. Topics, groups and users have only the settings that documents can declare.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -9,12 +9,12 @@ use manifest::documents::{Document, Documents, Entity, Kind, SecretData, Spec};
 use super::Claims;
 use crate::facts::GroupState;
 
-/// Everything that is known.
+/// The documents of a cluster and the observed state that they are compared with.
 #[derive(Default)]
 pub struct Facts {
     pub cluster: Cluster,
     pub documents: Vec<Document>,
-    /// Those of [`Document::secrets`] that exist, by namespace and name.
+    /// The existing Secrets among [`Document::secrets`], by namespace and name.
     pub secrets: BTreeMap<(String, String), SecretData>,
     pub claims: Claims,
     pub masters: Vec<Master>,
@@ -25,9 +25,9 @@ pub struct Facts {
 pub struct Cluster {
     pub namespace: String,
     pub name: String,
-    /// The other namespaces that `spec.allowedNamespaces` selects, of those with documents or claims.
+    /// Namespaces that have documents or claims and that `spec.allowedNamespaces` selects.
     pub allowed: BTreeSet<String>,
-    /// What applications need beside user and password, such as `namesrvAddr`.
+    /// Client settings for the credentials Secret, such as `namesrvAddr`.
     pub client_config: BTreeMap<String, String>,
 }
 
@@ -37,19 +37,19 @@ pub struct Master {
     pub index: u32,
     pub name: String,
     pub state: GroupState,
-    /// What it has, or why that is not known.
+    /// The master's tables, or the error from reading them.
     pub tables: Result<Tables, String>,
 }
 
-/// What one master has.
+/// The metadata tables of one master.
 #[derive(Debug, Clone, Default)]
 pub struct Tables {
     pub topics: BTreeMap<String, Topic>,
     pub groups: BTreeMap<String, Group>,
     pub users: BTreeMap<String, User>,
-    /// Its own topics and groups, and the users of its files.
+    /// System topics and groups, and users defined in the broker's files.
     pub built_in: BTreeSet<Entity>,
-    /// Of the topics in [`Questions::queues_kept`] that have more queues here.
+    /// Backlogs of the topics that have more queues on this master than [`Queries::retained_queues`] retains.
     pub backlogs: BTreeMap<String, Backlog>,
 }
 
@@ -59,7 +59,7 @@ pub struct Topic {
     pub write_queues: i32,
     pub readable: bool,
     pub writable: bool,
-    /// In capitals; `None` if unspecified.
+    /// In upper case, or `None` if unspecified.
     pub message_type: Option<String>,
 }
 
@@ -80,12 +80,12 @@ pub struct User {
     pub rights: Rights,
 }
 
-/// What a user may sign with.
+/// The passwords that a user may sign with.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Password {
-    /// Empty if a broker does not tell it.
+    /// Empty if the broker does not return it.
     pub current: String,
-    /// With its end, in milliseconds since the epoch.
+    /// The previous password and its expiry in Unix milliseconds.
     pub previous: Option<(String, i64)>,
 }
 
@@ -95,11 +95,11 @@ impl fmt::Debug for Password {
     }
 }
 
-/// Rules by resource.
+/// A user's ACL: rules by resource.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Rights {
     pub custom: BTreeMap<String, Rule>,
-    /// They apply where no custom one does.
+    /// Rules that apply if no custom rule matches.
     pub default: BTreeMap<String, Rule>,
 }
 
@@ -110,33 +110,33 @@ pub struct Rule {
     pub sources: BTreeSet<String>,
 }
 
-/// What a topic holds on one master.
+/// The stored messages and consumer offsets of a topic on one master.
 #[derive(Debug, Clone, Default)]
 pub struct Backlog {
-    /// The queue offsets that are stored, by queue.
+    /// Range of stored queue offsets, by queue.
     pub queues: BTreeMap<i32, Range<i64>>,
     /// Consumer offsets by group and queue.
     pub offsets: BTreeMap<String, BTreeMap<i32, i64>>,
-    /// Messages that wait for their time.
+    /// Number of pending timer messages.
     pub timers: u64,
 }
 
-/// What masters are asked beside their topics and groups.
+/// Data to query from the masters in addition to their topics and groups.
 #[derive(Debug, Default)]
 pub struct Questions {
     pub users: bool,
-    /// How many queues each declared topic is to keep.
+    /// Number of queues that each declared topic retains.
     pub queues_kept: BTreeMap<String, i32>,
 }
 
 impl Facts {
-    /// Returns the documents and Secrets of a file, which are all in the cluster's namespace.
+    /// Builds the input from a file. Its documents and Secrets are all in the cluster's namespace.
     pub fn of_file(Documents { declared, secrets }: Documents) -> Facts {
         let secrets = secrets.into_iter().map(|(name, data)| ((String::new(), name), data)).collect();
         Facts { documents: declared, secrets, ..Facts::default() }
     }
 
-    /// Returns what has to be known of masters.
+    /// Returns the additional data that the plan needs from the masters.
     pub fn questions(&self) -> Questions {
         let mut questions = Questions { users: !self.claims.is_empty(), ..Questions::default() };
         for document in &self.documents {
@@ -157,7 +157,8 @@ impl Facts {
         self.masters.iter().filter_map(|master| Some((master, master.tables.as_ref().ok()?)))
     }
 
-    /// Says why not everything is known, if so. The words are the same whatever the cause: they go into many statuses.
+    /// Returns a message if any master is unreachable. The text is independent of the cause, because a change would
+    /// rewrite many statuses.
     pub(super) fn unreached(&self) -> Option<String> {
         let name = &self.cluster.name;
         (self.masters.is_empty() || self.masters.iter().any(|master| master.tables.is_err()))

@@ -1,4 +1,4 @@
-//! What comes of one document, and the status that says so.
+//! The result of planning one document (a topic, consumer group or user resource), and the status built from it.
 
 use std::fmt;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use manifest::documents::{Document, Entity, SecretData, Status};
 use super::RESYNC;
 use crate::Timestamp;
 
-/// The definition's bounds on a status.
+/// Size limits that the CRD sets on a status.
 const LONGEST_TEXT: usize = 1_024;
 const MOST_DRIFT: usize = 64;
 
@@ -34,7 +34,7 @@ impl Reason {
         matches!(self, Reason::InSync | Reason::Draining)
     }
 
-    /// Returns why the document was ready at the last look, if it was and has not been edited since.
+    /// Returns the reason from the previous reconcile, if the document was ready and has not been edited since.
     pub(super) fn of(document: &Document) -> Option<Reason> {
         let condition = document.status.conditions.first()?;
         let ready = [Reason::InSync, Reason::Draining]
@@ -43,7 +43,7 @@ impl Reason {
         ready.filter(|_| document.status.observed_generation == Some(document.generation))
     }
 
-    /// Returns when something that nobody watches may have ended it.
+    /// Returns the delay until the next reconcile. Some causes can clear without a watch event.
     pub(super) fn again(self) -> Duration {
         match self {
             Reason::Failed | Reason::ClusterNotReady => Duration::from_secs(10),
@@ -59,7 +59,7 @@ impl fmt::Display for Reason {
     }
 }
 
-/// What becomes of a user's [`Document::credentials_secret`].
+/// A change to a user's [`Document::credentials_secret`].
 #[derive(Clone, PartialEq, Eq)]
 pub enum SecretChange {
     Write(SecretData),
@@ -72,16 +72,16 @@ impl fmt::Debug for SecretChange {
     }
 }
 
-/// What holds for a document once the plan's calls are made.
+/// The state of a document after the plan's calls are made.
 #[derive(Debug)]
 pub struct Outcome {
     pub reason: Reason,
     pub message: String,
     pub secret: Option<SecretChange>,
-    /// Whether a document that is being deleted may go.
+    /// Whether the finalizer of a document that is being deleted can be removed.
     pub release: bool,
     pub(super) manages: Option<Entity>,
-    /// Without the condition.
+    /// The new status, without the `Ready` condition.
     pub(super) status: Status,
     pub(super) keeps_status: bool,
     pub(super) again: Duration,
@@ -123,13 +123,13 @@ impl Outcome {
         self.status.drift = differences.iter().take(MOST_DRIFT).map(|text| shortened(text)).collect();
     }
 
-    /// Notes that something it counts on was not done.
+    /// Marks the outcome as failed because a write that it depends on failed.
     pub fn fail(&mut self, why: &str) {
         self.say(Reason::Failed, why.to_owned());
         (self.secret, self.release, self.keeps_status) = (None, false, false);
     }
 
-    /// Returns the document's status; equal to the one it has unless there is news.
+    /// Returns the document's new status. It equals the current one if nothing has changed.
     pub fn status(&self, document: &Document, now: Timestamp) -> Status {
         if self.keeps_status {
             return document.status.clone();

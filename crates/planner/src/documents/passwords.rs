@@ -1,7 +1,7 @@
-//! Which password holds, when it is replaced, and the Secret that tells applications.
+//! Password selection and rotation, and the credentials Secret for applications.
 //!
-//! Brokers hear of a new password first, with the Secret's as the previous one; the Secret is written afterwards. So what
-//! the Secret says is valid at every moment, and a rotation that was cut short simply starts over.
+//! Brokers get a new password first, with the Secret's password as the previous one. The Secret is written afterwards.
+//! So the password in the Secret is always valid, and an interrupted rotation can simply be repeated.
 
 use std::time::Duration;
 
@@ -15,9 +15,10 @@ const USERNAME: &str = "username";
 const PASSWORD: &str = "password";
 const PREVIOUS: &str = "previousPassword";
 const ROTATED_AT: &str = "rotatedAt";
-/// The value of the annotation that asked for this password.
+/// Secret key for the value of the rotate annotation that requested this password.
 const ROTATED_FOR: &str = "rotatedFor";
-/// The cluster; with the user's name it tells our Secret from somebody else's of the same name.
+/// Secret key for the cluster. With the user name, it distinguishes the operator's Secret from an unrelated one of the
+/// same name.
 const WRITTEN_FOR: &str = "writtenFor";
 
 /// A user's passwords over time.
@@ -27,7 +28,7 @@ struct History {
     rotated_at: Timestamp,
 }
 
-/// Returns the password that brokers are to have; `None` leaves theirs alone.
+/// Returns the password to set on the brokers, or `None` to leave it unchanged.
 pub(super) fn decide(
     look: &mut Look<'_>,
     spec: &documents::Password,
@@ -52,7 +53,8 @@ pub(super) fn decide(
         .is_none_or(|known| is_asked || every.is_some_and(|every| age(known.rotated_at, now) >= every));
     let current = match given {
         Some(given) => given,
-        // A master that is away would refuse the new one when it is back.
+        // Rotate only when all masters are reachable. An unavailable master would reject the new password when it
+        // returns.
         None if is_due && look.facts.unreached().is_none() => {
             rotated_for = document.rotate.as_ref();
             draw(generate.length.unsigned_abs() as usize)
@@ -79,7 +81,7 @@ pub(super) fn decide(
     })
 }
 
-/// Has the Secret of a user that is deleted go with it.
+/// Plans the deletion of a deleted user's credentials Secret.
 pub(super) fn forget(look: &mut Look<'_>) {
     look.outcome.secret = own_secret(look).ok().flatten().map(|_| SecretChange::Delete);
 }
@@ -88,7 +90,7 @@ fn given(look: &Look<'_>, SecretKeyRef { name, key }: &SecretKeyRef) -> Result<S
     let secret = look.facts.secret(look.document, name);
     let secret =
         secret.ok_or_else(|| format!("Secret {name} does not exist; create it beside this document"))?;
-    // A Secret made from a file ends with the file's newline.
+    // A Secret created from a file includes the file's trailing newline.
     let password = secret
         .get(key)
         .map(|text| text.trim_end_matches(['\r', '\n']))

@@ -1,4 +1,4 @@
-//! Documents against two masters in memory, which carry out each plan.
+//! Tests of document planning against two in-memory masters that execute each plan.
 
 use super::*;
 use crate::facts::GroupState;
@@ -11,9 +11,9 @@ struct Stage {
     facts: Facts,
     now: Timestamp,
     drawn: usize,
-    /// Of the last look.
+    /// Calls of the last reconcile.
     calls: Vec<String>,
-    /// A master that refuses every call.
+    /// A master that rejects every call.
     refusing: Option<u32>,
 }
 
@@ -64,7 +64,7 @@ impl Stage {
         (0..2).for_each(|master| _ = self.tables(master).topics.insert(name.to_owned(), topic.clone()));
     }
 
-    /// Has queue 7 of `orders` hold five messages on the first master.
+    /// Stores five messages in queue 7 of `orders` on the first master.
     fn has_backlog(&mut self, offset: Option<i64>, timers: u64) {
         let offsets = offset.map(|offset| ("g".to_owned(), [(7, offset)].into())).into_iter().collect();
         self.tables(0)
@@ -116,7 +116,7 @@ impl Stage {
         plan.outcomes.iter().map(|outcome| outcome.reason).collect()
     }
 
-    /// Looks, and checks that a second look would write nothing.
+    /// Reconciles, and asserts that a second reconcile would write nothing.
     fn look(&mut self) -> Vec<Reason> {
         let reasons = self.look_after(1);
         let next = plan(&self.facts, self.now + Duration::from_secs(1), &mut |_| unreachable!());
@@ -235,7 +235,7 @@ fn a_topic_goes_with_its_document_only_if_that_was_asked_for_and_all_is_read() {
     type Trouble = fn(&mut Stage);
     let delete = || json!({ "reclaimPolicy": "Delete" });
     let unread: Trouble = |stage| stage.has_backlog(Some(4), 0);
-    // What the document says, what else is so; then the reason, and whether topic and document stay.
+    // Columns: spec, extra setup, expected reason, whether the topic remains, whether the document remains.
     let cases: [(Value, Trouble, Reason, bool, bool); 9] = [
         (json!({}), |_| {}, InSync, true, false),
         (json!({ "reclaimPolicy": "Delete", "management": "Observe" }), |_| {}, InSync, true, false),

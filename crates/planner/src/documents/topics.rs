@@ -1,4 +1,5 @@
-//! A topic's document against every master. No unread message is put out of reach unless the document says `force`.
+//! Compares a `RocketMQTopic` resource (the document) with the topic on every master. Unconsumed messages never become
+//! unreachable unless the document sets `force`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -9,8 +10,9 @@ use manifest::units::format_duration;
 use super::{Change, Look, Master, Reason, Topic, age, difference, missing};
 use crate::facts::GroupState;
 
-/// How long messages may still arrive in a queue after producers were led away: the longest delay level is 2 h, and open
-/// transactions are given up before that. Timers, which may take days, are counted instead.
+/// How long messages may still arrive in a queue after it was removed from the producers' routes. The longest delay
+/// level is 2 h, and open transactions are discarded before that. Timer messages can take days, so queues are also
+/// retained while `Backlog::timers` is above zero.
 const LAST_ARRIVAL: Duration = Duration::from_secs(3 * 3600);
 
 pub(super) fn compare(look: &mut Look<'_>, spec: &TopicSpec) {
@@ -125,7 +127,7 @@ fn delete(look: &mut Look<'_>, spec: &TopicSpec) {
     }
 }
 
-/// Says why the queues from `first` on may hold something that is unread.
+/// Returns why the queues from `first` upwards may contain unread messages, or `None` if they are drained.
 fn unread(look: &Look<'_>, first: i32) -> Option<String> {
     let name = &look.entity.name;
     let mut backlogs = Vec::new();

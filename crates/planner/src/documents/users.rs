@@ -1,4 +1,5 @@
-//! A user's document against every master. Whatever is wrong with its password, rights are still withdrawn.
+//! Compares a `RocketMQUser` resource (the document) with the user on every master.
+//! Permissions are revoked even if the password cannot be determined.
 
 use std::collections::BTreeSet;
 
@@ -47,7 +48,7 @@ pub(super) fn compare(
         let differences = found.map_or_else(missing, |found| differences(found, &wanted, look.now));
         look.correct(master, differences, Change::User(wanted));
     }
-    // A rotation is no drift.
+    // A password rotation is not drift.
     if look.outcome.status.last_rotation != document.status.last_rotation {
         look.differences.clear();
     }

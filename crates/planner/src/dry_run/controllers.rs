@@ -1,4 +1,4 @@
-//! The ideal controllers of a rehearsal: they follow their settings and orders at once, and every broker that is ready is in
+//! Simulated controllers for dry runs. They apply settings and commands immediately, and treat every ready broker as in
 //! sync.
 
 use std::collections::BTreeMap;
@@ -11,10 +11,10 @@ use crate::object::{Kind, ObjectRef};
 use crate::step::Order;
 use crate::world::Kubernetes;
 
-/// What they have agreed on.
+/// The replicated state of the simulated controllers.
 pub(super) struct Controllers {
     identity: Option<String>,
-    /// The pod that leads them.
+    /// Pod name of the Raft leader.
     leader: Option<String>,
     /// By broker name.
     pub(super) groups: BTreeMap<String, ElectionFacts>,
@@ -51,7 +51,7 @@ impl Controllers {
         }
     }
 
-    /// Lets them elect, and returns what each says then.
+    /// Runs the elections and returns each running controller's status.
     pub(super) fn run(
         &mut self,
         world: &Kubernetes,

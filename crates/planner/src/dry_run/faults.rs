@@ -1,5 +1,6 @@
-//! A cluster migrates to mode `Controller` and is edited at random while members and controllers are silent, pods are killed
-//! and the operator ends after any write. Safety is checked at every step; then the faults end and it must become ready.
+//! Randomized fault test. A cluster migrates to mode `Controller` and is edited at random, while members and
+//! controllers fail to respond, pods are killed and the operator crashes after any write. Safety is checked at every
+//! step. After the faults stop, the cluster must become ready.
 
 use serde_json::{Value, json};
 
@@ -8,7 +9,7 @@ use crate::facts::PodFacts;
 use crate::labels::CONTROLLED;
 use crate::step::Order;
 
-/// Each takes about a second; try more after a change of the planner.
+/// Each seed takes about a second. Try more after changing the planner.
 const SEEDS: u64 = 2;
 const LOOKS: usize = 120;
 
@@ -64,7 +65,7 @@ fn run(seed: u64) {
     assert!(conditions.iter().any(|said| said.reason == "AllInSync"), "seed {seed}: {spec} {conditions:?}");
 }
 
-/// Judges by what is true, not by what the planner was told.
+/// Returns the safety rule that an action violates. Uses the actual state, not the incomplete one that the planner saw.
 fn broken_rule(truth: &Facts, action: &Action) -> Option<&'static str> {
     let is_controlled = |pod: &PodFacts| pod.annotations.contains_key(CONTROLLED);
     let set_of = |pod: &str| pod.rsplit_once('-').unwrap().0.to_owned();

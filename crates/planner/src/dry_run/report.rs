@@ -1,4 +1,4 @@
-//! What a plan says: made from a rehearsal, shown to people and scripts.
+//! The report of a dry run, which `gantry plan` prints as text or JSON.
 
 use std::collections::BTreeMap;
 
@@ -19,23 +19,23 @@ use objects::{Change, ObjectChange};
 
 pub mod objects;
 
-/// Everything a plan says.
+/// The effects of applying a manifest.
 #[derive(Debug, Clone, PartialEq, Serialize, Default)]
 #[serde(rename_all = "camelCase")]
 pub struct Report {
     pub cluster: String,
-    /// Why it cannot be; nothing else is said then.
+    /// Reasons why the change is rejected. If there are any, nothing else is shown.
     pub refused: Vec<String>,
     pub fields: Vec<FieldChange>,
     pub objects: Vec<ObjectChange>,
-    /// In order.
+    /// Pod restarts, in order.
     pub restarts: Vec<Restart>,
     pub write_pauses: Vec<WritePause>,
-    /// Groups, volumes and identities, in order.
+    /// Changes to groups, volumes and identities, in order.
     pub steps: Vec<String>,
-    /// What a person has to do, or what never ended.
+    /// Waits that need an administrator or that timed out.
     pub waits: Vec<Wait>,
-    /// What has to be known about this plan.
+    /// Limitations and caveats of this plan.
     pub notes: Vec<String>,
 }
 
@@ -46,7 +46,7 @@ pub struct Restart {
     pub why: String,
 }
 
-/// A group that takes no messages for a while.
+/// A group that temporarily does not accept messages.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct WritePause {
@@ -55,14 +55,14 @@ pub struct WritePause {
     pub why: String,
 }
 
-/// Something that is waited for.
+/// A condition that the change waits for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Wait {
     pub reason: String,
     pub message: String,
 }
 
-/// Reasons with which a change is refused: it cannot come to its end.
+/// Reasons that reject a change, because it cannot complete.
 const REFUSALS: [&str; 11] = [
     "InvalidSpec",
     "UnknownConfigKey",
@@ -78,7 +78,7 @@ const REFUSALS: [&str; 11] = [
 ];
 
 impl Report {
-    /// Returns the report of a rehearsal that began with these facts.
+    /// Builds the report of a dry run from the state that it started with.
     pub fn of(
         facts: &Facts,
         rehearsal: &Rehearsal,
@@ -166,7 +166,7 @@ fn write_pause(pause: &Pause) -> WritePause {
     WritePause { group: *group, others_take: *others_take, why }
 }
 
-/// What people would want to have known.
+/// Describes the steps that matter to an administrator.
 fn steps(facts: &Facts, rehearsal: &Rehearsal) -> Vec<String> {
     let mut told = Vec::new();
     let mut states = states(&facts.cluster.status);
@@ -182,7 +182,7 @@ fn steps(facts: &Facts, rehearsal: &Rehearsal) -> Vec<String> {
                 let others = groups_in_words(from);
                 told.push(format!("group {to} gets the topics and subscription groups of {others}"));
             }
-            // The identity is drawn when it is needed.
+            // The step's reason contains the identity, which the real run generates differently.
             Action::Order { order: Order::Initialize { .. }, .. } => {
                 told.push("the controllers begin their Raft group".to_owned())
             }
@@ -233,7 +233,7 @@ fn goes_to(object: &Object) -> String {
     format!("{} goes to {replicas} {}", object.reference, if replicas == 1 { "pod" } else { "pods" })
 }
 
-/// Volumes that stay when their members go.
+/// Lists the PVCs that are retained after their members are removed.
 fn left(facts: &Facts, rehearsal: &Rehearsal) -> Option<String> {
     let has_pod = |facts: &Facts, claim: &str| {
         let pod = claim.strip_prefix("data-").unwrap_or(claim);
@@ -315,7 +315,7 @@ fn waits(rehearsal: &Rehearsal) -> Vec<Wait> {
     waits
 }
 
-/// How many objects are made, changed and removed.
+/// Counts the created, changed and removed objects.
 pub fn count(objects: &[ObjectChange]) -> [usize; 3] {
     [Change::Created, Change::Changed, Change::Removed]
         .map(|change| objects.iter().filter(|object| object.change == change).count())

@@ -1,4 +1,4 @@
-//! The ideal Kubernetes of a rehearsal: what kubelets, daemons and consumers make of steps when everything goes well.
+//! The simulated cluster of a dry run. Models kubelets, members and consumers, assuming that nothing fails.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,25 +19,25 @@ use crate::shape::READ_WRITE;
 use crate::step::{Action, Step};
 use crate::world::{Addresses, Errand, Kubernetes, Taken};
 
-/// Where pods run when nothing is known of nodes.
+/// Node that pods run on if no nodes are known.
 pub(super) const NODE: &str = "a-node";
-/// What volumes are made of when nothing is said.
+/// StorageClass of volumes if none is specified.
 pub(super) const STORAGE_CLASS: &str = "the-default";
 
-/// The cluster, and what goes on behind it.
+/// An in-memory Kubernetes with simulated members.
 pub(super) struct Stage {
     pub(super) world: Kubernetes,
-    /// What an API server does not say: answers of members, and what the operator was started with.
+    /// Observed state that does not come from the cluster's objects, such as member responses and operator settings.
     beside: Facts,
     pub(super) now: Timestamp,
     names: Names,
     controllers: Controllers,
     version: String,
-    /// How many members of a group must have a message.
+    /// Number of members that must store a message before it is acknowledged.
     acks: usize,
-    /// Stores on volumes, by the names of their claims.
+    /// Store id on each volume, by PVC name.
     stores: BTreeMap<String, String>,
-    /// Where each pod is or was, as node and address: one that is made anew comes there again.
+    /// Last node and host IP of each pod. A recreated pod is scheduled there again.
     places: BTreeMap<String, (Option<String>, Option<String>)>,
     /// Pods that do not start, by uid.
     stuck: BTreeSet<String>,
@@ -93,7 +93,7 @@ impl Stage {
         stage
     }
 
-    /// Returns everything that a plan is made from.
+    /// Returns the observed state for the next plan.
     pub(super) fn facts(&self) -> Facts {
         let Facts { cluster, objects, pods, claims, .. } = self.world.facts();
         Facts { cluster, objects, pods, claims, ..self.beside.clone() }
@@ -113,13 +113,13 @@ impl Stage {
         }
     }
 
-    /// Time passes.
+    /// Advances the simulated clock.
     pub(super) fn pass(&mut self, time: Duration) {
         let seconds = i64::try_from(time.as_secs()).unwrap_or(i64::MAX);
         self.now = Timestamp::from_second(self.now.as_second().saturating_add(seconds)).unwrap_or(self.now);
     }
 
-    /// Everyone but the operator does what it does.
+    /// Runs one round of every component except the operator.
     pub(super) fn tick(&mut self) {
         for pod in self.world.pods.values() {
             self.places.insert(pod.name.clone(), (pod.node.clone(), pod.host_ip.clone()));
@@ -148,7 +148,7 @@ impl Stage {
         }
     }
 
-    /// Kubelets bring the members' Secret to all pods.
+    /// Simulates the kubelets delivering the access Secret to all pods.
     fn update_volumes(&mut self) {
         let secret = self.world.objects.get(&ObjectRef::new(Kind::Secret, self.names.access_secret()));
         let Some(record) = secret.and_then(|secret| Record::read(&secret.json)) else { return };
@@ -156,7 +156,7 @@ impl Stage {
         self.beside.mounted = pods.map(|pod| (pod.name.clone(), Answer::Known(record.revision))).collect();
     }
 
-    /// Controllers elect, and brokers take their roles.
+    /// Runs the elections and updates the brokers' roles.
     fn run_controllers(&mut self) {
         self.beside.controllers = self.controllers.run(&self.world, &self.names, &self.beside.members);
         for pod in self.world.pods.values() {
@@ -176,14 +176,14 @@ impl Stage {
         self.controllers.groups.get(&self.world.cluster.group(group)?.name)
     }
 
-    /// Returns how many members of a group must be ready for it to take messages.
+    /// Returns how many members of a group must be ready for it to accept messages.
     fn acks(&self, group: u32) -> usize {
         let floor =
             self.beside.controllers.values().find_map(|answer| usize::try_from(answer.known()?.floor).ok());
         self.election(group).and(floor).unwrap_or(self.acks)
     }
 
-    /// Returns the name of a group's StatefulSet, if that is what a step writes.
+    /// Returns the name of the group's StatefulSet if `action` updates it.
     pub(super) fn stopped_by(&self, group: u32, action: &Action) -> Option<String> {
         let set = self.names.group(group);
         matches!(action, Action::Apply { object, .. } if object.reference.name == set).then_some(set)
@@ -205,7 +205,7 @@ impl Stage {
         let ran = self.world.run_sets();
         for claim in &ran.claims {
             self.stores.remove(claim);
-            // What waited for its claim may start with another one.
+            // A pod that was stuck on its PVC may start with the new one.
             let name = claim.strip_prefix(DATA).unwrap_or_default().trim_start_matches('-');
             if let Some(pod) = self.world.pods.get(name) {
                 self.stuck.remove(&pod.uid);
@@ -220,7 +220,7 @@ impl Stage {
                 (pod.node, pod.host_ip) = place;
             }
         }
-        // Those that were too many go at once.
+        // Surplus pods terminate immediately.
         if self.end_pods() {
             self.world.run_sets();
         }
@@ -241,7 +241,7 @@ impl Stage {
         }
     }
 
-    /// A broker that has just started: with the settings that are mounted, and with all messages.
+    /// Returns the status of a broker that has just started with the mounted settings and is caught up.
     fn member(&mut self, pod: &str, group: u32) -> MemberFacts {
         let claim = format!("{DATA}-{pod}");
         if !self.stores.contains_key(&claim) {
@@ -269,7 +269,7 @@ impl Stage {
         member
     }
 
-    /// Carries a step out.
+    /// Executes a step.
     pub(super) fn take(&mut self, step: &Step) {
         match self.world.take(&step.action, self.now) {
             Taken::Done | Taken::TooLate => {}
@@ -283,22 +283,23 @@ impl Stage {
                 self.beside.copies.insert(to, Answer::Known(0));
             }
             Taken::Asks(Errand::Order { order, .. }) => self.controllers.obey(order),
-            // Nobody sees from here what only one group has.
+            // The simulation does not track which topics and subscription groups exist on only one group.
             Taken::Asks(Errand::HandOver { .. }) => {}
         }
     }
 
-    /// Whether pods come or go by themselves.
+    /// Whether any pod is starting or terminating.
     pub(super) fn is_about_to_change(&self) -> bool {
         !self.starting.is_empty() || self.world.pods.values().any(|pod| pod.terminating)
     }
 
-    /// Whether something does not start.
+    /// Whether any pod is unable to start.
     pub(super) fn is_stuck(&self) -> bool {
         self.world.pods.values().any(|pod| self.stuck.contains(&pod.uid))
     }
 
-    /// Whether messages to a group wait for a pod: for its master, and for a slave that no other stands in for.
+    /// Whether writes to a group need this pod: it is the fixed (not elected) master, or the group has no spare member
+    /// for the required acknowledgements.
     pub(super) fn waits_for(&self, group: u32, pod: &str) -> bool {
         let members: Vec<&PodFacts> = self.members_of(group).collect();
         let of_group = members.iter().any(|member| member.name == pod);
@@ -318,7 +319,7 @@ impl Stage {
         self.world.pods.values().filter(move |pod| group_label(&pod.labels) == Some(group))
     }
 
-    /// Whether a group is to take messages.
+    /// Whether the group's recorded state is `Active`.
     pub(super) fn is_active(&self, group: u32) -> bool {
         let groups = &self.world.cluster.status.brokers.group_statuses;
         groups
@@ -326,7 +327,7 @@ impl Stage {
             .any(|known| u32::try_from(known.index) == Ok(group) && known.state == GroupState::Active)
     }
 
-    /// Returns the groups that take messages now.
+    /// Returns the groups that currently accept messages.
     pub(super) fn groups_that_take(&self) -> BTreeSet<u32> {
         let groups = &self.world.cluster.status.brokers.group_statuses;
         let indices = groups.iter().filter_map(|group| u32::try_from(group.index).ok());

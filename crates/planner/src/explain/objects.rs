@@ -1,4 +1,4 @@
-//! What keeps pods from running and volumes from being there, in Kubernetes' own words, and what to do about it. Pure.
+//! Diagnoses pods, PVCs and StatefulSets from their Kubernetes status and events.
 
 use k8s_openapi::api::core::v1::{ContainerStatus, Event, PersistentVolumeClaim, Pod};
 use k8s_openapi::api::storage::v1::StorageClass;
@@ -7,13 +7,13 @@ use serde_json::Value;
 use super::{Finding, Seen};
 use crate::labels::{COMPONENT, Part};
 
-/// Returns a finding for each object that is not as it should be: first what has a cause of its own, then what only waits.
-/// Objects with the same cause share a finding.
+/// Returns a finding for each unhealthy object: root causes first, then objects that are only waiting. Objects with the
+/// same cause share a finding.
 pub fn findings(seen: &Seen) -> Vec<Finding> {
     let claims: Vec<Finding> = seen.claims.iter().filter_map(|claim| of_claim(claim, seen)).collect();
     let sets = seen.sets.iter().filter_map(|set| of_set(set, seen.events));
     let pods = seen.pods.iter().filter_map(|pod| of_pod(pod, seen));
-    // A pod that waits for such a volume says no more than its claim does.
+    // A pod that waits for an unbound PVC adds nothing to the PVC's finding.
     let is_said = |pod: &Finding| !claims.is_empty() && pod.message.contains("unbound immediate");
     let others: Vec<Finding> = sets.chain(pods).filter(|finding| !is_said(finding)).collect();
     let mut findings: Vec<Finding> = Vec::new();
@@ -27,7 +27,7 @@ pub fn findings(seen: &Seen) -> Vec<Finding> {
     findings
 }
 
-/// Reasons of what waits for something else, or comes by itself.
+/// Reasons that result from another problem or resolve on their own.
 const WAITING: [&str; 5] = ["MissingPods", "NotReady", "Terminating", "ContainerCreating", "PodInitializing"];
 
 fn name(finding: &Finding) -> &str {
@@ -44,7 +44,7 @@ fn has_same_cause(one: &Finding, other: &Finding) -> bool {
         && words(&one.action) == words(&other.action)
 }
 
-/// What to do about a pod, by the first reason that is found.
+/// Remedy for each pod failure reason.
 const POD_ACTIONS: [(&str, &str); 11] = [
     (
         "ImagePullBackOff",
@@ -70,7 +70,7 @@ const POD_ACTIONS: [(&str, &str); 11] = [
     ),
     ("Evicted", "its node was short of something; it is made again elsewhere"),
 ];
-/// Why a pod that runs and is not ready may be so, and where to look.
+/// Remedy for a pod that is not ready for any other reason.
 const NOT_READY: &str = "if it does not become ready by itself, its log says more: kubectl logs POD";
 
 fn of_pod(pod: &Pod, seen: &Seen) -> Option<Finding> {
@@ -127,20 +127,21 @@ fn of_container(container: &ContainerStatus) -> Option<(String, String)> {
         None => ended(container.state.as_ref())?,
     };
     match last {
-        // What it was killed for is worth more than that it is not started again at once.
+        // `OOMKilled` is more useful than the back-off that follows it.
         Some((why, text)) if why == "OOMKilled" => Some((why, text)),
         Some((_, text)) => Some((reason, format!("{message}; {text} before"))),
         None => Some((reason, message)),
     }
 }
 
-/// What the operator noted of a member: why it says itself that it is not ready.
+/// Returns the member's own reason for not being ready, as recorded in the cluster's status.
 fn said_by_operator(seen: &Seen, pod: &str) -> Option<String> {
     let groups = &seen.cluster.status.brokers.group_statuses;
     groups.iter().flat_map(|group| &group.members).find(|member| member.pod == pod)?.message.clone()
 }
 
-/// Says why a claim has no volume. One that waits for its pod, as its class says, has nothing to say: the pod has.
+/// Explains why a PVC has no volume. A PVC that waits for its first consumer gets no finding, because the cause is with
+/// its pod.
 fn of_claim(claim: &PersistentVolumeClaim, seen: &Seen) -> Option<Finding> {
     let component = claim.metadata.labels.as_ref().and_then(|labels| labels.get(COMPONENT));
     let of_controller = component.is_some_and(|component| component == Part::Controllers.component());
@@ -210,7 +211,7 @@ fn waits_for_its_pod(class: Option<&StorageClass>, events: &[Event], claim: &str
     by_class || said.any(|event| [Some(MODE), Some("WaitForPodScheduled")].contains(&event.reason.as_deref()))
 }
 
-/// Why Kubernetes refuses pods of a set, by a word of its refusal: reason and action.
+/// Causes of rejected pod creations: text to find in the event, reason, remedy.
 const REFUSED_PODS: [(&str, &str, &str); 4] = [
     (
         "PriorityClass",
@@ -230,7 +231,7 @@ const REFUSED_PODS: [(&str, &str, &str); 4] = [
     ("admission webhook", "RefusedByWebhook", "the webhook that is named refuses the pods: ask who runs it"),
 ];
 
-/// A set that is not let make its pods: a quota, a policy.
+/// Explains why a StatefulSet lacks pods, for example because of a quota or an admission policy.
 fn of_set(set: &Value, events: &[Event]) -> Option<Finding> {
     let name = set.pointer("/metadata/name")?.as_str()?;
     let number = |path: &str| set.pointer(path).and_then(Value::as_u64).unwrap_or(0);
@@ -240,7 +241,7 @@ fn of_set(set: &Value, events: &[Event]) -> Option<Finding> {
     }
     let missing = format!("{there} of {wanted} pods are there");
     let refusal = warning(events, "StatefulSet", name);
-    // All before that names the pod once more.
+    // Drop the prefix, which only repeats the pod's name.
     let refusal = refusal.map(|text| text.rsplit_once(" is forbidden: ").map_or(text, |(_, why)| why));
     let refused = refusal.and_then(|text| REFUSED_PODS.iter().find(|(word, ..)| text.contains(word)));
     let (reason, action) = match refused {
@@ -274,7 +275,7 @@ fn warning<'a>(events: &'a [Event], kind: &str, name: &str) -> Option<&'a str> {
     events.iter().filter(about).max_by_key(time).and_then(|event| event.message.as_deref()).map(str::trim)
 }
 
-/// Adds a warning that says something new.
+/// Appends a warning to a message, unless the message already contains it.
 fn with(message: &str, warning: Option<&str>) -> String {
     match warning.filter(|text| !message.contains(text)) {
         Some(text) if message.is_empty() => text.to_owned(),

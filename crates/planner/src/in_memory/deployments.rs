@@ -1,5 +1,5 @@
-//! The controller of Deployments. Unlike Kubernetes' own it numbers pods and replaces each in place, because under `gantry up`
-//! the new one needs the old one's port.
+//! The simulated Deployment controller. Unlike the real one, it numbers pods and replaces each in place, because under
+//! `gantry up` the new pod needs the old one's port.
 
 use serde_json::{Value, json};
 
@@ -27,7 +27,7 @@ impl Kubernetes {
         }
     }
 
-    /// Returns the pods of a Deployment, by number.
+    /// Returns the pods of a Deployment, ordered by number.
     pub(super) fn selected_by(&mut self, deployment: &Value) -> Vec<&mut PodFacts> {
         let Some(selector) = deployment["spec"]["selector"]["matchLabels"].as_object() else {
             return Vec::new();
@@ -56,7 +56,8 @@ impl Kubernetes {
     }
 }
 
-/// Ends surplus pods, outdated ones that do not serve, and one that does if all others do. Returns whether there were any.
+/// Terminates surplus pods, outdated pods that are not ready, and one outdated ready pod if all pods are ready. Returns
+/// whether it terminated any.
 fn retire(pods: Vec<&mut PodFacts>, deployment: &Value, replicas: usize) -> bool {
     let all_serve = pods.iter().all(|pod| serves(pod));
     let mut retired = false;

@@ -1,32 +1,33 @@
-//! How an object stands after a write: as it was meant, with what others have put into maps that are everyone's, and with
-//! what Kubernetes gives.
+//! Simulates how the API server stores a write: it keeps other writers' entries in shared maps and assigns Service
+//! addresses.
 
 use serde_json::{Map, Value, json};
 
 use crate::object::{Kind, Object};
 
-/// Maps in which everyone may have entries.
+/// JSON pointers to the maps that other writers may add entries to.
 const SHARED: [&str; 3] = ["/metadata/labels", "/metadata/annotations", "/data"];
 
-/// Who gives services their addresses.
+/// Strategy for assigning addresses to Services.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Addresses {
-    /// All have the same.
+    /// All Services get this address.
     One(&'static str),
-    /// Each name has its own for good, so that another service changes nothing; load balancers are there at once.
+    /// The address is derived from the Service's name, so it does not depend on other Services. Load balancers are
+    /// provisioned immediately.
     OfNames,
-    /// Each service that is made has a new one.
+    /// Each newly created Service gets a new address.
     New,
 }
 
-/// Returns an object written over what was there. `ours` is what [`shared`] gave at the last write, where it is known;
-/// otherwise everything there was ours.
+/// Merges `object` into the stored object `before`. `owned` is the result of [`shared`] for the previous write. If it
+/// is `None`, all stored entries count as owned.
 pub(super) fn over(object: &Object, before: Option<&Value>, ours: Option<&Value>) -> Value {
     let mut json = object.json.clone();
     let Some(before) = before else { return json };
     for place in SHARED {
         let Some(entries) = before.pointer(place).and_then(Value::as_object) else { continue };
-        // No write brings what is in a secret.
+        // Updates do not carry a Secret's existing data, so it is always retained.
         let is_secret = object.reference.kind == Kind::Secret && place == "/data";
         let is_theirs = |key: &String| ours.is_some_and(|ours| ours[place].get(key).is_none());
         let theirs = entries.iter().filter(|(key, _)| is_secret || is_theirs(key));
@@ -48,7 +49,7 @@ fn put(json: &mut Value, place: &str, key: &str, value: &Value) {
     map[key] = value.clone();
 }
 
-/// Returns what a write has put into maps that are everyone's, by their places.
+/// Returns a write's entries in the shared maps, by JSON pointer.
 pub(super) fn shared(json: &Value) -> Value {
     let maps =
         SHARED.iter().map(|place| ((*place).to_owned(), json.pointer(place).cloned().unwrap_or(json!({}))));
@@ -56,7 +57,8 @@ pub(super) fn shared(json: &Value) -> Value {
 }
 
 impl Addresses {
-    /// Gives a service what it does not ask for itself: what it had, or something new. `number` was never given before.
+    /// Fills in the addresses and node ports that a Service does not specify, reusing its previous values. `number`
+    /// must be unique.
     pub(super) fn fill(&self, json: &mut Value, before: Option<&Value>, name: &str, number: u64) {
         let had = |path: &str| before?.pointer(path).filter(|had| !had.is_null()).cloned();
         let number = match self {

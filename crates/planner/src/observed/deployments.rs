@@ -1,6 +1,7 @@
-//! How the Deployments of proxy, gateway and console are doing. Kubernetes replaces their pods; nothing is decided here.
+//! The observed state of the proxy, gateway and console Deployments. Kubernetes replaces their pods, so the planner
+//! only reports on them.
 //!
-//! Numbers come from the Deployment's status, because evicted pods of a Deployment stay listed.
+//! Counts come from the Deployment's status, because evicted pods remain in the pod list.
 
 use manifest::cluster::status::StatelessStatus;
 use manifest::cluster::{Stateless, StatelessSpec};
@@ -12,7 +13,7 @@ use crate::labels::COMPONENT;
 use crate::object::Kind;
 use crate::seen::child;
 
-/// A role that is enabled.
+/// The Deployment and pods of an enabled stateless role.
 pub(crate) struct SeenDeployment<'a> {
     spec: StatelessSpec<'a>,
     name: String,
@@ -21,7 +22,7 @@ pub(crate) struct SeenDeployment<'a> {
     pub(crate) pods: Vec<&'a PodFacts>,
 }
 
-/// Returns all roles that are enabled.
+/// Returns the Deployments of all enabled roles.
 pub(crate) fn deployments<'a>(desired: &Desired<'a>) -> impl Iterator<Item = SeenDeployment<'a>> {
     desired.spec().stateless_in_effect().map(|spec| {
         let name = desired.names.stateless(spec.role);
@@ -41,14 +42,14 @@ pub(crate) fn status(desired: &Desired, role: Stateless) -> Option<StatelessStat
     })
 }
 
-/// Says whether a child belongs to a role that is not enabled.
+/// Whether a child resource belongs to a disabled role.
 pub(crate) fn is_disabled(desired: &Desired, child: &Value) -> bool {
     let component = &child["metadata"]["labels"][COMPONENT];
     desired.spec().stateless().iter().any(|spec| !spec.enabled && component == spec.role.as_str())
 }
 
 impl SeenDeployment<'_> {
-    /// Says how far a rollout has come, if there is one.
+    /// Describes the progress of a rollout, if one is running.
     pub(crate) fn rollout(&self) -> Option<String> {
         if self.number("/status/observedGeneration") < self.number("/metadata/generation") {
             return Some(format!("Kubernetes has not yet acted on the change to Deployment {}", self.name));
@@ -57,7 +58,7 @@ impl SeenDeployment<'_> {
         (updated < all).then(|| format!("{updated} of {all} pods of Deployment {} are up to date", self.name))
     }
 
-    /// Returns reason and message if too few pods are ready. Those that an autoscaler adds are not missed.
+    /// Returns a reason and message if too few pods are ready. With autoscaling, only the minimum is required.
     pub(crate) fn shortage(&self) -> Option<(&'static str, String)> {
         let needed = self.spec.autoscaling.map_or(self.spec.replicas, |autoscaling| autoscaling.min);
         let ready = self.number("/status/readyReplicas");
@@ -81,7 +82,7 @@ impl SeenDeployment<'_> {
         ))
     }
 
-    /// Returns why Kubernetes refuses to create its pods, if it does.
+    /// Returns why Kubernetes rejects the Deployment's pods, if it does.
     pub(crate) fn refusal(&self) -> Option<String> {
         let mut conditions = self.json["status"]["conditions"].as_array()?.iter();
         let failure = conditions

@@ -1,5 +1,4 @@
-//! Who leads a group, by the word of the controllers' leader or, while there is none, of the brokers themselves. Nothing
-//! is decided here.
+//! Determines each group's master and epoch from the controllers' leader or, if there is no leader, from the brokers.
 
 use crate::build::live_config;
 use crate::desired::Desired;
@@ -35,13 +34,13 @@ impl<'a> Desired<'a> {
         })
     }
 
-    /// Returns what the controllers' leader knows of a group.
+    /// Returns the state of a group according to the controllers' leader.
     pub(crate) fn election(&self, group: u32) -> Option<&'a ElectionFacts> {
         self.leading_controller()?.1.groups.get(&manifest::group_name(self.validated, group))
     }
 
-    /// Whether controllers give a group's members their roles. A group that runs in a fixed mode keeps it until all of its
-    /// members have stopped: a fixed master and an elected one must never run side by side.
+    /// Whether controllers assign the roles in a group. A group in a fixed mode stays in it until all its members have
+    /// stopped, because a fixed master and an elected master must never run at the same time.
     pub(crate) fn is_controlled(&self, group: u32) -> bool {
         if self.effective.controllers.is_none() {
             return false;
@@ -54,14 +53,14 @@ impl<'a> Desired<'a> {
             self.pods_of(group).next().is_none()
                 && set.map(SeenSet::of).is_none_or(|set| set.replicas == 0 && set.pods == 0 && set.settled)
         };
-        // Any one trace is enough, so that no edit of a child brings a fixed master back.
+        // Any one indicator is enough, so that editing a child resource cannot bring a fixed master back.
         is_marked
             || self.pods_of(group).any(|pod| pod.annotations.contains_key(CONTROLLED))
             || live_config::told(self, group).is_some_and(|told| told.contains_key("controllerAddr"))
             || has_stopped()
     }
 
-    /// Whether a group still runs in the fixed mode that the manifest has left.
+    /// Whether a group still runs in a fixed mode although the manifest specifies mode `Controller`.
     pub(crate) fn is_to_migrate(&self, group: u32) -> bool {
         self.effective.controllers.is_some() && !self.is_controlled(group)
     }
@@ -92,8 +91,8 @@ impl<'a> Desired<'a> {
         self.answers_of(group).map(|(_, answer)| answer.epoch).chain(recorded).max().unwrap_or(0)
     }
 
-    /// Returns the controllers' epoch of a group if a broker has seen a later one: their state was restored from a backup.
-    /// Controllers are asked after brokers, so an election in between is not mistaken for that.
+    /// Returns the controllers' epoch for a group if a broker has seen a later one, which means that their state was
+    /// restored from a backup. Controllers are queried after brokers, so an election in between does not trigger this.
     pub(crate) fn outdated_epoch(&self, group: u32) -> Option<u64> {
         // Rebuilt controllers are at epoch 0 until all members have registered.
         let known = self.election(group).map(|election| election.epoch).filter(|epoch| *epoch > 0)?;
@@ -102,8 +101,9 @@ impl<'a> Desired<'a> {
         self.answers_of(group).any(|(_, answer)| is_ahead(answer)).then_some(known)
     }
 
-    /// Whether controllers do not hear from a member. They know long before Kubernetes does, but a new leader of theirs has
-    /// heard from nobody yet: a member that says that it is ready in the present epoch is believed.
+    /// Whether the controllers get no heartbeats from a member. They detect failures long before Kubernetes does. A new
+    /// Raft leader has not received any heartbeats yet, so a member that reports ready in the current epoch counts as
+    /// alive.
     pub(crate) fn is_missed(&self, group: u32, ordinal: u32) -> bool {
         self.election(group).is_some_and(|election| {
             let is_well = |(other, answer): (u32, &MemberFacts)| {

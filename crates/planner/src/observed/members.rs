@@ -1,4 +1,4 @@
-//! Facts arranged by group and member. Nothing is decided here.
+//! The observed state, indexed by broker group and member. A member is one broker, controller or name server pod.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,12 +11,12 @@ use crate::labels::{COMPONENT, GROUP, Part};
 use crate::names::ordinal_of;
 use crate::object::{Kind, ObjectRef};
 
-/// Everything seen of the cluster's members.
+/// The StatefulSets, pods and PVCs of all members.
 pub(crate) struct Seen<'a> {
-    /// Groups of which there is anything at all, by number.
+    /// Groups that have a StatefulSet, pod or PVC, by index.
     pub(crate) groups: BTreeMap<u32, SeenGroup<'a>>,
     pub(crate) name_servers: SeenRole<'a>,
-    /// Their pods and claims; what they say is in `elected.rs`.
+    /// The controllers' pods and PVCs. Their responses are evaluated in `masters.rs`.
     pub(crate) controllers: SeenGroup<'a>,
 }
 
@@ -26,30 +26,33 @@ pub(crate) struct SeenRole<'a> {
     pub(crate) set: Option<SeenSet<'a>>,
     /// By ordinal.
     pub(crate) pods: BTreeMap<u32, &'a PodFacts>,
-    /// Those that controllers miss or have not in the sync state set, whatever their pods say so far.
+    /// Members that the controllers consider unreachable or outside the sync state set, even if their pods are still
+    /// ready.
     pub(crate) out: BTreeSet<u32>,
 }
 
-/// A broker group.
+/// The StatefulSet, pods, PVCs and broker responses of one group.
 #[derive(Default)]
 pub(crate) struct SeenGroup<'a> {
     pub(crate) role: SeenRole<'a>,
     /// By ordinal.
     pub(crate) claims: BTreeMap<u32, &'a ClaimFacts>,
-    /// Of members that answered, by ordinal.
+    /// The brokers' responses to the operator's status request, by ordinal. A broker that did not respond is absent.
     pub(crate) answers: BTreeMap<u32, &'a MemberFacts>,
     leader: Leader,
 }
 
-/// A StatefulSet.
+/// The fields of a StatefulSet that the planner uses.
 #[derive(Clone, Copy)]
 pub(crate) struct SeenSet<'a> {
     pub(crate) observed: &'a Observed,
     pub(crate) replicas: u32,
-    /// Whether its controller has seen its last change, so that a pod made now is made of it.
+    /// Whether the StatefulSet controller has observed the latest generation, so that new pods use the current
+    /// template.
     pub(crate) settled: bool,
-    /// How many pods its controller says there are.
+    /// Number of pods according to the StatefulSet's status.
     pub(crate) pods: u32,
+    /// Hash of the pod template.
     pub(crate) template: Option<&'a str>,
 }
 
@@ -113,7 +116,7 @@ impl<'a> Seen<'a> {
         Seen { groups, name_servers, controllers }
     }
 
-    /// Whether any broker's pod is there.
+    /// Whether any broker pod exists.
     pub(crate) fn has_brokers(&self) -> bool {
         self.groups.values().any(|group| !group.role.pods.is_empty())
     }
@@ -134,61 +137,60 @@ impl<'a> SeenSet<'a> {
 }
 
 impl SeenRole<'_> {
-    /// Whether a member is there, ready and not on its way out.
+    /// Whether a member's pod is ready, not terminating and not out of sync.
     pub(crate) fn is_ready(&self, ordinal: u32) -> bool {
         self.pods.get(&ordinal).is_some_and(|pod| pod.ready && !pod.terminating)
             && !self.out.contains(&ordinal)
     }
 
-    /// Returns how many members there should be for now.
+    /// Returns the StatefulSet's current `spec.replicas`.
     pub(crate) fn replicas(&self) -> u32 {
         self.set.map_or(0, |set| set.replicas)
     }
 
-    /// Returns those of them that are ready.
+    /// Returns the ordinals of the ready members, ignoring surplus pods.
     pub(crate) fn ready(&self) -> impl Iterator<Item = u32> {
         (0..self.replicas()).filter(|ordinal| self.is_ready(*ordinal))
     }
 
-    /// Whether all members that should be there are ready.
+    /// Whether the StatefulSet exists and all its replicas are ready.
     pub(crate) fn all_ready(&self) -> bool {
         self.set.is_some_and(|set| (0..set.replicas).all(|ordinal| self.is_ready(ordinal)))
     }
 
-    /// Whether all others that should be there are ready.
+    /// Whether all replicas other than `ordinal` are ready.
     pub(crate) fn others_ready(&self, ordinal: u32) -> bool {
         let replicas = self.set.map_or(0, |set| set.replicas);
         (0..replicas).filter(|other| *other != ordinal).all(|other| self.is_ready(other))
     }
 
-    /// Returns how many members there are addresses needed for.
+    /// Returns the highest pod ordinal plus one, which is the number of members that need addresses.
     pub(crate) fn highest(&self) -> u32 {
         self.pods.keys().max().map_or(0, |ordinal| ordinal + 1)
     }
 }
 
 impl SeenGroup<'_> {
-    /// Returns who leads the group.
     pub(crate) fn master(&self) -> Leader {
         self.leader
     }
 
-    /// Whether somebody leads it who is there and ready.
+    /// Whether the group has a known master whose pod is ready.
     pub(crate) fn master_is_ready(&self) -> bool {
         self.leader.ordinal().is_some_and(|master| self.role.is_ready(master))
     }
 
-    /// The same, or nobody knows who leads and some member is ready.
+    /// Whether the master is ready, or the master is unknown and some member is ready.
     pub(crate) fn master_may_be_ready(&self) -> bool {
         self.master_is_ready() || (self.leader == Leader::Unknown && self.role.ready().next().is_some())
     }
 
-    /// Whether every member that is ready, and the master, runs with this revision or a later one.
+    /// Whether the master and all ready members run with this settings revision or a later one.
     pub(crate) fn confirmed(&self, revision: u64) -> bool {
         self.all_say(|answer| answer.config_revision >= revision)
     }
 
-    /// Whether the same have this permission.
+    /// Whether the master and all ready members have this permission.
     pub(crate) fn has_permission(&self, permission: u8) -> bool {
         self.all_say(|answer| answer.permission == permission)
     }
@@ -199,7 +201,8 @@ impl SeenGroup<'_> {
             && self.asked().all(|ordinal| self.answers.get(&ordinal).is_some_and(|answer| what(answer)))
     }
 
-    /// Returns the first of them that does not say that it has this permission by this revision or a later one.
+    /// Returns the first of the master and the ready members that does not report this permission at this revision or a
+    /// later one.
     pub(crate) fn first_without(&self, permission: u8, revision: u64) -> Option<u32> {
         self.asked().find(|ordinal| {
             let answer = self.answers.get(ordinal);
@@ -214,7 +217,7 @@ impl SeenGroup<'_> {
         slaves.all(|ordinal| self.answers.get(&ordinal).is_some_and(|answer| answer.lag_bytes == Some(0)))
     }
 
-    /// Whether there is a volume that may have messages on it.
+    /// Whether the group has a volume that may contain messages.
     pub(crate) fn has_stored(&self) -> bool {
         self.claims.values().any(|claim| !claim.unbound)
     }

@@ -1,4 +1,4 @@
-//! Facts as they stand in Kubernetes' own objects. Fetching those is the operator's.
+//! Converts Kubernetes objects into the planner's observed types. The operator fetches the objects.
 
 use std::collections::BTreeMap;
 
@@ -13,14 +13,14 @@ use crate::names::DATA;
 
 const DEFAULT_CLASS: &str = "storageclass.kubernetes.io/is-default-class";
 const ZONE: &str = "topology.kubernetes.io/zone";
-/// What containers wait for in the usual course of a start.
+/// Container waiting reasons that are part of a normal start.
 const USUAL_WAITS: [&str; 2] = ["ContainerCreating", "PodInitializing"];
 
 impl ClusterFacts {
-    /// Reads the cluster's own object.
+    /// Parses a `RocketMQCluster` object.
     ///
     /// # Errors
-    /// Its status is not what this version knows: a newer operator wrote it, or somebody by hand.
+    /// Fails if this version cannot parse the status, because a newer operator or a manual edit wrote it.
     pub fn read(json: &Value) -> Result<ClusterFacts, serde_json::Error> {
         let text = |path: &str| json.pointer(path).and_then(Value::as_str).unwrap_or_default().to_owned();
         let status = json.get("status").filter(|status| !status.is_null());
@@ -47,7 +47,7 @@ impl ClusterFacts {
 }
 
 impl Observed {
-    /// Reads a child; one whose controller is not the cluster of that uid is foreign.
+    /// Parses a child resource. It is foreign unless its controller reference is the cluster with this uid.
     pub fn read(json: Value, cluster_uid: &str) -> Observed {
         let text = |path: &str| json.pointer(path).and_then(Value::as_str).map(str::to_owned);
         let owners = json.pointer("/metadata/ownerReferences").and_then(Value::as_array);
@@ -64,7 +64,6 @@ impl Observed {
 }
 
 impl PodFacts {
-    /// Reads a pod.
     pub fn read(pod: &Pod) -> PodFacts {
         let metadata = &pod.metadata;
         let spec = pod.spec.as_ref();
@@ -100,7 +99,7 @@ impl PodFacts {
         }
     }
 
-    /// Returns the pod of this name that a StatefulSet makes, as far as its template says: without ids, a node or a state.
+    /// Returns the pod that a workload's template creates under this name, without a uid, node or status.
     pub fn of_template(set: &Value, name: &str) -> PodFacts {
         let template = &set["spec"]["template"];
         let volumes = template["spec"]["volumes"].as_array().into_iter().flatten();
@@ -122,14 +121,13 @@ fn texts(map: &Value) -> BTreeMap<String, String> {
     serde_json::from_value(map.clone()).unwrap_or_default()
 }
 
-/// Returns why a container does not run, unless it is about to.
+/// Returns why a container is not running, unless it is starting normally.
 fn waits_for(container: &ContainerStatus) -> Option<String> {
     let reason = container.state.as_ref()?.waiting.as_ref()?.reason.clone()?;
     (!USUAL_WAITS.contains(&reason.as_str())).then_some(reason)
 }
 
 impl ClaimFacts {
-    /// Reads a volume claim.
     pub fn read(claim: &PersistentVolumeClaim) -> ClaimFacts {
         let metadata = &claim.metadata;
         let spec = claim.spec.as_ref();
@@ -160,8 +158,8 @@ impl ClaimFacts {
         }
     }
 
-    /// Returns the claim that a StatefulSet makes for a pod, with a volume as large as asked for, without an id; `None` when
-    /// it makes none.
+    /// Returns the PVC that a StatefulSet creates for a pod, with the requested capacity and no uid. Returns `None` if
+    /// the StatefulSet has no volume claim template.
     pub fn of_template(set: &Value, pod: &str) -> Option<ClaimFacts> {
         let template = set.pointer("/spec/volumeClaimTemplates/0")?;
         let text = |path: &str| template.pointer(path).and_then(Value::as_str).map(str::to_owned);
@@ -180,7 +178,6 @@ impl ClaimFacts {
 }
 
 impl StorageClassFacts {
-    /// Reads a storage class.
     pub fn read(class: &StorageClass) -> StorageClassFacts {
         let annotations = class.metadata.annotations.as_ref();
         StorageClassFacts {
@@ -191,7 +188,6 @@ impl StorageClassFacts {
 }
 
 impl NodeFacts {
-    /// Reads a node.
     pub fn read(node: &Node) -> NodeFacts {
         let addresses = node.status.as_ref().and_then(|status| status.addresses.as_ref());
         let address = |kind: &str| {

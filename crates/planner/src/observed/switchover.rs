@@ -1,23 +1,23 @@
-//! A person's request for another master, as it stands in an annotation: `GROUP@EPOCH`, or `GROUP@EPOCH=ORDINAL`.
+//! An administrator's request for a change of master, in its annotation format: `GROUP@EPOCH` or `GROUP@EPOCH=ORDINAL`.
 //!
-//! It names the epoch that is to end. So it is carried out once, and an annotation that stays, or that a tool applies again,
-//! asks for nothing.
+//! A request names the epoch that it ends, so it is executed only once. An annotation that remains, or that a tool
+//! applies again, has no further effect.
 
 use std::fmt;
 
-/// One entry of such an annotation; several are joined by commas.
+/// One entry of a switchover or unclean election annotation. Entries are separated by commas.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Request {
-    /// The group's number.
+    /// The group's index.
     pub group: u32,
-    /// The group's present epoch, as the status has it.
+    /// The group's current epoch, as shown in the status.
     pub epoch: u64,
-    /// Who is to lead; `None`: any member in sync.
+    /// Ordinal of the new master. `None` selects any member that is in sync.
     pub to: Option<u32>,
 }
 
 impl Request {
-    /// Reads one entry.
+    /// Parses one entry.
     pub fn read(entry: &str) -> Option<Request> {
         let (group, rest) = entry.trim().split_once('@')?;
         let (epoch, to) = match rest.split_once('=') {

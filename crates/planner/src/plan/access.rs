@@ -1,11 +1,11 @@
-//! What the Secret `<cluster>-access` is to hold next, and the Secrets that it is made from.
+//! Plans the next contents of the Secret `<cluster>-access` and of the Secrets that it is built from.
 //!
 //! | File | Decides |
 //! |---|---|
-//! | `posture.rs` | the next modes |
-//! | `issuers.rs`, `chain.rs` | where certificates come from; when they and their authorities are replaced |
-//! | `users.rs` | super user and inner user |
-//! | `delivery.rs` | whether members have taken a revision over |
+//! | `modes.rs` | the next security modes |
+//! | `issuers.rs`, `chain.rs` | the sources of certificates, and when certificates and CAs are replaced |
+//! | `users.rs` | the super user and the inner user |
+//! | `delivery.rs` | whether members have loaded a revision |
 
 use manifest::cluster::TlsMode;
 use serde_json::{Value, json};
@@ -29,13 +29,13 @@ mod issuers;
 mod posture;
 mod users;
 
-/// What was decided.
+/// The plan for the access Secret and its sources.
 #[derive(Default)]
 pub(crate) struct Decision {
-    /// The Secrets as they are to be, without their data.
+    /// The desired Secrets, without their data.
     pub(crate) objects: Vec<Object>,
     pub(crate) steps: Vec<Step>,
-    /// Steps that only hurry kubelets: they hold nothing up.
+    /// Steps that make kubelets refresh volumes sooner. They never delay other steps.
     pub(crate) touches: Vec<Step>,
     pub(crate) waiting: Vec<Waiting>,
 }
@@ -63,7 +63,7 @@ pub(crate) fn decide(desired: &Desired, shape: &Shape) -> Decision {
         _ => None,
     };
     let object = object(desired, &name, &json!(next));
-    // What it is made from comes first.
+    // Write the source Secrets first.
     match decision.steps.is_empty() {
         true => drop(decision.write(desired, object, entries, reason, event)),
         false => decision.objects.push(object),
@@ -71,14 +71,14 @@ pub(crate) fn decide(desired: &Desired, shape: &Shape) -> Decision {
     decision
 }
 
-/// Whether a child is one of the Secrets of this module. An authority stays while TLS is off, for clients trust it.
+/// Whether this module manages the object. A CA is retained while TLS is off, because clients still trust it.
 pub(super) fn owns(desired: &Desired, reference: &ObjectRef) -> bool {
     let names = &desired.names;
     let ours = [names.access_secret(), names.authority(), names.members_authority()];
     reference.kind == Kind::Secret && ours.contains(&reference.name)
 }
 
-/// Returns the next record, and the entries for all in it but the settings.
+/// Returns the next record, and the entries for everything except the settings files.
 fn contents(
     desired: &Desired,
     shape: &Shape,
@@ -102,7 +102,8 @@ fn contents(
         users: next.super_user.is_some() && all_mount,
     };
     next.posture = match desired.access {
-        // A new cluster, or one whose Secret was deleted, is never open for a while, whatever is missing.
+        // A new cluster, or one whose Secret was deleted, starts with the final modes even if prerequisites are
+        // missing, so that it is never temporarily unprotected.
         None if all_mount => wanted,
         _ => posture::decide(&before.posture, &wanted, given),
     };
@@ -124,7 +125,7 @@ fn contents(
     (next, entries)
 }
 
-/// Returns a record without what somebody has taken out of the Secret.
+/// Removes the parts of a record whose keys were deleted from the Secret.
 fn intact(mut record: Record, observed: Option<&Observed>) -> Record {
     let is_gone = |key: &str| observed.is_none_or(|observed| lacks(observed, key));
     let is_broken = |keys: Keys| is_gone(keys.certificate) || is_gone(keys.key);
@@ -153,7 +154,7 @@ fn revise(desired: &Desired, before: &Record, next: &mut Record) {
     next.switching = !concerns_nobody && (before.switching || switches);
 }
 
-/// Notes that all members have the revision, or hurries those that do not.
+/// Records that all members have the revision, or triggers a volume refresh on those that do not.
 fn deliver(desired: &Desired, record: &mut Record, decision: &mut Decision) {
     let behind = delivery::behind(desired, record);
     let Some(first) = behind.first() else {
@@ -175,7 +176,7 @@ fn deliver(desired: &Desired, record: &mut Record, decision: &mut Decision) {
     }
 }
 
-/// Returns what a change of modes, users or authority waits for, unless that is a person.
+/// Returns what a change of modes, users or CA is waiting for, unless it is already blocked on an administrator.
 fn progress(desired: &Desired, record: &Record, decision: &Decision) -> Option<Waiting> {
     let rotates = [&record.server, &record.member].into_iter().flatten().any(|chain| chain.trusts_former);
     let goes_on = record.switching || rotates || record.posture != posture::wanted(desired.spec());
@@ -207,7 +208,7 @@ fn in_words(name: &str, before: &Record, next: &Record) -> String {
 }
 
 impl Decision {
-    /// Writes a Secret, if it has to be. Returns whether it is ours to write.
+    /// Plans a write of a Secret if it has changed. Returns `false` if the Secret belongs to something else.
     fn write(
         &mut self,
         desired: &Desired,
@@ -226,7 +227,8 @@ impl Decision {
             if is_read(observed) {
                 return ensure::difference(&object, observed).is_some();
             }
-            // A rehearsal must not take what it writes for all that is in it.
+            // The data was not read. Omit the type, so that a dry run does not mistake the written keys for the whole
+            // Secret.
             object.json["type"] = Value::Null;
             ensure::first_difference(&object.json["metadata"], &observed.json["metadata"], "").is_some()
         });
@@ -248,7 +250,7 @@ fn secret<'a>(desired: &Desired<'a>, name: &str) -> Option<&'a Observed> {
     desired.facts.objects.get(&ObjectRef::new(Kind::Secret, name))
 }
 
-/// `gantry plan` reads only the metadata of Secrets.
+/// Whether the Secret's data was read. `gantry plan` reads only the metadata of Secrets.
 fn is_read(secret: &Observed) -> bool {
     secret.json["type"].is_string()
 }
@@ -257,7 +259,8 @@ fn lacks(secret: &Observed, key: &str) -> bool {
     is_read(secret) && secret.json["data"][key].as_str().is_none_or(str::is_empty)
 }
 
-/// Returns somebody else's Secret; `None` where it was not looked at, and is taken to be in order.
+/// Returns an external Secret, or an error if it is missing. Returns `None` if it was not read, in which case it is
+/// assumed to be valid.
 fn source<'a>(
     desired: &Desired<'a>,
     field: &str,

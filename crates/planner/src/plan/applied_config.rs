@@ -1,4 +1,4 @@
-//! What members were told by their live settings, and whether they have taken it over.
+//! Compares the live settings in the ConfigMaps with what members have applied.
 
 use k8s_openapi::jiff::Timestamp;
 
@@ -10,8 +10,8 @@ use crate::desired::Desired;
 use crate::labels::PERMISSION_SINCE;
 use crate::seen::Seen;
 
-/// Returns since when all members of a group have a permission. One that runs with other settings than those that are
-/// told now may yet take over some in between, and with them another permission.
+/// Returns since when all members of a group have had a permission. They must also run the current revision, because a
+/// member on an older one may still apply an intermediate revision with another permission.
 pub(super) fn permission_since(
     desired: &Desired,
     seen: &Seen,
@@ -29,7 +29,7 @@ pub(super) fn told_permission(desired: &Desired, group: u32) -> Option<u8> {
     told(desired, group)?.get("brokerPermission")?.parse().ok()
 }
 
-/// Whether all members that answer run with the group's live settings.
+/// Whether the master and all ready members run with the group's live settings.
 pub(super) fn is_confirmed(desired: &Desired, seen: &Seen, group: u32) -> bool {
     match (told_revision(desired, group), seen.groups.get(&group)) {
         (Some(revision), Some(group)) => group.confirmed(revision),
@@ -37,7 +37,7 @@ pub(super) fn is_confirmed(desired: &Desired, seen: &Seen, group: u32) -> bool {
     }
 }
 
-/// Returns the first member that does not say that it has this permission by the group's live settings.
+/// Returns the first member that has not confirmed this permission at the current settings revision.
 pub(super) fn unconfirmed(desired: &Desired, seen: &Seen, group: u32, permission: u8) -> u32 {
     let revision = told_revision(desired, group).unwrap_or(0);
     seen.groups.get(&group).and_then(|group| group.first_without(permission, revision)).unwrap_or(0)
@@ -47,7 +47,7 @@ fn told_revision(desired: &Desired, group: u32) -> Option<u64> {
     live_config::revision_of(&told(desired, group)?)
 }
 
-/// Returns since when all brokers know just the first name servers.
+/// Returns since when all brokers have been configured with exactly the first `listed` name servers.
 pub(super) fn name_servers_since(
     desired: &Desired,
     seen: &Seen,

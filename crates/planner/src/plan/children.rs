@@ -1,4 +1,4 @@
-//! Steps that make children what they should be, and take away those that are not needed any more.
+//! Plans steps that create and update child resources, and delete those that are not needed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,10 +16,10 @@ use crate::stateless::is_disabled;
 use crate::step::{Action, Class, MIGRATES, Step, Waiting};
 use manifest::cluster::status::GroupState;
 
-/// Static settings of former templates that are kept, for a way back.
+/// Number of static ConfigMap versions that are retained for a rollback.
 const KEPT_STATIC_CONFIGS: usize = 3;
 
-/// Adds what has to be written: what disturbs nobody to the steps, the rest apart.
+/// Plans the writes of child resources. Non-disruptive ones go to `outcome.steps`, the others to `disruptions`.
 pub(super) fn ensure_children(
     desired: &Desired,
     built: &[Object],
@@ -40,13 +40,13 @@ pub(super) fn ensure_children(
             outcome.waiting.push(collision(&object.reference));
             continue;
         }
-        // Whoever does not read what is in secrets, as `gantry plan` does not, reads no type either.
+        // A caller that reads only the metadata of Secrets, such as `gantry plan`, sees no type either.
         let is_secret = object.reference.kind == Kind::Secret;
         if observed.deleting || (is_secret && observed.json.get("type").is_none()) {
             continue;
         }
         if is_secret && let Some(key) = secret_keys(object).into_iter().find(|key| !has_key(observed, key)) {
-            // Its content is drawn when it is made, and no apply brings another one.
+            // The content is generated only on creation, so an apply would not restore it.
             let reason = format!("{} has no {key}: it is made again", object.reference);
             let action = Action::Delete { object: object.reference.clone(), uid: observed.uid.clone() };
             outcome.steps.push(Step::quiet(action, reason));
@@ -110,7 +110,7 @@ fn has_key(secret: &Observed, key: &str) -> bool {
     text.is_some_and(|text| !text.is_empty())
 }
 
-/// Whether a StatefulSet has other claim templates than those it should have: it cannot be changed to them.
+/// Whether a StatefulSet must be recreated because its volume claim templates, which are immutable, differ.
 fn is_remade(desired: &Desired, object: &Object) -> bool {
     let observed = child(desired, Kind::StatefulSet, &object.reference.name);
     object.reference.kind == Kind::StatefulSet
@@ -128,7 +128,8 @@ fn may_be_for_none(desired: &Desired, outcome: &Outcome, set: &Object) -> bool {
     removed || (desired.spec().stopped && !has_pods)
 }
 
-/// Whether an old view must not overwrite a newer one: numbers of pods, and what brokers were told.
+/// Whether a write needs a resource version precondition, so that a stale cache cannot overwrite replica counts or live
+/// settings.
 fn is_guarded(object: &Object) -> bool {
     let is_live = object.reference.kind == Kind::ConfigMap && object.json.get("immutable").is_none();
     matches!(object.reference.kind, Kind::StatefulSet | Kind::Deployment) || is_live

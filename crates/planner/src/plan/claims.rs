@@ -1,4 +1,4 @@
-//! Steps about volume claims: they grow, it is noted whose they are, and some go.
+//! Plans steps that resize, annotate, recreate and delete PVCs.
 
 use manifest::cluster::WhenScaled;
 use serde_json::json;
@@ -33,8 +33,8 @@ pub(super) fn grow(group: &SeenGroup, name: String, volumes: &volumes::Volumes, 
     }
 }
 
-/// Takes claims away that never had a volume and ask for one that nobody wants any more. That is done while their
-/// StatefulSet is away: it makes missing claims by its template at once, and at no other time than when it is made.
+/// Deletes unbound PVCs whose request is outdated. This happens while their StatefulSet is absent, because it creates
+/// missing PVCs from its template only when it is created.
 pub(super) fn make_anew(group: &SeenGroup, volumes: &volumes::Volumes, outcome: &mut Outcome) {
     for claim in group.claims.values().filter(|claim| volumes.anew.contains(&claim.name)) {
         let reason =
@@ -94,7 +94,7 @@ pub(super) fn note_on_claims(desired: &Desired, seen: &Seen, volumes: &AllVolume
     }
 }
 
-/// Volumes of members that have gone for good, where the manifest says so.
+/// Deletes the PVC of a permanently removed member, if `storage.whenScaled` is `Delete`.
 pub(super) fn remove_claims(desired: &Desired, seen: &Seen, outcome: &Outcome) -> Option<Step> {
     if desired.spec().brokers.storage.when_scaled != WhenScaled::Delete {
         return None;

@@ -1,4 +1,5 @@
-//! What controllers are told about groups: to move a master, and to forget who has gone. Failover itself needs no order.
+//! Plans controller commands: switchovers, unclean elections, and removal of stale members and groups. Failover needs
+//! no command.
 
 use manifest::cluster::UncleanElection;
 
@@ -17,7 +18,7 @@ fn order(desired: &Desired, order: Order, class: Class, event: &'static str, rea
     Some(Step { action: Action::Order { pod, order }, class, reason, event: Some(event) })
 }
 
-/// Returns the step that has a group's master hand over.
+/// Returns the step that switches a group's master over to another member.
 pub(super) fn switchover(desired: &Desired, index: u32, from: u32, to: u32, why: &str) -> Option<Step> {
     let names = &desired.names;
     let reason = format!("{} hands over to {}: {why}", names.broker(index, from), names.broker(index, to));
@@ -48,7 +49,7 @@ pub(super) fn move_master(desired: &Desired, seen: &Seen, view: &roll::Group) ->
     if master >= desired.replicas_per_group() {
         return switchover(desired, view.index, master, *heirs.first()?, "its group gets fewer members");
     }
-    // A roll would take the lead from an outdated member again, and so on for ever.
+    // Avoid an outdated successor. The rolling restart would switch back, and the two would alternate forever.
     let is_outdated = |ordinal: u32| {
         (0..).zip(&view.members).any(|(at, member)| at == ordinal && member.outdated.is_some())
     };
@@ -58,7 +59,7 @@ pub(super) fn move_master(desired: &Desired, seen: &Seen, view: &roll::Group) ->
     switchover(desired, view.index, master, heir, "its node is cordoned")
 }
 
-/// Returns the steps that a person has asked for by annotations, and reports what cannot be done.
+/// Returns the steps that an administrator requested through annotations, and reports invalid requests.
 pub(super) fn requested(desired: &Desired, seen: &Seen, outcome: &mut Outcome) -> Vec<Step> {
     let mut steps = Vec::new();
     for annotation in [ELECT_UNCLEAN, SWITCHOVER] {
@@ -77,7 +78,7 @@ pub(super) fn requested(desired: &Desired, seen: &Seen, outcome: &mut Outcome) -
     steps
 }
 
-/// Returns no step for a request that is done, or that has to wait for controllers.
+/// Validates one request. Returns no step if it is already done or must wait for the controllers.
 fn decide_request(
     desired: &Desired,
     seen: &Seen,
@@ -129,7 +130,7 @@ fn decide_request(
     Ok(order(desired, Order::ElectUnclean { group, member }, Class::DataRemoval, "UncleanElection", reason))
 }
 
-/// Has controllers forget groups and members that have gone for good, and stores that were given up.
+/// Removes deleted groups, removed members and discarded stores from the controllers' state.
 pub(super) fn forget(desired: &Desired, seen: &Seen, records: &Records) -> Vec<Step> {
     let mut steps = Vec::new();
     let mut tell = |what, reason| steps.extend(order(desired, what, Class::None, "MemberForgotten", reason));
@@ -149,7 +150,7 @@ pub(super) fn forget(desired: &Desired, seen: &Seen, records: &Records) -> Vec<S
         for (member, store_id) in
             election.stores.iter().filter(|(member, _)| !election.alive.contains(member))
         {
-            // Whether a member may run with another store is decided in `identity.rs`, and told to it.
+            // `identity.rs` decides whether a member may run with another store, and writes that to its live settings.
             let answer = group.answers.get(member).filter(|answer| answer.store == StoreState::Ok);
             let other = answer.and_then(|answer| answer.store_id.clone()).filter(|own| own != store_id);
             let is_replaced = other.is_some() && other == expected_store(desired, group, index, *member);

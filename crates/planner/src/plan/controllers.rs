@@ -1,5 +1,5 @@
-//! How many controllers there are next, what they are told, and which one restarts. Their leader makes the Raft group follow
-//! the list of peers, one member at a time; a pod goes only when it is out.
+//! Plans the number, settings and restarts of the controllers. The Raft leader adapts the group to the configured peer
+//! list, one member at a time. A pod is removed only after it has left the group.
 
 use super::claims::{delete_claim, grow, make_anew};
 use super::restarts::{Ahead, hold, restart_step, template_of};
@@ -17,7 +17,7 @@ pub(super) fn shape(desired: &Desired, seen: &Seen, outcome: &mut Outcome) -> Op
     let (effective, spec) =
         desired.effective.controllers.as_ref().zip(desired.spec().controllers_in_effect())?;
     let (wanted, all) = (effective.replicas, &seen.controllers);
-    // After a stop, whoever has a volume may still be needed for a majority.
+    // After a stop, every controller that has a volume may still be needed for a quorum.
     let stored = all.claims.iter().filter(|(_, claim)| !claim.deleting).map(|(ordinal, _)| ordinal + 1).max();
     let now = match all.role.replicas() {
         0 => stored.unwrap_or(0).max(all.role.highest()),
@@ -28,7 +28,7 @@ pub(super) fn shape(desired: &Desired, seen: &Seen, outcome: &mut Outcome) -> Op
     let running = if may_shrink { wanted } else { now.max(wanted) };
     let listed =
         told(desired, "controllerPeers").and_then(|list| u32::try_from(list.split(';').count()).ok());
-    // Those that stay must be a majority by themselves.
+    // The remaining controllers must form a quorum on their own.
     let peers = match (0..wanted).all(|ordinal| is_sound(desired, seen, ordinal)) {
         true => wanted,
         false => listed.unwrap_or(running).clamp(wanted, running),
@@ -85,18 +85,18 @@ fn told(desired: &Desired, key: &str) -> Option<String> {
     live_config::read(&observed.json, &desired.names.controller(0))?.remove(key)
 }
 
-/// Returns what the leader says of a controller that answers.
+/// Returns the leader's view of a controller that responded.
 pub(crate) fn peer(desired: &Desired, ordinal: u32) -> Option<PeerFacts> {
     desired.leading_controller()?.1.peers.get(&desired.controller(ordinal)?.node_id).copied()
 }
 
-/// Whether a controller counts towards a majority now.
+/// Whether a controller currently counts towards the quorum.
 pub(crate) fn is_sound(desired: &Desired, seen: &Seen, ordinal: u32) -> bool {
     seen.controllers.role.is_ready(ordinal)
         && peer(desired, ordinal).is_some_and(|peer| peer.voter && peer.caught_up)
 }
 
-/// Whether the Raft group consists of just the first controllers, and one of them leads it.
+/// Whether the Raft group consists of exactly the first `count` controllers, and one of them is the leader.
 fn are_the_group(desired: &Desired, count: u32) -> bool {
     let leader = desired.leading_controller();
     leader.is_some_and(|(ordinal, leader)| ordinal < count && u32::try_from(leader.peers.len()) == Ok(count))
@@ -138,7 +138,7 @@ pub(super) fn roll(desired: &Desired, seen: &Seen, before: Ahead, outcome: &mut 
     if !set.settled || set.template != Some(template_of(&template)) {
         return Ahead::Restart(None);
     }
-    // Nobody misses one that does not run or is no member, and a restart may be what mends it.
+    // A controller that is failing or is not a Raft member does not count towards the quorum, and a restart may fix it.
     let broken = outdated.iter().find(|(ordinal, pod, _)| {
         let is_empty = desired.controller(*ordinal).is_some_and(|answer| answer.identity.is_none());
         !pod.ready && !pod.terminating && (pod.trouble.is_some() || is_empty)

@@ -1,5 +1,5 @@
-//! The end of a cluster, in order: brokers with the roles without state, controllers, name servers, then volumes if they are to go, then the finalizer. What is
-//! owned and left goes by itself.
+//! Plans the deletion of a cluster, in this order: brokers and stateless roles, controllers, name servers, volumes
+//! (with policy `Delete`), the finalizer. Kubernetes garbage-collects the remaining owned objects.
 
 use manifest::cluster::DeletionPolicy;
 
@@ -73,14 +73,14 @@ pub(crate) fn decide(desired: &Desired, seen: &Seen) -> (Vec<Step>, Vec<Waiting>
     )
 }
 
-/// What a cluster waits for that is deleted although it is protected.
+/// Returns the wait reason of a cluster that was deleted while deletion protection is on.
 pub(crate) fn protected() -> Waiting {
     let message = "it was deleted, which cannot be taken back, and spec.deletion.protection is true: set it to false to let \
                    the cluster go";
     Waiting { reason: "Deleting", message: message.to_owned(), blocked: true }
 }
 
-/// Nothing waits for their pods: they hold nothing.
+/// Deletes the Deployments. Their pods hold no state, so the deletion does not wait for them.
 fn stop_deployments(desired: &Desired) -> Vec<Step> {
     let all = desired.facts.objects.iter();
     all.filter(|(object, observed)| {

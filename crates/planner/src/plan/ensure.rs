@@ -1,5 +1,5 @@
-//! What has to be written so that children are what they should be: those that are missing, those that were meant
-//! differently, and those that somebody changed where we have a say. What others added stays.
+//! Detects child resources that must be written because the desired object changed or another writer changed a field
+//! that the operator owns. Fields that others added are ignored.
 
 use std::collections::BTreeSet;
 
@@ -20,19 +20,19 @@ pub(crate) fn difference(object: &Object, observed: &Observed) -> Option<String>
     Some(format!("{}: somebody changed {place}", object.reference))
 }
 
-/// Returns the first place where a child is not what it should be. More than that is no difference.
+/// Returns the path of the first field where `json` differs from the desired object. Extra fields are ignored.
 pub fn drift(object: &Object, json: &Value) -> Option<String> {
     first_difference(&object.json, json, "")
 }
 
-/// Returns the first place where what is observed is not what is wanted. More than what is wanted is no difference.
+/// Returns the path of the first field where `observed` differs from `wanted`. Extra fields are ignored.
 pub(crate) fn first_difference(wanted: &Value, observed: &Value, path: &str) -> Option<String> {
     match (wanted, observed) {
         (Value::Object(wanted), Value::Object(observed)) => wanted.iter().find_map(|(key, value)| {
             let path = if path.is_empty() { key.clone() } else { format!("{path}.{key}") };
             first_difference(value, observed.get(key).unwrap_or(&Value::Null), &path)
         }),
-        // Others may add to such a list, and its order is nobody's.
+        // Other writers may add entries to a keyed list, and its order is irrelevant.
         (Value::Array(wanted), Value::Array(observed)) if key_of(wanted).is_some() => {
             let key = key_of(wanted).unwrap_or_default();
             wanted.iter().find_map(|wanted| {
@@ -47,7 +47,7 @@ pub(crate) fn first_difference(wanted: &Value, observed: &Value, path: &str) -> 
                 first_difference(wanted, observed, &format!("{path}[{place}]"))
             })
         }
-        // Kubernetes leaves out what is empty.
+        // Kubernetes omits empty values.
         (wanted, Value::Null) if is_empty(wanted) => None,
         (Value::String(wanted), Value::String(observed)) if same_amount(wanted, observed) => None,
         _ if wanted == observed => None,
@@ -55,7 +55,7 @@ pub(crate) fn first_difference(wanted: &Value, observed: &Value, path: &str) -> 
     }
 }
 
-/// What tells the entries of a list apart where Kubernetes merges it, entry by entry; other lists are replaced as a whole.
+/// Returns the merge key of a list that Kubernetes merges entry by entry. Other lists are replaced as a whole.
 fn key_of(list: &[Value]) -> Option<&'static str> {
     let keys = ["mountPath", "uid", "name"];
     let is_key = |key: &&str| {
@@ -108,7 +108,7 @@ mod tests {
         let cases = [
             (json!([port("a", 1), port("b", 2)]), None),
             (json!([port("theirs", 9), port("b", 2), port("a", 1)]), None),
-            // Who looks for a name takes the first.
+            // A lookup by name finds the first entry.
             (json!([port("a", 9), port("a", 1), port("b", 2)]), Some("ports[a].port")),
             (json!([port("a", 1)]), Some("ports[b]")),
             (json!([port("a", 1), port("b", 3)]), Some("ports[b].port")),

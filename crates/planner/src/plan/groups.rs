@@ -1,6 +1,6 @@
-//! Which groups there are, and what becomes of each: new ones join, some drain and go. Numbers are never used twice.
+//! The state machine of broker groups: `Joining`, `Active`, `Draining`, `Removing`. Group indexes are never reused.
 //!
-//! States are recorded in the status before anything follows from them.
+//! A state is recorded in the status before any step depends on it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,18 +10,17 @@ use manifest::cluster::status::{BrokersStatus, GroupState};
 
 use crate::step::Waiting;
 
-/// The highest number of a group.
 const HIGHEST: u32 = 999;
 
-/// What is recorded of a group.
+/// The recorded state of a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Record {
     pub(crate) state: GroupState,
-    /// Since when it drains.
+    /// When the drain started.
     pub(crate) since: Option<Timestamp>,
 }
 
-/// What is recorded of all groups.
+/// The recorded states of all groups, and the next unused index.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Records {
     pub(crate) groups: BTreeMap<u32, Record>,
@@ -40,30 +39,30 @@ impl Records {
     }
 }
 
-/// What decides about groups.
+/// The input of the group state machine.
 pub(crate) struct Input<'a> {
-    /// How many there should be.
+    /// Desired number of groups.
     pub(crate) wanted: u32,
-    /// Which go first.
+    /// Indexes to remove first (`spec.brokers.remove`).
     pub(crate) remove: &'a [i32],
     pub(crate) policy: ScaleInPolicy,
     pub(crate) recorded: Records,
-    /// Groups of which there is a StatefulSet.
+    /// Groups that have a StatefulSet.
     pub(crate) running: BTreeSet<u32>,
-    /// Groups of which there are volumes.
+    /// Groups that have volumes.
     pub(crate) stored: BTreeSet<u32>,
-    /// Active groups that take messages as far as is known.
+    /// Active groups that are known to accept messages.
     pub(crate) writable: BTreeSet<u32>,
-    /// Joining groups that have everything they need.
+    /// Joining groups that are ready to become active.
     pub(crate) joined: BTreeSet<u32>,
-    /// Draining groups with nothing left to read, and those that may go without.
+    /// Draining groups that have nothing left to read, or whose removal is forced.
     pub(crate) drained: BTreeSet<u32>,
-    /// Removed groups of which nothing is left.
+    /// Removing groups whose objects are all deleted.
     pub(crate) gone: BTreeSet<u32>,
     pub(crate) now: Timestamp,
 }
 
-/// Decides what to record next.
+/// Returns the next records, and the reasons why a change cannot proceed.
 pub(crate) fn decide(input: &Input) -> (Records, Vec<Waiting>) {
     let mut records = found(input);
     let mut waiting = Vec::new();
@@ -79,8 +78,8 @@ pub(crate) fn decide(input: &Input) -> (Records, Vec<Waiting>) {
     (records, waiting)
 }
 
-/// What is recorded, and what runs although nobody recorded it: the status was lost. A number below the recorded next
-/// one is not among those: its group was removed, and what is seen of it is old.
+/// Returns the records, plus running groups that are unrecorded because the status was lost. A group with an index
+/// below `next` is not added: it was removed, and the observation is stale.
 fn found(input: &Input) -> Records {
     let mut records = input.recorded.clone();
     let lost = records.groups.is_empty() && records.next == 0;
@@ -88,7 +87,7 @@ fn found(input: &Input) -> Records {
         records.groups.entry(*index).or_insert(Record { state: GroupState::Active, since: None });
     }
     if lost {
-        // A cluster takes the volumes of its predecessor.
+        // A new cluster adopts the volumes of its predecessor.
         let wanted = usize::try_from(input.wanted).unwrap_or(usize::MAX);
         for index in &input.stored {
             if records.groups.len() < wanted {
@@ -125,7 +124,7 @@ fn add(input: &Input, missing: u32, records: &mut Records, waiting: &mut Vec<Wai
         }
     }
     for _ in 0..missing {
-        // A new cluster has nothing that its groups could start with.
+        // The groups of a new cluster have no metadata to copy, so they start as active.
         if records.next == 0 && !has_others {
             let all =
                 (0..input.wanted).map(|index| (index, Record { state: GroupState::Active, since: None }));
@@ -148,7 +147,8 @@ fn add(input: &Input, missing: u32, records: &mut Records, waiting: &mut Vec<Wai
     }
 }
 
-/// Those that were named go first, then those that never took a message, then the highest. One stays that takes messages.
+/// Removes `surplus` groups: first those in `remove`, then joining ones, then the highest indexes. One writable group
+/// always remains.
 fn take(input: &Input, surplus: u32, records: &mut Records, waiting: &mut Vec<Waiting>) {
     if surplus == 0 {
         return;
@@ -184,7 +184,7 @@ fn take(input: &Input, surplus: u32, records: &mut Records, waiting: &mut Vec<Wa
             waiting.push(Waiting { reason: "ScalingIn", message, blocked: false });
             return;
         }
-        // One that joins never took a message: there is nothing to drain.
+        // A joining group has never accepted a message, so it needs no drain.
         let state = if joining { GroupState::Removing } else { GroupState::Draining };
         records.groups.insert(index, Record { state, since: Some(input.now) });
     }

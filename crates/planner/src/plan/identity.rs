@@ -1,22 +1,23 @@
-//! Which store a member must have. Once noted it stays, so that an empty or swapped volume is never taken for it.
+//! Decides which store id a member must have. A recorded id persists, so an empty or swapped volume is never accepted
+//! as that store.
 
 use crate::facts::StoreState;
 
-/// What is known of a member's store.
+/// The store ids of a member from each source.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Store<'a> {
-    /// In its live settings.
+    /// From the member's live settings.
     pub(crate) told: Option<&'a str>,
-    /// On its volume claim.
+    /// From the annotation on its PVC.
     pub(crate) noted: Option<&'a str>,
-    /// What it says itself.
+    /// As the member reports it.
     pub(crate) own: Option<&'a str>,
     pub(crate) state: Option<StoreState>,
-    /// Whether what was there before is given up.
+    /// Whether the previous store was discarded.
     pub(crate) given_up: bool,
 }
 
-/// Returns the store that the member must have; `None`: any.
+/// Returns the store id that the member must have, or `None` if any is accepted.
 pub(crate) fn decide<'a>(store: &Store<'a>) -> Option<&'a str> {
     let good = matches!(store.state, Some(StoreState::Ok | StoreState::Recovering));
     let lost = matches!(store.state, Some(StoreState::VolumeLost | StoreState::StoreIdentityMismatch));
@@ -25,7 +26,7 @@ pub(crate) fn decide<'a>(store: &Store<'a>) -> Option<&'a str> {
         return None;
     }
     if store.given_up && store.told.is_none() {
-        // Not what its claim says: that is what was given up.
+        // Ignore the PVC annotation, which names the discarded store.
         return own;
     }
     store.told.or(store.noted).or(own)

@@ -1,5 +1,5 @@
-//! How the controllers' Raft group begins. An empty controller never begins by itself, and its identity is recorded before it
-//! is told to: so empty disks are a loss from then on, which only a person may give up.
+//! Bootstraps the controllers' Raft group. An empty controller never initializes itself, and the identity is recorded
+//! before the command is sent. After that, empty disks mean lost state, which only an administrator may discard.
 
 use manifest::cluster::ClusterStatus;
 use serde_json::json;
@@ -10,7 +10,7 @@ use crate::labels::REBUILD_CONTROLLERS;
 use crate::seen::Seen;
 use crate::step::{Action, Order, Step, Waiting};
 
-/// What is recorded of the Raft group.
+/// The recorded state of the Raft group.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct RaftRecord {
     pub(crate) identity: Option<String>,
@@ -29,7 +29,7 @@ impl RaftRecord {
 /// Decides what to record next.
 pub(super) fn decide_record(desired: &Desired, seen: &Seen, recorded: &RaftRecord) -> RaftRecord {
     let cluster = &desired.facts.cluster;
-    // Also of a group that nobody recorded: the status was lost, or the volumes are those of a predecessor.
+    // This also adopts an unrecorded group, after the status was lost or with a predecessor's volumes.
     if let Some((_, leader)) = desired.leading_controller() {
         return RaftRecord { identity: leader.identity.clone(), initialized: true };
     }
@@ -94,7 +94,7 @@ pub(crate) fn cannot_elect(desired: &Desired, seen: &Seen, recorded: &RaftRecord
     Some(Waiting { reason: "StateLost", message, blocked: true })
 }
 
-/// One that does not answer may have a state.
+/// Whether every controller reports an empty disk. One that does not respond may have state.
 fn all_are_empty(desired: &Desired, seen: &Seen) -> bool {
     let role = &seen.controllers.role;
     let is_empty = |ordinal| desired.controller(ordinal).is_some_and(|answer| answer.identity.is_none());

@@ -1,5 +1,5 @@
-//! Listeners whose clients cannot be led to a member although it is ready: its address is not known. Brokers leave it out of
-//! what they register, so nothing fails and nobody would notice but those who get no route.
+//! Reports ready members whose address on a listener is unknown. Brokers omit such an address when they register, so no
+//! error occurs and only the clients without a route would notice.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -16,12 +16,12 @@ use crate::object::{Kind, ObjectRef};
 use crate::seen::Seen;
 use crate::step::Waiting;
 
-/// A load balancer that is not there after so long does not come by itself.
+/// A load balancer that has no address after this time needs an administrator.
 const SLOWEST_BALANCER: Duration = Duration::from_secs(300);
-/// How many nodes or services are named.
+/// Maximum number of nodes or Services listed in a message.
 const NAMED: usize = 3;
 
-/// Reports what members lack an address for, one report for each listener and cause.
+/// Reports missing addresses, once per listener and cause.
 pub(super) fn report_unreachable(desired: &Desired, seen: &Seen, outcome: &mut Outcome) {
     for (listener, port) in desired.listeners() {
         let missing = missing(desired, seen, outcome, listener, port);
@@ -36,7 +36,7 @@ pub(super) fn report_unreachable(desired: &Desired, seen: &Seen, outcome: &mut O
     }
 }
 
-/// Returns why addresses of members are not known that are ready.
+/// Returns the causes of the ready members' unknown addresses.
 fn missing(
     desired: &Desired,
     seen: &Seen,
@@ -58,7 +58,7 @@ fn missing(
     brokers.chain(name_servers).collect()
 }
 
-/// Says what is missing, with everything of its kind, and whether a person has to do something.
+/// Returns a message that covers all causes of the same kind, and whether an administrator must act.
 fn in_words(
     desired: &Desired,
     listener: &Listener,
@@ -118,7 +118,7 @@ fn in_words(
     }
 }
 
-/// Returns some of the names, and the verb for them.
+/// Formats a subject and verb such as `node a has` or `nodes a, b, c and 2 more have`.
 fn have<'a>(what: &str, names: impl Iterator<Item = &'a str>) -> String {
     let names: Vec<&str> = names.collect();
     let shown = names.iter().take(NAMED).copied().collect::<Vec<_>>().join(", ");

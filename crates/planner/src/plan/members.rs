@@ -1,4 +1,4 @@
-//! Steps towards members that disturb nobody: settings, labels, topics of a new group.
+//! Plans non-disruptive steps for members: live settings, role labels, and copies of topics and subscription groups.
 
 use std::time::Duration;
 
@@ -18,10 +18,10 @@ use crate::seen::{Seen, SeenGroup, child};
 use crate::step::{Action, Step, Waiting};
 use manifest::cluster::status::GroupState;
 
-/// A setting that a member which runs has not taken over after so long is reported.
+/// A running member that has not applied its settings after this time is reported.
 const SLOW_PUSH: Duration = Duration::from_secs(60);
 
-/// Tells members what the API server has already; their mounted file says the same a minute later.
+/// Pushes the stored live settings to members. Their mounted file gets the same content only about a minute later.
 pub(super) fn push(desired: &Desired, seen: &Seen, built: &[Object], outcome: &mut Outcome) {
     let groups = seen.groups.iter().map(|(index, group)| (desired.names.live_config(*index), group));
     for (name, group) in groups.chain([(desired.names.controllers_live_config(), &seen.controllers)]) {
@@ -93,7 +93,7 @@ pub(super) fn hand_over(desired: &Desired, outcome: &mut Outcome) {
     }
 }
 
-/// Whether a new group gets anything from the others. Without their users it would refuse every client.
+/// Whether a new group copies metadata from the others. Without their users it would reject every client.
 pub(super) fn inherits(desired: &Desired) -> bool {
     let spec = desired.spec();
     spec.brokers.topic_inheritance != TopicInheritance::None || spec.acl.super_user_secret_ref.is_some()

@@ -1,4 +1,5 @@
-//! How many name servers there are next and which of them brokers and clients are told of. No broker restarts for it.
+//! Decides the next number of name servers, and how many are in the address list of brokers and clients. Scaling them
+//! restarts no broker.
 
 use std::time::Duration;
 
@@ -7,25 +8,25 @@ use k8s_openapi::jiff::Timestamp;
 use super::scale_in::elapsed;
 use crate::shape::NameServersShape;
 
-/// How long clients may still ask one that they are not told of any more: they look for name servers every two minutes,
-/// and go on to the next when one refuses.
+/// How long clients may keep using a name server after it is unlisted. They refresh the list every two minutes, and try
+/// the next name server when a connection is refused.
 const CLIENTS_LEAVE: Duration = Duration::from_secs(60);
 
-/// What decides.
+/// The input of the name server scaling decision.
 pub(crate) struct NameServers {
-    /// Of the StatefulSet, if there is one.
+    /// Replicas of the StatefulSet, if it exists.
     pub(crate) now: Option<u32>,
     pub(crate) wanted: u32,
-    /// The highest pod's place and one more.
+    /// The highest pod ordinal plus one.
     pub(crate) pods: u32,
-    /// Since when all brokers are told of those that stay, and have confirmed it.
+    /// Since when all brokers have confirmed the list of the remaining name servers.
     pub(crate) confirmed_since: Option<Timestamp>,
-    /// Whether one of those that stay is ready.
+    /// Whether one of the remaining name servers is ready.
     pub(crate) one_stays_ready: bool,
     pub(crate) time: Timestamp,
 }
 
-/// Returns the next numbers, and what they wait for.
+/// Returns the next topology, and what a scale-in is waiting for.
 pub(crate) fn decide(servers: &NameServers) -> (NameServersShape, Option<&'static str>) {
     let wanted = servers.wanted;
     let (replicas, waiting) = match servers.now {
@@ -40,7 +41,7 @@ pub(crate) fn decide(servers: &NameServers) -> (NameServersShape, Option<&'stati
             Some(_) => (wanted, None),
         },
     };
-    // One that is not there yet is told of when its StatefulSet has it.
+    // A new name server is listed only after the StatefulSet includes it.
     let listed = servers.now.filter(|now| *now > 0).map_or(wanted, |now| now.min(wanted));
     (NameServersShape { replicas, listed, addressed: replicas.max(wanted).max(servers.pods) }, waiting)
 }

@@ -1,4 +1,4 @@
-//! Why a pod has to restart: what it was made of, compared with what it would be made of now.
+//! Determines why a pod must restart, by comparing it with the current pod template.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::facts::PodFacts;
 use crate::labels::{RESTART, TEMPLATE_HASH};
 
-/// Returns the reasons in words, or `None` when the pod is what it should be.
+/// Returns a message with the reasons, or `None` if the pod is up to date.
 pub(crate) fn reason(pod: &PodFacts, template: &Value, volume_waits: bool) -> Option<String> {
     let annotation = |key: &str| template.pointer("/metadata/annotations")?.get(key)?.as_str();
     let mut reasons = Vec::new();

@@ -1,25 +1,26 @@
-//! How many members a group's StatefulSet has next: more at once when it is made, one by one afterwards.
+//! Decides the next replica count of a group's StatefulSet. A new group starts with all members, and an existing one
+//! scales one member at a time.
 
-/// What decides.
+/// The input of the replica count decision.
 pub(crate) struct Replicas {
-    /// Of the StatefulSet, if there is one.
+    /// Replicas of the StatefulSet, if it exists.
     pub(crate) now: Option<u32>,
     pub(crate) wanted: u32,
-    /// The highest pod's place and one more.
+    /// The highest pod ordinal plus one.
     pub(crate) pods: u32,
-    /// Whether all members that should be there are ready.
+    /// Whether all current replicas are ready.
     pub(crate) all_ready: bool,
-    /// The same of all but the last: one that goes need not have come.
+    /// Whether all but the last replica are ready. A member that is being removed need not be ready.
     pub(crate) others_ready: bool,
-    /// Whether another group is on its way to more members.
+    /// Whether another group is scaling out.
     pub(crate) another_grows: bool,
 }
 
-/// Returns the next number, and what it waits for.
+/// Returns the next replica count, and what a change is waiting for.
 pub(crate) fn decide(replicas: &Replicas) -> (u32, Option<&'static str>) {
     let wanted = replicas.wanted;
     match replicas.now {
-        // Pods without a StatefulSet go on when it is made again.
+        // Orphaned pods keep running when the StatefulSet is recreated.
         None => (wanted.max(replicas.pods), None),
         Some(0) => (wanted, None),
         Some(now) if now == wanted => (now, None),

@@ -1,4 +1,5 @@
-//! Who would restart and why, gathered from facts; `roll.rs` decides, here its word becomes a step.
+//! Collects the inputs of a rolling restart from the observed state, and turns the decision of `rollout.rs` into a
+//! step. Also plans name server restarts.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,13 +23,13 @@ use crate::shape::{READ_ONLY, READ_WRITE};
 use crate::step::{Action, Class, NOT_ITS_TURN, Step, Waiting};
 use manifest::cluster::status::GroupState;
 
-/// A pod that has become ready gets connections when every node knows of it.
+/// Time for all nodes to route Service traffic to a pod after it becomes ready.
 const SERVICES_LEAD_THERE: Duration = Duration::from_secs(5);
 
-/// How long a mounted file system may take to grow, before a restart of its pod is tried; most drivers need none.
+/// How long a file system may take to grow online before its pod is restarted. Most drivers need no restart.
 const FILE_SYSTEMS_GROW_MOUNTED: Duration = Duration::from_secs(180);
 
-/// What is said of a cluster whose turn to restart pods has not come, before the names of those whose turn it is.
+/// Message prefix for a cluster that waits for the restarts of other clusters. Their names follow it.
 pub(crate) const OTHERS_FIRST: &str = "other clusters restart first";
 
 /// Returns what decides about restarts of each group that runs.
@@ -36,7 +37,7 @@ pub(super) fn roll_views(desired: &Desired, seen: &Seen, records: &Records) -> V
     groups_that_run(records).map(|index| roll_view(desired, seen, records, index)).collect()
 }
 
-/// Decides about restarts of brokers, after those of name servers and controllers.
+/// Decides the broker restarts, which follow those of name servers and controllers.
 pub(super) fn decide_roll(
     desired: &Desired,
     seen: &Seen,
@@ -91,7 +92,8 @@ pub(super) fn decide_roll(
     roll
 }
 
-/// Since when one name server or another has been there all the time.
+/// Returns when the longest-running ready name server became ready, or `None` while name servers or controllers
+/// restart.
 fn routes_since(seen: &Seen, ahead: &Ahead) -> Option<Timestamp> {
     let role = &seen.name_servers;
     let ready = role.pods.iter().filter(|(ordinal, _)| role.is_ready(**ordinal));
@@ -99,7 +101,7 @@ fn routes_since(seen: &Seen, ahead: &Ahead) -> Option<Timestamp> {
     since.filter(|_| matches!(ahead, Ahead::Rest))
 }
 
-/// Returns why no restarts may begin now.
+/// Returns why no restart may begin at this time.
 pub(super) fn hold(desired: &Desired) -> Option<Waiting> {
     others_restart(desired).or_else(|| window_is_closed(desired))
 }
@@ -139,7 +141,7 @@ fn roll_view(desired: &Desired, seen: &Seen, records: &Records, index: u32) -> r
     let hands_over =
         floor.is_some() && desired.spec().brokers.rollout.primary_update == PrimaryUpdate::Switchover;
     let ordinals = match group.role.replicas() {
-        // A group that has stopped to migrate is missing its members: no other may begin.
+        // A group that has stopped for its migration counts as having unready members, so that no other group begins.
         0 if controllers.is_some() => 0..desired.replicas_per_group(),
         replicas => 0..replicas,
     };
@@ -150,7 +152,7 @@ fn roll_view(desired: &Desired, seen: &Seen, records: &Records, index: u32) -> r
     let member = |ordinal: u32| {
         let pod = group.role.pods.get(&ordinal).filter(|pod| !pod.terminating);
         let pending = group.claims.get(&ordinal).and_then(|claim| claim.file_system_resize_pending);
-        // A pod that was made since then has done what a restart can do.
+        // A pod created after the resize became pending has already had its restart.
         let is_older = |since| pod.and_then(|pod| pod.created).is_some_and(|created| created < since);
         let grows = pending
             .is_some_and(|since| is_older(since) && elapsed(since, desired.now) >= FILE_SYSTEMS_GROW_MOUNTED);
@@ -160,7 +162,8 @@ fn roll_view(desired: &Desired, seen: &Seen, records: &Records, index: u32) -> r
             outdated: pod.and_then(|pod| reason(pod, grows)),
             trouble: pod.and_then(|pod| pod.trouble.clone()),
             lag: match floor {
-                // All in the set have what was acknowledged, and the choice must last while an address turns.
+                // Every member of the sync state set has all acknowledged messages. A constant lag also keeps the
+                // choice stable while a Service is redirected.
                 Some(_) => group.role.is_ready(ordinal).then_some(0),
                 None => group.answers.get(&ordinal).and_then(|answer| answer.lag_bytes),
             },
@@ -193,16 +196,16 @@ pub(super) fn template_of(template: &Value) -> &str {
         .unwrap_or_default()
 }
 
-/// Where the restarts are that go ahead of those of brokers: name servers, then controllers.
+/// The progress of the restarts that precede those of brokers: name servers, then controllers.
 pub(super) enum Ahead {
-    /// All are what they should be, or those that are not may not begin now: brokers go on.
+    /// All are up to date, or their restarts may not begin yet. Brokers can proceed.
     Rest,
-    /// Brokers wait for the last of them. One at a time, all others ready.
+    /// Brokers must wait. Holds the next step, if any. These pods restart one at a time while all others are ready.
     Restart(Option<Step>),
 }
 
-/// Decides about restarts of name servers. They go before brokers do, or the last one would be away just when a group sends
-/// its producers to others.
+/// Plans name server restarts. They precede broker restarts, so that a name server is available when a group's
+/// producers must get new routes.
 pub(super) fn roll_name_servers(
     desired: &Desired,
     seen: &Seen,
@@ -221,7 +224,7 @@ pub(super) fn roll_name_servers(
     let replicas = usize::try_from(set.replicas).unwrap_or(usize::MAX);
     outcome.rollout.total += replicas;
     outcome.rollout.outdated += outdated.len();
-    // One that is down goes first: it is the one that may be mended by it.
+    // Restart an unready one first, because the restart may fix it.
     let down = outdated.iter().find(|(ordinal, _)| !role.is_ready(**ordinal));
     let Some((ordinal, (pod, reason))) = down.or(outdated.iter().next()) else { return Ahead::Rest };
     let begun = outdated.len() < replicas || down.is_some();

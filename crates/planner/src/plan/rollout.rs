@@ -1,6 +1,8 @@
-//! Which pod restarts next, and which group stops taking messages before its master does, or a slave that every message
-//! waits for. Slaves first, the one that is furthest behind first; one disruption per group; the first pod that does not
-//! come back stops everything. An elected master hands over first, and restarts as a slave.
+//! Decides which broker pod restarts next, and which groups become read-only before a restart that would block their
+//! writes.
+//!
+//! Slaves restart first, starting with the one that lags most. A group has one disruption at a time, and a pod that
+//! does not become ready again stops the rollout. An elected master is switched over first and restarts as a slave.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -10,62 +12,62 @@ use k8s_openapi::jiff::Timestamp;
 use super::scale_in::elapsed;
 use crate::step::{Class, Waiting};
 
-/// How long producers take to leave a group that takes no messages: clients look for routes every 30 s, and the one that
-/// has just looked may find a slow name server next time. Brokers take their messages as long (`writeGraceMillis`).
+/// How long producers take to leave a read-only group. Clients refresh routes every 30 s, and one refresh may hit a
+/// slow name server. Brokers keep accepting messages for the same time (`writeGraceMillis`).
 pub(crate) const PRODUCERS_LEAVE: Duration = Duration::from_secs(60);
 
-/// A group, as far as it matters here.
+/// The state of a group that is relevant to a rolling restart.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Group {
     pub(crate) index: u32,
     /// The ordinal of its master, if there is one and it is known.
     pub(crate) master: Option<u32>,
-    /// Where its master is elected: with fewer members in sync it acknowledges nothing.
+    /// `minInSyncReplicas`, if the group's master is elected.
     pub(crate) floor: Option<usize>,
-    /// Whom its master hands over to before it restarts.
+    /// The member that the master is switched over to before it restarts.
     pub(crate) heir: Option<u32>,
-    /// Whether all of its members restart at once, to leave their fixed mode.
+    /// Whether all members restart together to migrate to mode `Controller`.
     pub(crate) migrates: bool,
-    /// Whether clients are led here: one that joins disturbs nobody, whatever becomes of it.
+    /// Whether clients are routed to the group. A joining group is not, so its failures disrupt no client.
     pub(crate) serves: bool,
-    /// Whether it is to take messages. One that joins or drains has no producers who would have to leave.
+    /// Whether its state is `Active`. A joining or draining group has no producers to move away.
     pub(crate) active: bool,
-    /// Whether producers may be sent here: its permission says so and its master is ready.
+    /// Whether it accepts messages: its permission is read-write and its master is ready.
     pub(crate) writable: bool,
-    /// Whether its settings say that it takes no messages, though its state does not.
+    /// Whether it is active but configured as read-only for a restart.
     pub(crate) quiet: bool,
-    /// Since when all its members do so.
+    /// Since when all its members have been read-only.
     pub(crate) quiet_since: Option<Timestamp>,
-    /// Whether its settings say again that it takes messages, and a member has not taken that over.
+    /// Whether it is configured as read-write again, but a member has not applied that yet.
     pub(crate) returns: bool,
-    /// Those there should be, by ordinal.
+    /// The expected members, by ordinal.
     pub(crate) members: Vec<Member>,
 }
 
 impl Group {
-    /// Whether nothing of it is away but its producers.
+    /// Whether the group is read-only while all its members are ready.
     pub(crate) fn is_only_quiet(&self) -> bool {
         self.quiet && self.members.iter().all(|member| member.ready)
     }
 }
 
-/// A member, as far as it matters here.
+/// The state of a member that is relevant to a rolling restart.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Member {
     pub(crate) ready: bool,
     pub(crate) ready_since: Option<Timestamp>,
     /// Why its pod has to restart.
     pub(crate) outdated: Option<String>,
-    /// Whether its pod does not run at all, and how.
+    /// Why its pod is failing, if it is.
     pub(crate) trouble: Option<String>,
-    /// Bytes it does not have; 0 for a master.
+    /// Replication lag in bytes. 0 for a master.
     pub(crate) lag: Option<u64>,
 }
 
-/// What limits restarts.
+/// The constraints on a rolling restart.
 #[derive(Debug, Clone)]
 pub(crate) struct Rules {
-    /// Groups that may have a member down at once.
+    /// Maximum number of groups that may have a member down at the same time.
     pub(crate) most_groups: usize,
     /// How many members of a group must have a message before it is acknowledged.
     pub(crate) acks: usize,
@@ -73,18 +75,18 @@ pub(crate) struct Rules {
     pub(crate) hold: Option<Waiting>,
     /// Why no master may restart.
     pub(crate) hold_masters: Option<Waiting>,
-    /// Between two groups.
+    /// Pause between the restarts of two groups.
     pub(crate) pause: Duration,
-    /// Since when clients that look for routes find those of all brokers; `None` while no name server is there, or while
-    /// they restart. Producers leave a group only by what name servers say.
+    /// Since when name servers have been serving the routes of all brokers. `None` while none is ready or while they
+    /// restart. Producers leave a group only after a route update.
     pub(crate) routes_since: Option<Timestamp>,
     pub(crate) now: Timestamp,
 }
 
-/// What to do.
+/// The next action of a rolling restart.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Roll {
-    /// Groups that take no messages for now.
+    /// Groups that must currently be read-only.
     pub(crate) quiet: BTreeSet<u32>,
     pub(crate) restart: Option<Restart>,
     pub(crate) waiting: Vec<Waiting>,
@@ -100,15 +102,15 @@ pub(crate) struct Restart {
     pub(crate) reason: String,
 }
 
-/// How a restart begins.
+/// How a restart is initiated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum How {
     Evict,
-    /// It does not run anyway, so no budget is asked.
+    /// Deletes the pod. It is failing anyway, so the disruption budget is bypassed.
     Delete,
-    /// It hands over to this member.
+    /// Switches the master over to this member.
     Switchover(u32),
-    /// Its whole group stops.
+    /// Stops all members of the group.
     StopGroup,
 }
 
@@ -128,7 +130,7 @@ pub(crate) fn decide(groups: &[Group], rules: &Rules) -> Roll {
         |group: &&Group| group.quiet || group.returns || group.members.iter().any(|member| !member.ready);
     let serving = groups.iter().filter(|group| group.serves);
     let mut busy: BTreeSet<u32> = serving.filter(disturbed).map(|group| group.index).collect();
-    // What is under way is finished first, and of that what has a member down.
+    // Finish groups in progress first, starting with those that have a member down.
     let place = |group: &Group| (group.is_only_quiet(), group.index);
     let mut order: Vec<&Group> = groups.iter().collect();
     order.sort_by_key(|group| (!busy.contains(&group.index), place(group)));
@@ -138,7 +140,7 @@ pub(crate) fn decide(groups: &[Group], rules: &Rules) -> Roll {
         if roll.restart.is_some() {
             break;
         }
-        // More may be quiet than are allowed now: those that come first do not wait for those after them.
+        // More groups may be read-only than the current limit allows. Earlier ones do not wait for later ones.
         let waits_itself = |other: &&Group| {
             busy.contains(&group.index) && other.is_only_quiet() && place(other) > place(group)
         };
@@ -177,12 +179,13 @@ pub(crate) fn decide(groups: &[Group], rules: &Rules) -> Roll {
 enum Next {
     Restart(Restart),
     Quiet(Waiting),
-    /// Its turn lasts, though nothing is to be done yet.
+    /// The group keeps its turn, but there is nothing to do yet.
     Stay(Waiting),
     Wait(Waiting),
 }
 
-/// A pod that does not run and is not what it should be may go at any time: that mends a manifest that was wrong.
+/// Returns the restart of a pod that is failing and outdated. It is allowed at any time, so that correcting a bad
+/// manifest takes effect.
 fn broken(group: &Group) -> Option<Restart> {
     let (ordinal, member) = (0..)
         .zip(&group.members)
@@ -200,7 +203,7 @@ fn broken(group: &Group) -> Option<Restart> {
     })
 }
 
-/// `quiet` are groups that take no messages from now on.
+/// Decides the next action for one group. `read_only` holds the groups already chosen to be read-only.
 fn next(groups: &[Group], group: &Group, rules: &Rules, quiet: &BTreeSet<u32>) -> Next {
     let Some(master) = group.master else {
         return Next::Wait(wait("RollingOut", format!("nobody knows who leads group {}", group.index)));
@@ -209,7 +212,7 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, quiet: &BTreeSet<u32>) -
         *ordinal != master && member.outdated.is_some() && !group.migrates
     };
     let slaves = (0..).zip(&group.members).filter(is_outdated);
-    // Nobody knows how far behind: further than anyone.
+    // An unknown lag counts as the largest.
     let slave = slaves.max_by_key(|(ordinal, member)| (member.lag.unwrap_or(u64::MAX), u32::MAX - ordinal));
     let last = || (0..).zip(&group.members).find(|(ordinal, _)| *ordinal == master);
     let Some((ordinal, member)) = slave.or_else(last) else {
@@ -275,17 +278,16 @@ fn next(groups: &[Group], group: &Group, rules: &Rules, quiet: &BTreeSet<u32>) -
     Next::Quiet(wait("RollingOut", text))
 }
 
-/// Whether every client has looked for routes since then.
+/// Whether every client has refreshed its routes since the given time.
 fn has_left(since: Timestamp, rules: &Rules) -> bool {
     elapsed(since, rules.now) >= PRODUCERS_LEAVE
 }
 
-/// Whether a group's messages find no answer while a member is away: without its master there is nobody to send to, and
-/// without a slave that all of them wait for they are answered late, as failures. All others are ready, and so in sync,
-/// when a member restarts.
+/// Whether a member's restart blocks the group's writes. Without the master, sends fail. Without a slave that is
+/// required for acknowledgements, they time out. All other members are ready and in sync when a member restarts.
 fn pauses_writes(group: &Group, ordinal: u32, rules: &Rules) -> bool {
     match group.floor {
-        // An elected master that is told to stop hands over by itself.
+        // An elected master switches over on its own when it shuts down.
         Some(floor) => group.members.len() <= floor,
         None => group.master == Some(ordinal) || group.members.len() <= rules.acks,
     }
@@ -303,7 +305,7 @@ fn hold(groups: &[Group], group: &Group, rules: &Rules) -> Option<Waiting> {
     })
 }
 
-/// Whether nobody is away, or about to go, whom messages wait for.
+/// Whether all members that writes depend on are ready and not about to restart.
 fn is_done(group: &Group, rules: &Rules) -> bool {
     // After a migration the first election waits for all members.
     if group.floor.is_some() && group.members.iter().any(|member| !member.ready) {
@@ -369,7 +371,7 @@ mod tests {
         Group { writable: false, quiet: true, quiet_since: since.map(at), ..group }
     }
 
-    /// What is restarted, and which groups are quiet.
+    /// Returns the restart and the read-only groups.
     fn short(groups: &[Group], rules: &Rules) -> (Option<(u32, u32, Class)>, Vec<u32>) {
         let roll = decide(groups, rules);
         let restart = roll.restart.map(|restart| (restart.group, restart.ordinal, restart.class));

@@ -1,4 +1,5 @@
-//! Whether a draining group may go: its consumers have read everything, and clients had time to look for routes.
+//! Decides whether a draining group can be removed: its consumers have read everything, and clients have had time to
+//! refresh their routes.
 
 use std::time::Duration;
 
@@ -7,25 +8,26 @@ use manifest::cluster::{IdleGroups, ScaleInPolicy};
 
 use crate::facts::{Answer, DrainFacts};
 
-/// With policy `Force`: how long members have to say that they refuse messages.
+/// With policy `Force`: how long members have to confirm that they are read-only.
 const FORCED_WAITS: Duration = Duration::from_secs(60);
 
-/// How many topics and groups are named.
+/// Maximum number of topics and groups listed in a message.
 const NAMED: usize = 3;
 
-/// What decides about a drain.
+/// The input of the drain decision.
 pub(crate) struct Drain<'a> {
     pub(crate) policy: ScaleInPolicy,
     pub(crate) idle_groups: IdleGroups,
-    /// Zero is never.
+    /// Zero disables it.
     pub(crate) ignore_idle_after: Duration,
     pub(crate) min_time: Duration,
     pub(crate) timeout: Duration,
     pub(crate) started: Timestamp,
-    /// Since when all members refuse messages; `None` while one may not.
+    /// Since when all members have been read-only. `None` until all have confirmed it.
     pub(crate) read_only_since: Option<Timestamp>,
-    /// The member that may not, and whether it is ready and does not answer.
+    /// Pod name of the first member that has not confirmed it.
     pub(crate) unconfirmed: String,
+    /// Whether the `unconfirmed` member is ready but does not respond.
     pub(crate) is_silent: bool,
     /// Whether the master's pod is ready.
     pub(crate) master_runs: bool,
@@ -33,10 +35,10 @@ pub(crate) struct Drain<'a> {
     pub(crate) now: Timestamp,
 }
 
-/// How far it is.
+/// The progress of a drain.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Progress {
-    /// In one word of the condition `ScaleIn`, in one of the status, and in words.
+    /// Not drained yet. `reason` is for the `ScaleIn` condition, and `phase` for the group's status.
     Waiting {
         reason: &'static str,
         phase: &'static str,
@@ -45,7 +47,7 @@ pub(crate) enum Progress {
     Drained,
 }
 
-/// Decides whether the group may go.
+/// Decides whether the group can be removed.
 pub(crate) fn decide(drain: &Drain) -> Progress {
     let forced = drain.policy == ScaleInPolicy::Force;
     let patience = if forced { drain.timeout.min(FORCED_WAITS) } else { drain.timeout };
@@ -56,8 +58,8 @@ pub(crate) fn decide(drain: &Drain) -> Progress {
         false => waiting(reason, phase, text.to_owned()),
     };
     let Some(since) = drain.read_only_since else {
-        // Nobody can tell a master that does not run to refuse messages, and who forces gives up what is on it. One that
-        // is ready may be taking messages at this moment: their producers would be told that they are safe.
+        // A master that is down cannot be made read-only, and `Force` accepts the loss of its data. A ready master may
+        // still be accepting messages, and would acknowledge messages that are then deleted.
         if forced && late && !drain.master_runs {
             return Progress::Drained;
         }
@@ -150,7 +152,7 @@ fn is_ignored(drain: &Drain, idle_for: Answer<Duration>) -> bool {
     drain.idle_groups == IdleGroups::Drop && !drain.ignore_idle_after.is_zero() && long_enough
 }
 
-/// Returns the time between the two; none when clocks disagree.
+/// Returns the whole seconds from `from` to `to`, or zero if clock skew makes that negative.
 pub(crate) fn elapsed(from: Timestamp, to: Timestamp) -> Duration {
     Duration::from_secs(u64::try_from(to.as_second() - from.as_second()).unwrap_or(0))
 }

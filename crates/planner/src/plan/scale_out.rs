@@ -1,7 +1,8 @@
-//! A group that joins: hidden until it has its members and topics, then read-only for a while, then active.
+//! Plans a joining (newly added) broker group: hidden until it has its members and topics, then read-only for a while,
+//! then active.
 //!
-//! A consumer without an offset may start at the end of a queue, and a broadcasting one keeps its offsets itself. Both skip
-//! nothing only if they find the queue while it is still empty.
+//! A consumer without an offset may start at the end of a queue, and a broadcasting consumer stores its offsets
+//! locally. Both skip messages unless they discover the queue while it is still empty.
 
 use super::Outcome;
 use super::members::inherits;
@@ -12,7 +13,7 @@ use crate::seen::Seen;
 use crate::shape::{HIDDEN, READ_ONLY};
 use crate::step::Waiting;
 
-/// Whether the group may take messages.
+/// Whether the group can become active.
 pub(super) fn has_joined(desired: &Desired, seen: &Seen, group: u32) -> bool {
     let time = desired.validated.times().read_only;
     let until =
@@ -33,7 +34,7 @@ pub(super) fn permission(desired: &Desired, seen: &Seen, group: u32, outcome: &m
     READ_ONLY
 }
 
-/// Whether it has all its members and topics.
+/// Whether the group has all its members and topics, and runs with its live settings.
 fn is_complete(desired: &Desired, seen: &Seen, group: u32) -> bool {
     let complete = !inherits(desired) || desired.facts.copies.get(&group) == Some(&Answer::Known(0));
     complete

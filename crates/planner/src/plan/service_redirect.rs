@@ -1,5 +1,7 @@
-//! Whose addresses lead to the master. Clients keep an address for half a minute: a member that lives passes their requests
-//! on, and for one that is away, or about to be, its services do.
+//! Decides which brokers' Services are redirected to the master of their broker group.
+//!
+//! Clients cache an address for 30 s. A running member forwards their requests to the master. For a member that is
+//! unavailable or about to restart, the redirected Services do that.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,10 +12,10 @@ use crate::build::broker_services::{can_turn, turned_since};
 use crate::desired::Desired;
 use crate::seen::SeenGroup;
 
-/// How long nodes take to follow a service that was turned; times are noted to the second.
+/// Time for all nodes to apply a Service redirect. It includes a margin, because times are recorded in whole seconds.
 const NODES_FOLLOW: Duration = Duration::from_secs(3);
 
-/// Returns the members whose services are turned, each with the master.
+/// Returns the members whose Services are redirected, each mapped to the master's ordinal.
 pub(super) fn decide(
     desired: &Desired,
     group: &SeenGroup,

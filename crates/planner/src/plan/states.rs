@@ -1,4 +1,4 @@
-//! What decides about groups, gathered from facts; `groups.rs` and `scale_in.rs` decide.
+//! Collects the inputs of `groups.rs` and `scale_in.rs` from the observed state.
 
 use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::WhenScaled;

@@ -1,4 +1,4 @@
-//! The shape for now: every number that changes step by step, each by its own decision.
+//! Computes the current topology from the separate decisions for replicas, permissions, stores, redirects and volumes.
 
 use std::collections::BTreeMap;
 
@@ -94,7 +94,7 @@ pub(super) fn shape(
     (shape, all_volumes)
 }
 
-/// Returns how many members a group has instead of `next`, and what it waits for, where elections ask for another number.
+/// Returns the replica count to use instead of `next`, and the wait reason, if elections require a different count.
 fn for_elections(
     desired: &Desired,
     group: &SeenGroup,
@@ -165,7 +165,8 @@ pub(super) fn name_servers_shape(
     shape
 }
 
-/// Addresses that do not depend on where pods run must be known before the pods start.
+/// Whether the members' internal Services have cluster IPs. These do not depend on scheduling and must be known before
+/// the pods start.
 pub(super) fn has_addresses(desired: &Desired, group: u32, replicas: u32) -> bool {
     let internal =
         desired.internal().filter(|listener| listener.kind == manifest::cluster::ListenerType::PodService);
@@ -187,7 +188,7 @@ pub(super) fn group_volumes(desired: &Desired, group: &SeenGroup) -> volumes::Vo
     volumes::decide(&wanted, made, &volumes::There::of(desired, group), desired.now)
 }
 
-/// Returns which store each member must have, and reports those that have another.
+/// Returns the expected store id of each member, and reports members with a missing or different store.
 pub(super) fn stores(
     desired: &Desired,
     group: &SeenGroup,
@@ -240,8 +241,10 @@ pub(super) fn stores(
     stores
 }
 
-/// A person may give up any store, each by name, so that the next loss is another question; the manifest only those of
-/// slaves whose master is ready.
+/// Whether a member's store may be replaced with an empty one.
+///
+/// An administrator can discard any store by its id, so a later loss needs a new confirmation. `onLostVolume: Replace`
+/// applies only to slaves whose master is ready.
 pub(super) fn is_given_up(desired: &Desired, group: &SeenGroup, index: u32, ordinal: u32) -> bool {
     let named = desired.facts.cluster.annotations.get(REPLACE);
     let given_up = surrender(desired, group, index, ordinal);
@@ -255,7 +258,7 @@ pub(super) fn is_given_up(desired: &Desired, group: &SeenGroup, index: u32, ordi
     by_name || (replace && others && lost)
 }
 
-/// Returns the store that a member must have, as long as nobody decided anything else.
+/// Returns a member's recorded store id, from its live settings or its PVC.
 pub(crate) fn expected_store(
     desired: &Desired,
     group: &SeenGroup,
@@ -278,7 +281,7 @@ pub(super) fn how_to_give_up(desired: &Desired, group: &SeenGroup, index: u32, o
     }
 }
 
-/// Returns the entry of the annotation by which a person gives the member's store up: `POD=STORE`.
+/// Returns the annotation entry `POD=STORE` that discards a member's store.
 fn surrender(desired: &Desired, group: &SeenGroup, index: u32, ordinal: u32) -> Option<String> {
     let store = expected_store(desired, group, index, ordinal)?;
     Some(format!("{}={store}", desired.names.broker(index, ordinal)))

@@ -1,6 +1,7 @@
-//! How volumes become what the manifest says: first the claims that have one, then the StatefulSet is made again with
-//! another template, its pods untouched, and with it the claims that never had one. What is there decides what can be, not
-//! what was asked for before.
+//! Plans volume changes. Bound PVCs are patched first. Then the StatefulSet is recreated with the new template, without
+//! restarting its pods, and unbound PVCs are recreated with it.
+//!
+//! The actual volumes determine which changes are possible, not earlier requests.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,27 +18,27 @@ use crate::seen::SeenGroup;
 use crate::shape::VolumeShape;
 use crate::step::Waiting;
 
-/// A Kubernetes that ignored an attributes class is asked again after so long: it may be another version by then.
+/// Interval for requesting a VolumeAttributesClass that Kubernetes ignored. It may have been upgraded since.
 const ASKED_AGAIN: Duration = Duration::from_secs(86_400);
 
-/// What to do about a group's volumes.
+/// The planned changes to a group's volumes.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub(crate) struct Volumes {
-    /// What the StatefulSet says for now.
+    /// The volume claim template that the StatefulSet should currently have.
     pub(crate) shape: VolumeShape,
-    /// Claims and what to merge into them.
+    /// Merge patches, each with its PVC's name.
     pub(crate) patches: Vec<(String, Value)>,
-    /// Claims that never had a volume and go, to be made again as they should be.
+    /// Unbound PVCs to delete, so that they are recreated from the new template.
     pub(crate) anew: Vec<String>,
-    /// Whether the StatefulSet has to be made again.
+    /// Whether the StatefulSet must be recreated.
     pub(crate) remake: bool,
     pub(crate) waiting: Option<Waiting>,
 }
 
-/// What there is.
+/// A group's existing PVCs and the available StorageClasses.
 pub(crate) struct There<'a> {
     claims: Vec<&'a ClaimFacts>,
-    /// Where they are known.
+    /// `None` if the StorageClasses could not be read.
     classes: Option<&'a BTreeMap<String, StorageClassFacts>>,
 }
 
@@ -63,7 +64,7 @@ impl<'a> There<'a> {
         self.claims.iter().copied().filter(|claim| !claim.unbound)
     }
 
-    /// Whether a claim has the class that is wanted. Where none is named it is any that Kubernetes calls the default.
+    /// Whether a PVC has the desired StorageClass. If none is specified, any default class matches.
     fn has_class(&self, claim: &ClaimFacts, wanted: Option<&String>) -> bool {
         let is_default = |class: &String| {
             let classes = self.classes.filter(|classes| classes.values().any(|class| class.is_default));
@@ -76,7 +77,7 @@ impl<'a> There<'a> {
     }
 }
 
-/// Decides for one group. `made` is what its StatefulSet says, if there is one.
+/// Plans the volume changes of one group. `current` is `None` if its StatefulSet does not exist.
 pub(crate) fn decide(
     wanted: &VolumeShape,
     made: Option<VolumeShape>,
@@ -123,7 +124,7 @@ pub(crate) fn decide(
                 || there.bound().any(|claim| ignores_attributes(claim, wanted, now)))
     };
     match made {
-        // The same size in other words stays in the words that are there.
+        // Keep the existing notation of an equal size.
         Some(made) if !patches.is_empty() || (anew.is_empty() && same(&made)) => {
             Volumes { shape: made, patches, ..Volumes::default() }
         }
@@ -132,7 +133,7 @@ pub(crate) fn decide(
     }
 }
 
-/// Returns why an edit cannot be: the reason in one word, and in words.
+/// Returns the reason and message if the existing volumes do not allow a change.
 pub(crate) fn refusal(
     wanted: &VolumeShape,
     made: &VolumeShape,
@@ -155,7 +156,7 @@ pub(crate) fn refusal(
     let has = claim.capacity.as_ref().filter(|has| bytes(Some(has)) < bytes(Some(&claim.requested)));
     let text = match has {
         None => held("size", &made.size, &wanted.size)?,
-        // It has asked for more in vain.
+        // The PVC has a pending request for a larger size.
         Some(has) => format!(
             "spec.brokers.storage.size: {:?}: volume claim {} has {has}, and Kubernetes takes back what it could not get only \
              to more than that; set it to more than {has}",
@@ -166,7 +167,7 @@ pub(crate) fn refusal(
     Some(("ShrinkRefused", text))
 }
 
-/// Whether Kubernetes lets a claim ask for so much less: it has to stay above what the volume has.
+/// Whether Kubernetes allows lowering a PVC's request to `bytes`. The request must stay above the volume's capacity.
 fn can_lower(claim: &ClaimFacts, bytes: u64) -> bool {
     self::bytes(claim.capacity.as_deref()).is_some_and(|has| has < bytes)
 }
@@ -192,7 +193,7 @@ pub(crate) fn ignores_attributes(claim: &ClaimFacts, wanted: &VolumeShape, now: 
     class == wanted && claim.attributes_class.as_ref() != Some(wanted) && is_recent
 }
 
-/// Returns what a StatefulSet says of its volumes.
+/// Returns the volume claim template of a StatefulSet.
 pub(crate) fn made(set: &Value) -> Option<VolumeShape> {
     let claim = set.pointer("/spec/volumeClaimTemplates/0/spec")?;
     let text = |path: &str| claim.pointer(path).and_then(Value::as_str).map(str::to_owned);
@@ -219,7 +220,7 @@ mod tests {
         VolumeShape { storage_class: class.map(str::to_owned), ..shape("10Gi") }
     }
 
-    /// A claim that asks for one size and has another.
+    /// Returns a PVC with the given request and capacity.
     fn claim(asks: &str, has: &str) -> ClaimFacts {
         ClaimFacts {
             name: "data-x".to_owned(),
@@ -248,7 +249,8 @@ mod tests {
     fn claims_change_before_their_template() {
         let (grows, stays) = (classes(true), classes(false));
         let good = || claim("10Gi", "10Gi");
-        // What is made, what is there; what the template says then, how many claims change, whether it is made again.
+        // Columns: name, current template size, PVCs, classes, then the expected template size, patch count, recreation
+        // and wait reason.
         let cases = [
             ("new", None, vec![], Some(&grows), ("10Gi", 0, false, "")),
             ("as it should be", Some("10Gi"), vec![good()], Some(&grows), ("10Gi", 0, false, "")),
@@ -382,7 +384,7 @@ mod tests {
         };
         let asked = asks(&known, "2030-01-01T00:00:00Z");
         assert_eq!(asked.patches[0].1["spec"], json!({ "volumeAttributesClassName": "gold" }));
-        // The answer was a success without the field.
+        // The patch succeeded, but the field was dropped.
         let note = asked.patches[0].1["metadata"]["annotations"][ATTRIBUTES_ASKED].as_str().unwrap();
         known.annotations.insert(ATTRIBUTES_ASKED.to_owned(), note.to_owned());
         let ignored = asks(&known, "2030-01-01T23:00:00Z");

@@ -1,4 +1,5 @@
-//! Whether a roll may begin now: windows are cron schedules in UTC with a duration.
+//! Evaluates the maintenance windows in which a rolling restart may begin. A window is a cron schedule in UTC with a
+//! duration.
 
 use k8s_openapi::jiff::Timestamp;
 use k8s_openapi::jiff::civil::{Date, DateTime};
@@ -7,17 +8,17 @@ use manifest::cluster::RolloutWindow;
 use manifest::schedule::Schedule;
 use manifest::units::{DURATION_FORM, parse_duration};
 
-/// A window is open for so long at most.
+/// Upper limit of a window's duration.
 const LONGEST_MINUTES: u64 = 7 * 24 * 60;
 
-/// How far ahead the next opening is looked for: less rare than once in four years.
+/// How far ahead to search for the next opening. Four years cover a schedule for February 29.
 const DAYS_AHEAD: usize = 4 * 366;
 
-/// Returns why nothing may begin to restart now, with the time from when it may; `None` while a window is open, and where
-/// there are no windows.
+/// Returns a message with the next opening time if all windows are closed. Returns `None` if a window is open or there
+/// are no windows.
 ///
 /// # Errors
-/// A schedule or a duration that cannot be read, with its text.
+/// Fails if a schedule or duration cannot be parsed. The error quotes it.
 pub fn closed_window(windows: &[RolloutWindow], now: Timestamp) -> Result<Option<String>, String> {
     if is_open(windows, now)? {
         return Ok(None);
@@ -43,7 +44,7 @@ fn next_opening(schedule: &Schedule, now: Timestamp) -> Option<Timestamp> {
     })
 }
 
-/// Whether one of the windows is open; without any there is no limit.
+/// Whether any window is open. An empty list counts as always open.
 fn is_open(windows: &[RolloutWindow], now: Timestamp) -> Result<bool, String> {
     let mut open = windows.is_empty();
     for window in windows {

@@ -1,4 +1,4 @@
-//! How members get the Secret `<cluster>-access`, and the settings in it, which they read again every second.
+//! The volume of the Secret `<cluster>-access` and the settings files in it, which members reload every second.
 
 use std::collections::BTreeMap;
 
@@ -12,18 +12,20 @@ use crate::desired::Desired;
 use crate::names::INTERNAL;
 use crate::properties;
 
-/// The volume's name and folder.
+/// The volume's name and mount path.
 pub(super) const MOUNT: (&str, &str) = (VOLUME, FOLDER);
 /// Proxies and gateways share the TLS settings of this name.
 pub(super) const FRONTENDS: &str = "proxy";
 const ACL: &str = "acl.properties";
 
-/// Every cluster mounts it, so that switching on restarts nobody. It is not optional: a member without it would be open.
+/// Returns the pod volume. Every cluster mounts it, so enabling TLS or access control needs no restart. It is not
+/// optional, because a member without it would be unprotected.
 pub(super) fn volume(desired: &Desired) -> Value {
     json!({ "name": VOLUME, "secret": { "secretName": desired.names.access_secret() } })
 }
 
-/// Only what it takes to connect to members. Optional, because there are no certificates before TLS is switched on.
+/// Returns the console's volume, with only the keys needed to connect to members. It is optional, because the
+/// certificates exist only with TLS.
 pub(super) fn console_volume(desired: &Desired) -> Value {
     let keys = [CONSOLE_TLS, MEMBER.certificate, MEMBER.key, MEMBER.authorities];
     let mut volume = volume(desired);
@@ -44,14 +46,14 @@ pub(super) fn settings(component: &str) -> [(String, String); 4] {
     .map(|(key, file)| (key.to_owned(), format!("{FOLDER}/{file}")))
 }
 
-/// Returns the texts of all files with settings, by key.
+/// Returns the contents of all settings files, by Secret key.
 pub(crate) fn texts(desired: &Desired, record: &Record) -> BTreeMap<String, String> {
     let of_tls = ["broker", "controller", "namesrv", FRONTENDS]
         .map(|component| (tls_file(component), tls(desired, record, component)));
     of_tls.into_iter().chain([(ACL.to_owned(), acl(&record.posture))]).collect()
 }
 
-/// Whether the files of the Secret, by key, say that members accept nothing but TLS from each other.
+/// Whether the Secret's files, given by key, require TLS between members.
 pub fn requires_member_tls(files: &BTreeMap<String, String>) -> bool {
     let settings = files.get(&tls_file("broker")).and_then(|text| properties::read(text)).unwrap_or_default();
     settings.get("tls.internal.mode").is_some_and(|mode| mode == word(TlsMode::Required))
@@ -105,8 +107,10 @@ fn tls(desired: &Desired, record: &Record, component: &str) -> String {
     properties::text(&settings)
 }
 
-/// A broker's main port serves the clients of every listener; services of `Required` ones lead to its secure port. The
-/// gRPC clients of a proxy use TLS unless they are told not to.
+/// Returns the TLS mode of a component's main port.
+///
+/// A broker's main port serves all listeners, and the Services of `Required` listeners target its TLS-only port. A
+/// proxy always accepts TLS, because gRPC clients use it by default.
 fn main_mode(desired: &Desired, posture: &Posture, component: &str) -> TlsMode {
     let internal = posture.mode(INTERNAL);
     let differ = || desired.spec().listeners.iter().any(|listener| posture.mode(&listener.name) != internal);

@@ -1,6 +1,6 @@
-//! Where clients reach a broker, as name servers tell them: found in services, pods and nodes, or made from a pattern.
+//! Computes the broker addresses that name servers advertise to clients, from Services, pods, nodes or templates.
 //!
-//! No pod's own address is ever among them: a broker knows that one itself, and it is gone with the pod.
+//! Pod IPs are never resolved here. A broker knows its own, and it changes with the pod.
 
 use std::fmt;
 use std::net::{Ipv6Addr, SocketAddr};
@@ -32,7 +32,7 @@ impl fmt::Display for Address {
 /// Why an address is not known.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Missing {
-    /// Its pod runs nowhere yet, or its service is still to be made: it comes by itself.
+    /// The pod is not scheduled or the Service is not created yet. This resolves on its own.
     NotYet,
     /// Nodes cannot be read.
     Nodes,
@@ -42,14 +42,14 @@ pub(crate) enum Missing {
     Zone { node: String },
     /// A service has no load balancer yet.
     Balancer { service: String },
-    /// What a pattern makes is no port.
+    /// The port template produced an invalid port.
     Port(String),
 }
 
-/// Stands for the address of the pod that reads it.
+/// Placeholder that a broker replaces with its own pod IP.
 pub(crate) const OWN_POD: &str = "{podIP}";
 
-/// Returns what a broker tells name servers for a listener.
+/// Returns the address that a broker registers for a listener.
 pub(crate) fn of_broker(
     desired: &Desired,
     group: u32,
@@ -74,21 +74,21 @@ pub(crate) fn of_broker(
             let host = pod().and_then(|pod| pod.host_ip.clone());
             host.map(|host| Address { host, port: listen }).ok_or(Missing::NotYet)
         }
-        // Its pattern is all there is.
+        // The host comes entirely from the template.
         ListenerType::Template => Ok(Address { host: String::new(), port: listener.port }),
     };
     advertised(listener.advertised.as_ref(), found, listener.port, &vars)
 }
 
-/// Returns the address of a service inside the Kubernetes cluster.
+/// Returns the cluster IP of a Service.
 pub(crate) fn cluster_ip(desired: &Desired, service: &str) -> Option<String> {
     let service = desired.facts.objects.get(&ObjectRef::new(Kind::Service, service))?;
     let address = service.json.pointer("/spec/clusterIP")?.as_str()?;
     (!service.foreign && !address.is_empty() && address != "None").then(|| address.to_owned())
 }
 
-/// Returns the address that a pod's service had before it was deleted, as brokers still tell it: clients know it, so it
-/// is asked for again.
+/// Returns the cluster IP of a member's deleted Service, from the broker's live settings. Clients still use it, so the
+/// new Service requests it again.
 pub(crate) fn lost_ip(desired: &Desired, group: u32, ordinal: u32, listener: &Listener) -> Option<String> {
     let service = desired.names.broker_listener(group, ordinal, &listener.name);
     let is_there = desired.facts.objects.contains_key(&ObjectRef::new(Kind::Service, service));
@@ -103,7 +103,7 @@ pub(crate) fn lost_ip(desired: &Desired, group: u32, ordinal: u32, listener: &Li
     Some(ip.to_string())
 }
 
-/// Returns the host that a load balancer was given.
+/// Returns the IP or host name assigned to a load balancer.
 pub(crate) fn balancer_host(desired: &Desired, service: &str) -> Result<String, Missing> {
     let observed =
         desired.facts.objects.get(&ObjectRef::new(Kind::Service, service)).ok_or(Missing::NotYet)?;
@@ -112,7 +112,7 @@ pub(crate) fn balancer_host(desired: &Desired, service: &str) -> Result<String, 
     host.map(str::to_owned).ok_or_else(|| Missing::Balancer { service: service.to_owned() })
 }
 
-/// Returns the pod's node and the port that is open there.
+/// Returns the address of the pod's node and the Service's node port.
 pub(crate) fn node_port(
     desired: &Desired,
     pod: Option<&PodFacts>,
@@ -131,7 +131,7 @@ pub(crate) fn node_port(
     Ok(Address { host, port })
 }
 
-/// Returns the address that a pattern makes, or the one found where there is none.
+/// Applies the host and port templates. Parts without a template come from `found`.
 fn advertised(
     pattern: Option<&Advertised>,
     found: Result<Address, Missing>,
@@ -144,8 +144,8 @@ fn advertised(
         None => found.clone()?.host,
     };
     let port = match &pattern.port_template {
-        // Numbers of groups grow beyond those that the manifest was checked for, and one address that is none would keep
-        // the broker from all of its live settings.
+        // Group indexes can grow beyond those that the manifest was validated for. One invalid address would make the
+        // broker reject all its live settings.
         Some(template) => {
             let text = fill(template, vars)?;
             i32::from(text.parse::<NonZeroU16>().map_err(|_| Missing::Port(text))?.get())
@@ -155,7 +155,7 @@ fn advertised(
     Ok(Address { host, port })
 }
 
-/// What the words of a pattern stand for.
+/// The values of the placeholders in an address template.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Vars {
     values: Vec<(&'static str, Result<String, Missing>)>,
@@ -168,7 +168,7 @@ impl Vars {
         Vars::new(desired, Some(group), ordinal, name, pod)
     }
 
-    /// A name server belongs to no group.
+    /// Returns the values for a name server, which has no `{group}`.
     pub(crate) fn of_name_server(desired: &Desired, ordinal: u32) -> Vars {
         let name = desired.names.name_server(ordinal);
         let pod = desired.facts.pods.iter().find(|pod| pod.name == name);
@@ -199,7 +199,7 @@ impl Vars {
     }
 }
 
-/// Fills a pattern in, when all of its words are known.
+/// Expands a template. Fails if a placeholder that it uses has no value yet.
 pub(crate) fn fill(pattern: &str, vars: &Vars) -> Result<String, Missing> {
     let mut text = pattern.to_owned();
     for (word, value) in &vars.values {

@@ -1,7 +1,7 @@
-//! Services of brokers: one for the pods' names, one per pod and listener, one per group for its master.
+//! The brokers' Services: a headless one for pod DNS names, one per pod and listener, and one per group for its master.
 //!
-//! Services of pods publish addresses that are not ready too: which broker gets traffic is the name servers' decision.
-//! Where masters are elected, the service of a member that is away is turned: it leads to the master.
+//! Per-pod Services also publish unready addresses, because the name servers decide which broker gets traffic. With
+//! elected masters, the Service of an unavailable member is redirected to the master.
 
 use std::collections::BTreeMap;
 
@@ -35,7 +35,8 @@ pub(super) fn build(desired: &Desired, shape: &Shape) -> Vec<Object> {
     objects
 }
 
-/// For replication. Ports are only informative: a headless service leads to pods themselves.
+/// Returns the headless Service used for replication. Its ports are informational, because it resolves directly to
+/// pods.
 fn all(desired: &Desired) -> Object {
     let selector = desired.selector(Part::Brokers);
     let ports = desired.ports(0);
@@ -44,12 +45,12 @@ fn all(desired: &Desired) -> Object {
     object(desired, Part::Brokers, Kind::Service, &desired.names.brokers_headless(), body)
 }
 
-/// Whether a listener's addresses can lead to another pod than their own: those of pods and nodes cannot.
+/// Whether a listener's addresses can be redirected to another pod. Pod and node addresses cannot.
 pub(crate) fn can_turn(listener: &Listener) -> bool {
     matches!(listener.kind, ListenerType::PodService | ListenerType::Template | ListenerType::LoadBalancer)
 }
 
-/// Returns since when a service is turned.
+/// Returns when a Service was redirected, if it is.
 pub(crate) fn turned_since(desired: &Desired, service: &str) -> Option<Timestamp> {
     live_config::time_of(&child(desired, Kind::Service, service)?.json, TURNED_SINCE)
 }
@@ -95,7 +96,7 @@ fn of_pod(
     Some(annotated(desired, part, Kind::Service, &name, annotations, body))
 }
 
-/// Leads to the master, whatever its state; while nobody is known to lead it stays as it is, and keeps its address.
+/// Returns the Service that selects the master. While the master is unknown, it keeps its selector and address.
 fn master(desired: &Desired, group: u32) -> Object {
     let name = desired.names.master_service(group);
     let before =
@@ -116,7 +117,7 @@ fn pod_selector(desired: &Desired, group: u32, ordinal: u32) -> BTreeMap<String,
     ])
 }
 
-/// A client that sends by the fast port takes the one two below the port it was told; that must be no way around TLS.
+/// Returns the remoting and fast ports. Clients derive the fast port by subtracting 2, so it must not bypass TLS.
 fn both_ports(desired: &Desired, group: u32, listener: &Listener) -> [Value; 2] {
     let listen = desired.ports(group).listen;
     let secure = desired.secure_port(group).filter(|_| desired.requires_tls(listener));
@@ -126,7 +127,7 @@ fn both_ports(desired: &Desired, group: u32, listener: &Listener) -> [Value; 2] 
     ]
 }
 
-/// Leads from a port of the pod's own node to the pod, and from no other node.
+/// Returns a NodePort Service that is reachable only on the pod's own node.
 pub(super) fn node_port(selector: &BTreeMap<String, String>, mut port: Value, own: Option<i32>) -> Value {
     if let Some(own) = own {
         port["nodePort"] = json!(own);
@@ -140,7 +141,8 @@ pub(super) fn node_port(selector: &BTreeMap<String, String>, mut port: Value, ow
     } })
 }
 
-/// Each service has one pod, and pods see who asks: network policies and logs are about clients and not about nodes.
+/// Returns a LoadBalancer Service for one pod. It preserves client IPs, so that network policies and logs see clients
+/// instead of nodes.
 pub(super) fn balancer(
     selector: &BTreeMap<String, String>,
     ports: Vec<Value>,
@@ -162,7 +164,7 @@ pub(super) fn balancer(
     body
 }
 
-/// What cannot be filled in yet, such as the node of a pod that has none, is left out for now.
+/// Expands the annotation templates. Omits those that cannot be expanded yet, such as `{node}` for an unscheduled pod.
 pub(super) fn balancer_annotations(settings: &LoadBalancer, vars: &Vars) -> Value {
     let filled = settings.annotations.iter().filter_map(|(key, value)| Some((key, fill(value, vars).ok()?)));
     json!(filled.collect::<BTreeMap<_, _>>())

@@ -14,7 +14,7 @@ use crate::names::DATA;
 use crate::object::{Kind, Object};
 use crate::shape::{GroupShape, VolumeShape};
 
-/// Below the volume's root, which a file system may have things of its own in.
+/// A subdirectory, because the file system may have its own entries in the volume's root.
 const STORE: &str = "/data/store";
 
 pub(super) fn build(desired: &Desired, group: u32, shape: &GroupShape) -> Object {
@@ -32,7 +32,8 @@ pub(super) fn build(desired: &Desired, group: u32, shape: &GroupShape) -> Object
     object(desired, part, Kind::StatefulSet, &desired.names.group(group), body)
 }
 
-/// Returns what a group's pods are made of; it depends on the manifest, and on whether the group has migrated.
+/// Returns a group's pod template. It depends on the manifest and on whether the group has migrated to mode
+/// `Controller`.
 pub(crate) fn template(desired: &Desired, group: u32) -> Value {
     let spec = &desired.spec().brokers;
     pod::build(
@@ -86,7 +87,7 @@ pub(super) fn arguments() -> Vec<String> {
     ]
 }
 
-/// Returns the volumes of such a member, each with its folder.
+/// Returns the volume names and mount paths of a member with a store and live settings.
 pub(super) fn mounts() -> Vec<(&'static str, &'static str)> {
     vec![
         (DATA, "/data"),
@@ -97,7 +98,7 @@ pub(super) fn mounts() -> Vec<(&'static str, &'static str)> {
     ]
 }
 
-/// Never by `subPath`: such mounts do not see changes.
+/// Returns the volumes for settings and Secrets. Never mount them with `subPath`, because such mounts are not updated.
 pub(super) fn settings_volumes(desired: &Desired, static_config: &str, live_config: &str) -> Vec<Value> {
     let keys: Vec<Value> = SECRET_KEYS.iter().map(|key| json!({ "key": key, "path": key })).collect();
     vec![
@@ -122,7 +123,7 @@ fn volumes(desired: &Desired, group: u32) -> Vec<Value> {
     volumes
 }
 
-/// It changes only by making the StatefulSet again.
+/// Returns the volume claim template. Changing it requires recreating the StatefulSet.
 pub(super) fn claim_template(
     desired: &Desired,
     part: Part,

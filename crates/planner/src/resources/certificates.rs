@@ -1,4 +1,4 @@
-//! The names in the servers' certificate, and the object that asks cert-manager for it.
+//! The host names of the client-facing certificate, and the cert-manager Certificate that requests it.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -14,8 +14,7 @@ use crate::object::{Kind, Object};
 use crate::seen::child;
 use crate::shape::Shape;
 
-/// Returns every host that clients are told, as far as known, and the names of services. Pods' own addresses are not
-/// among them: they change with every restart.
+/// Returns all known advertised hosts and Service names. Pod IPs are excluded, because they change with every restart.
 pub(crate) fn names(desired: &Desired, shape: &Shape) -> BTreeSet<String> {
     let names = &desired.names;
     let name_servers = 0..shape.name_servers.addressed;
@@ -47,13 +46,13 @@ pub(crate) fn names(desired: &Desired, shape: &Shape) -> BTreeSet<String> {
     hosts
 }
 
-/// Returns the Certificate, where cert-manager is the issuer and is installed.
+/// Returns the Certificate, if cert-manager is the issuer and is installed.
 pub(super) fn build(desired: &Desired, shape: &Shape) -> Option<Object> {
     let tls = desired.spec().tls.as_ref().filter(|_| desired.facts.operator.certificate_kind)?;
     let issuer = tls.issuer.issuer_ref.as_ref()?;
     let name = desired.names.certificate();
     let (wanted, asked) = (names(desired, shape), asked(desired, &name));
-    // A node's address is unknown while its pod restarts, which is no reason for two new certificates.
+    // A node's address is unknown while its pod restarts. Keep the old hosts to avoid reissuing the certificate twice.
     let hosts = if wanted.is_subset(&asked) { asked } else { wanted };
     let (addresses, hosts): (Vec<String>, Vec<String>) =
         hosts.into_iter().partition(|host| host.parse::<IpAddr>().is_ok());
@@ -78,7 +77,7 @@ fn asked(desired: &Desired, name: &str) -> BTreeSet<String> {
     lists.into_iter().flatten().flatten().filter_map(|host| host.as_str().map(str::to_owned)).collect()
 }
 
-/// As Go writes it, so that it reads the same after cert-manager has written the object.
+/// Formats a duration as Go does, so that the value is unchanged after cert-manager rewrites the object.
 fn duration(seconds: u64) -> String {
     match (seconds / 3_600, seconds / 60 % 60, seconds % 60) {
         (0, minutes, seconds) => format!("{minutes}m{seconds}s"),

@@ -1,4 +1,4 @@
-//! What a client needs to connect, as a ConfigMap that pods of applications can mount.
+//! The ConfigMap with client connection settings, for application pods to mount.
 
 use std::collections::BTreeMap;
 
@@ -12,8 +12,8 @@ use crate::object::{Kind, Object};
 use crate::seen::child;
 use crate::shape::Shape;
 
-/// Returns the settings: `namesrvAddr` by names, `namesrvAddr.ips` by addresses, `namesrvAddr.<listener>` for others; with
-/// TLS `ca.crt`; with proxies `endpoints`; with gateways `mqtt` and `amqp`.
+/// Builds the ConfigMap. `namesrvAddr` has DNS names, `namesrvAddr.ips` has IPs, and `namesrvAddr.<listener>` covers
+/// other listeners. TLS adds `ca.crt`, proxies add `endpoints`, and gateways add `mqtt` and `amqp`.
 pub(super) fn build(desired: &Desired, shape: &Shape) -> Object {
     let found = endpoints::endpoints(desired, shape.name_servers.listed);
     let mut data = BTreeMap::from([("clusterName".to_owned(), desired.effective.cluster_name.clone())]);
@@ -35,7 +35,7 @@ pub(super) fn build(desired: &Desired, shape: &Shape) -> Object {
     object(desired, Part::Cluster, Kind::ConfigMap, &name, json!({ "data": data }))
 }
 
-/// A rehearsal does not know what is in the Secret, and leaves what was published.
+/// Returns the CA bundle. A dry run cannot read the Secret, so it keeps the published value.
 fn authorities(desired: &Desired) -> Option<String> {
     desired.spec().tls.as_ref()?;
     let secret = child(desired, Kind::Secret, &desired.names.access_secret());

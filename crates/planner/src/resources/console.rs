@@ -1,4 +1,4 @@
-//! What runs in the console's pod, and the Secret with its password.
+//! The console's container and volumes, and the Secret with its password.
 
 use manifest::cluster::StatelessSpec;
 use serde_json::json;
@@ -14,7 +14,7 @@ use crate::object::Kind;
 
 pub(super) const PORT: (&str, i32) = ("http", 9875);
 const LOGIN: (&str, &str) = (CONSOLE_LOGIN, "/etc/gantry/login");
-/// Which topics, groups and users are declared by documents.
+/// Volume with the list of topics, groups and users that documents manage.
 const DOCUMENTS: (&str, &str) = ("documents", "/etc/gantry/documents");
 const GRACE_S: u64 = 30;
 
@@ -62,7 +62,7 @@ fn args(desired: &Desired, spec: &StatelessSpec, name_servers: &str) -> Vec<Stri
     args.push(format!("--listen=0.0.0.0:{}", PORT.1));
     args.push(format!("--owners-file={}/{OWNERS}", DOCUMENTS.1));
     args.push(format!("--member-tls={FOLDER}/{CONSOLE_TLS}"));
-    // It has no user of its own to sign samples with.
+    // With access control, the console has no user of its own to sign sampling requests.
     args.extend((!desired.spec().acl.enabled).then(|| "--sample".to_owned()));
     let own = [
         format!("{service}.{namespace}"),

@@ -1,20 +1,20 @@
-//! What the main container of every role has in common: image, environment, probes, and that it may do nothing.
+//! The parts of the main container that all roles share: image, environment, probes and a restrictive security context.
 
 use manifest::cluster::{PullPolicy, Resources};
 use serde_json::{Value, json};
 
 use crate::desired::Desired;
 
-/// What differs between roles.
+/// The role-specific parts of a container.
 pub(super) struct Container<'a> {
     /// `broker`, `controller`, `namesrv`, `proxy`, `gateway` or `console`.
     pub(super) component: &'a str,
-    /// A full reference instead of prefix and version.
+    /// A full image reference that overrides the prefix and version.
     pub(super) image: Option<&'a str>,
     pub(super) args: Vec<String>,
     /// Name and number.
     pub(super) ports: Vec<(String, i32)>,
-    /// Name and folder.
+    /// Volume name and mount path.
     pub(super) mounts: Vec<(&'a str, &'a str)>,
     pub(super) resources: &'a Resources,
 }
@@ -68,10 +68,10 @@ fn image(desired: &Desired, container: &Container) -> String {
         return image.to_owned();
     }
     let prefix = desired.spec().image.prefix.as_ref().unwrap_or(&desired.facts.operator.image_prefix);
-    // A tag has no place for `+build`.
+    // An image tag cannot contain the `+` of `+build`.
     let tag = desired.effective.version.replace('+', "_");
     match container.component {
-        // It is part of the command.
+        // The console is part of the `gantry` CLI.
         "console" => format!("{prefix}gantry:{tag}"),
         component => format!("{prefix}gantry-{component}:{tag}"),
     }

@@ -1,4 +1,4 @@
-//! The StatefulSet of the controllers, with the service that gives them their names and with their settings.
+//! The controllers' StatefulSet, headless Service and settings.
 
 use manifest::cluster::Controllers;
 use serde_json::Value;
@@ -14,7 +14,7 @@ use crate::labels::Part;
 use crate::object::{Kind, Object};
 use crate::shape::Shape;
 
-/// Long enough to leave: all that a controller has answered is on its disk.
+/// Termination grace period. A controller has nothing to flush, because everything that it acknowledged is on disk.
 const GRACE_S: u64 = 30;
 
 pub(super) fn build(desired: &Desired, shape: &Shape) -> Vec<Object> {
@@ -22,7 +22,7 @@ pub(super) fn build(desired: &Desired, shape: &Shape) -> Vec<Object> {
         return Vec::new();
     };
     let (part, names) = (Part::Controllers, &desired.names);
-    // They become ready by finding each other, so they need their names before.
+    // Controllers become ready by connecting to each other, so they need DNS names before they are ready.
     let service = headless(&desired.selector(part), vec![port("remoting", CONTROLLER, CONTROLLER)]);
     let claim = claim_template(desired, part, "ReadWriteOnce", &shape.volume);
     let set = stateful_set(
@@ -41,7 +41,7 @@ pub(super) fn build(desired: &Desired, shape: &Shape) -> Vec<Object> {
     ]
 }
 
-/// Returns what controllers' pods are made of; it depends on the manifest alone.
+/// Returns the controllers' pod template. It depends only on the manifest.
 pub(crate) fn template(desired: &Desired, spec: &Controllers) -> Value {
     let ports = [("remoting", CONTROLLER), ("health", HEALTH), ("admin", ADMIN)];
     let container = Container {
@@ -68,13 +68,13 @@ pub(crate) fn template(desired: &Desired, spec: &Controllers) -> Value {
     )
 }
 
-/// Returns where brokers and other controllers reach one.
+/// Returns the address at which brokers and other controllers reach a controller.
 pub(super) fn address(desired: &Desired, ordinal: u32) -> String {
     let names = &desired.names;
     format!("{}:{CONTROLLER}", names.pod_host(&names.controller(ordinal), &names.controllers_headless()))
 }
 
-/// Returns the addresses of so many controllers, as they stand in settings.
+/// Returns the addresses of the first `count` controllers, separated by semicolons.
 pub(super) fn addresses(desired: &Desired, count: u32) -> String {
     (0..count).map(|ordinal| address(desired, ordinal)).collect::<Vec<_>>().join(";")
 }

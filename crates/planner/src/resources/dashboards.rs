@@ -1,5 +1,5 @@
-//! The dashboard for Grafana, whose sidecar loads it from a ConfigMap with the label that it looks for. It is the
-//! project's one dashboard; only what tells it from that of another cluster is set here.
+//! The ConfigMap with the Grafana dashboard, which Grafana's sidecar finds by its label. All clusters share one
+//! dashboard definition, and only cluster-specific fields are set here.
 
 use serde_json::{Value, json};
 
@@ -10,7 +10,7 @@ use crate::labels::Part;
 use crate::object::{Kind, Object};
 
 const DASHBOARD: &str = include_str!("../../../deploy/dashboards/gantry.json");
-/// What Grafana's sidecar looks for, if nobody told it otherwise.
+/// The label that Grafana's sidecar watches by default.
 const LABEL: &str = "grafana_dashboard";
 
 pub(super) fn build(desired: &Desired) -> Option<Object> {
@@ -18,7 +18,7 @@ pub(super) fn build(desired: &Desired) -> Option<Object> {
         return None;
     }
     let (cluster, namespace) = (&desired.names.cluster, &desired.names.namespace);
-    // The sidecar of a whole Kubernetes puts the files of all namespaces into one folder.
+    // A cluster-wide sidecar puts the files of all namespaces into one directory.
     let file = format!("gantry-{namespace}-{cluster}.json");
     let body = json!({ "data": { file: dashboard(cluster, namespace) } });
     let mut object = object(desired, Part::Cluster, Kind::ConfigMap, &desired.names.dashboards(), body);
@@ -26,7 +26,8 @@ pub(super) fn build(desired: &Desired) -> Option<Object> {
     Some(object)
 }
 
-/// Returns the dashboard as one of this cluster: Grafana takes none of two with one uid, and shows what is chosen first.
+/// Returns the dashboard with a unique uid, because Grafana loads neither of two dashboards with the same uid, and with
+/// this cluster preselected.
 fn dashboard(cluster: &str, namespace: &str) -> String {
     let mut dashboard: Value = serde_json::from_str(DASHBOARD).expect("a test reads the file");
     dashboard["uid"] = json!(format!("gantry-{}", hash8(&json!([namespace, cluster]))));

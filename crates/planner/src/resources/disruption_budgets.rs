@@ -1,8 +1,8 @@
-//! Budgets that node drains and the planner share: one broker of a cluster, one name server at a time, and a minority of
-//! the controllers.
+//! PodDisruptionBudgets, which apply to both node drains and the planner's evictions. They allow one broker per
+//! cluster, one name server and a minority of the controllers to be down.
 //!
-//! Kubernetes lets nobody evict a pod that two budgets are about, so there is either one for all brokers, which keeps also
-//! two members of a group from going together, or one for each group.
+//! Kubernetes rejects the eviction of a pod that two budgets select. So there is either one budget for all brokers,
+//! which also keeps two members of a group from being evicted together, or one per group.
 
 use serde_json::{Value, json};
 
@@ -19,7 +19,7 @@ pub(super) fn build(desired: &Desired, shape: &Shape) -> Vec<Object> {
     let names = &desired.names;
     let of = |part: Part| json!({ "matchLabels": desired.selector(part) });
     let mut wanted = Vec::new();
-    // A budget over a single member would say nothing.
+    // A budget for a single member would have no effect.
     if desired.effective.name_servers.replicas > 1 {
         wanted.push((Part::NameServers, names.name_servers(), of(Part::NameServers)));
     }
@@ -46,7 +46,8 @@ pub(super) fn build(desired: &Desired, shape: &Shape) -> Vec<Object> {
     wanted.into_iter().map(budget).collect()
 }
 
-/// A group that joins may wait long for its volumes; nobody misses it meanwhile, and nothing is held up by it.
+/// Excludes hidden groups from the selector. A joining group may wait a long time for its volumes. It serves no clients
+/// yet, and must not block evictions.
 fn all_that_serve(shape: &Shape, mut selector: Value) -> Value {
     let hidden = shape.groups.iter().filter(|(_, group)| group.permission == HIDDEN);
     let hidden: Vec<String> = hidden.map(|(index, _)| index.to_string()).collect();
@@ -62,7 +63,7 @@ mod tests {
     use crate::facts::Facts;
     use crate::shape::Shape;
 
-    /// Which budgets there are, by name, and what they select.
+    /// Returns the name and selector of each budget.
     fn budgets(brokers: &str, hide: Option<u32>) -> Vec<(String, Value)> {
         let text = format!(
             "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: c }}\nspec: {{ version: 0.1.0, \
@@ -88,7 +89,7 @@ mod tests {
         serving["matchExpressions"] =
             json!([{ "key": "gantry.rs/group", "operator": "NotIn", "values": ["2"] }]);
         assert_eq!(budgets("groups: 3", Some(2)), [("c-broker".to_owned(), serving)]);
-        // Who lets several groups restart together lets them be drained together.
+        // Allowing parallel restarts of groups also allows parallel evictions.
         let each = budgets("groups: 2, rollout: { maxGroupsInParallel: 2 }", None);
         let names: Vec<&str> = each.iter().map(|(name, _)| name.as_str()).collect();
         assert_eq!(names, ["c-broker-0", "c-broker-1"]);

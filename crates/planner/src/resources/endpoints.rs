@@ -1,4 +1,5 @@
-//! Where clients connect: the name servers, by name, by address, and by listener; proxy, gateway and console.
+//! Computes the endpoints that clients connect to: name servers (by DNS name, IP and listener), proxy, gateway and
+//! console.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +11,7 @@ use super::{console, frontend, stateless};
 use crate::desired::Desired;
 use crate::names::INTERNAL;
 
-/// Returns the addresses of the name servers that clients are told of.
+/// Returns the client endpoints, with the first `listed` name servers.
 pub(crate) fn endpoints(desired: &Desired, listed: u32) -> Endpoints {
     let port = desired.name_server_port();
     let names = &desired.names;
@@ -35,7 +36,7 @@ pub(crate) fn endpoints(desired: &Desired, listed: u32) -> Endpoints {
     }
 }
 
-/// Returns, as brokers are told it, where name servers are: at the pods' own names, ready or not.
+/// Returns the name server list for brokers. It uses pod DNS names, which resolve even if the pods are not ready.
 pub(crate) fn for_brokers(desired: &Desired, listed: u32) -> String {
     let port = desired.name_server_port();
     let headless = desired.names.name_servers_headless();
@@ -55,7 +56,7 @@ fn by_listener(desired: &Desired, listed: u32) -> BTreeMap<String, Vec<String>> 
     others.map(|(listener, port)| (listener.name.clone(), addresses(listener, port))).collect()
 }
 
-/// Returns where clients of a listener find a name server, which has this port for them.
+/// Returns a name server's address for the clients of a listener. `port` is that listener's name server port.
 pub(crate) fn of_name_server(
     desired: &Desired,
     ordinal: u32,
@@ -73,7 +74,7 @@ pub(crate) fn of_name_server(
             Address { host, port }
         }
     };
-    // A pattern that names a group is one for brokers only, and so is its port.
+    // A host template with `{group}` applies only to brokers, as does the port template.
     let pattern = listener.advertised.as_ref().and_then(|pattern| pattern.host_template.as_ref());
     let host = pattern.and_then(|host| fill(host, &Vars::of_name_server(desired, ordinal)).ok());
     Ok(Address { host: host.unwrap_or(found.host), port: found.port })

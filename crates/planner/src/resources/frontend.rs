@@ -1,4 +1,4 @@
-//! What runs in the pod of a proxy or a gateway, and its settings. All pods of a role share one file.
+//! The container and settings of a proxy or gateway. All pods of a role share one settings file.
 
 use std::collections::BTreeMap;
 
@@ -26,9 +26,9 @@ const KEYS: [(&str, Port); 5] = [
     ("amqpPort", AMQP[0]),
     ("amqpTlsPort", AMQP[1]),
 ];
-/// The phases of a stop, with their defaults: Services stop sending new connections, then open calls finish.
+/// The shutdown phases with their defaults: first Services stop sending new connections, then open calls finish.
 const SHUTDOWN: [(&str, u64); 2] = [("shutdownDelayMillis", 5_000), ("shutdownTimeoutMillis", 30_000)];
-/// How much longer than both Kubernetes waits.
+/// Margin that the termination grace period adds to the shutdown phases.
 const SPARE_S: u64 = 10;
 
 pub(super) fn workload(

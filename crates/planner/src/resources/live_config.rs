@@ -1,7 +1,8 @@
-//! Settings that running members take over: a ConfigMap per group, and one for controllers, with one file per pod and a revision.
+//! Builds the live settings, which members apply without a restart. Each group and the controllers have one ConfigMap,
+//! with one file per pod.
 //!
-//! A revision is the time at which the content changed, and more than any before: also when the ConfigMap was deleted, or
-//! is an old one that a backup brought back, so no broker ever ignores what is new.
+//! The revision is the time of the last change, and is always higher than any earlier one. That also holds after the
+//! ConfigMap was deleted or restored from a backup, so a broker never ignores new settings.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -22,7 +23,7 @@ use crate::properties;
 use crate::seen::child;
 use crate::shape::{ControllersShape, GroupShape, READ_WRITE, Shape};
 
-/// Keys that fields of the manifest set and that are live.
+/// Live settings that are set by dedicated manifest fields.
 const LIVE_FIELDS: &[&str] = &[
     "autoCreateSubscriptionGroup",
     "autoCreateTopicEnable",
@@ -44,7 +45,7 @@ const REVISION: &str = "configRevision";
 /// Settings by pod.
 type Files = BTreeMap<String, BTreeMap<String, String>>;
 
-/// Whether a broker takes the setting over while it runs.
+/// Whether a broker applies the setting without a restart.
 pub(crate) fn is_live(key: &str) -> bool {
     let in_map =
         || BROKER_KEYS.iter().any(|known| known.name == key && matches!(known.class, KeyClass::Live(_)));
@@ -66,7 +67,7 @@ pub(super) fn build(desired: &Desired, shape: &Shape, group: u32, of_group: &Gro
     annotated(desired, Part::Group(group), Kind::ConfigMap, &name, annotations, json!({ "data": data }))
 }
 
-/// Returns the controllers' live settings; all have the same.
+/// Returns the controllers' live settings, which are the same for all of them.
 pub(super) fn controllers(desired: &Desired, shape: &ControllersShape) -> Object {
     let (effective, name) = (&desired.effective, desired.names.controllers_live_config());
     let mut settings = effective
@@ -90,12 +91,12 @@ pub(super) fn controllers(desired: &Desired, shape: &ControllersShape) -> Object
     )
 }
 
-/// What others put beside the pods' files says nothing, and stays.
+/// Returns the stored files of the given pods. Other keys in the ConfigMap are ignored and left in place.
 fn before(observed: Option<&Observed>, files: &Files) -> Files {
     files.keys().filter_map(|pod| Some((pod.clone(), read(&observed?.json, pod)?))).collect()
 }
 
-/// Returns the texts of files by their names, each with the revision.
+/// Returns the file contents by file name, each with the revision added.
 fn data(desired: &Desired, files: Files, before: &Files) -> BTreeMap<String, String> {
     let revision = revision(desired, &files, before);
     let texts = files.into_iter().map(|(pod, mut file)| {
@@ -105,8 +106,8 @@ fn data(desired: &Desired, files: Files, before: &Files) -> BTreeMap<String, Str
     texts.collect()
 }
 
-/// Returns what a group that is still to migrate goes on with, and the manifest says no more. Where its settings were
-/// deleted it waits for all slaves: that never promises less than it did.
+/// Returns `brokerRole` and `inSyncReplicas` for a group that has not migrated yet, since the manifest does not specify
+/// them any more. If its settings were deleted, it waits for all slaves, which is never weaker than before.
 fn of_former_mode(desired: &Desired, group: u32, members: u32) -> (String, String) {
     let told = told(desired, group)
         .and_then(|mut told| told.remove("brokerRole").zip(told.remove("inSyncReplicas")));
@@ -143,7 +144,7 @@ fn settings(desired: &Desired, shape: &Shape, group: u32, ordinal: u32) -> BTree
     let mut listeners = Vec::new();
     for listener in &desired.spec().listeners {
         let Ok(address) = addresses::of_broker(desired, group, ordinal, listener) else { continue };
-        // A pod knows its own address, and a name fits no message id.
+        // A pod knows its own IP, and a DNS name does not fit in a message id.
         if listener.name == INTERNAL && address.host.parse::<IpAddr>().is_ok() {
             put("brokerIP1", address.host.clone());
         }
@@ -165,7 +166,7 @@ pub(crate) fn observed<'a>(desired: &Desired<'a>, group: u32) -> Option<&'a Obse
     desired.facts.objects.get(&reference).filter(|observed| !observed.foreign)
 }
 
-/// Returns a group's live settings, as far as all members have the same: the first one's file stands for all.
+/// Returns the stored live settings of member 0. Use it only for settings that all members of the group share.
 pub(crate) fn told(desired: &Desired, group: u32) -> Option<BTreeMap<String, String>> {
     read(&observed(desired, group)?.json, &desired.names.broker(group, 0))
 }
@@ -187,13 +188,16 @@ pub(crate) fn revision_of(settings: &BTreeMap<String, String>) -> Option<u64> {
     settings.get(REVISION)?.parse().ok()
 }
 
-/// Returns a time that is noted on a ConfigMap.
+/// Parses a timestamp annotation of an object.
 pub(crate) fn time_of(json: &Value, annotation: &str) -> Option<Timestamp> {
     json.get("metadata")?.get("annotations")?.get(annotation)?.as_str()?.parse().ok()
 }
 
-/// The one before where nothing changed, unless a broker has a later one: then the API server was set back, and the broker
-/// would run on with settings that nobody has any more. An old view of the ConfigMap looks the same, but cannot be written.
+/// Returns the previous revision if nothing changed, otherwise a new one.
+///
+/// It also returns a new one if a broker reports a higher revision. The API server was then restored from a backup, and
+/// the broker would keep settings that are stored nowhere. A stale cache looks the same, but its write fails on the
+/// resource version.
 fn revision(desired: &Desired, files: &Files, before: &Files) -> u64 {
     let old = before.values().filter_map(revision_of).max();
     let unchanged = files.iter().all(|(pod, file)| {
@@ -208,13 +212,13 @@ fn revision(desired: &Desired, files: &Files, before: &Files) -> u64 {
     }
 }
 
-/// A person may have written any number into the ConfigMap, and brokers have taken it over. Of the highest one they take
-/// over every text that is another.
+/// Returns a revision above `old`. An administrator may have written any number into the ConfigMap, and brokers have
+/// applied it. At `u64::MAX`, brokers apply any content that differs.
 fn next_revision(old: Option<u64>, now_s: u64) -> u64 {
     old.map_or(0, |old| old.saturating_add(1)).max(now_s)
 }
 
-/// Whether all pods have what they had; pods that are new decide nothing.
+/// Whether a setting is unchanged for all existing pods. New pods are ignored.
 fn same(key: &str, files: &Files, before: &Files) -> bool {
     let new = files.values().next().and_then(|file| file.get(key));
     before.values().all(|file| file.get(key) == new)

@@ -1,4 +1,6 @@
-//! What the Prometheus operator reads, where its kinds exist.
+//! The PodMonitor and the PrometheusRule with the alerts, if the Prometheus Operator's CRDs are installed.
+//!
+//! Each alert's description is the remedy of its reason in `status/reasons.rs`.
 
 use serde_json::{Value, json};
 
@@ -45,19 +47,19 @@ fn labelled(
     object
 }
 
-/// For how long a slave may not have all of its master's messages: a new one copies them, one that restarts catches up.
+/// How long a slave may be out of sync before an alert. A new or restarted slave needs time to catch up.
 const OUT_OF_SYNC: &str = "15m";
-/// How far behind a slave is out of sync.
+/// Lag above which a slave counts as out of sync.
 const LAG_SECONDS: u32 = 60;
-/// From when on messages that wait for their time are late.
+/// Delay above which scheduled messages count as late.
 const LATE_SECONDS: u32 = 60;
-/// How long producers may leave a transaction undecided: those that are there have been asked 15 times by then.
+/// How long a transaction may stay unresolved. Connected producers have been checked 15 times by then.
 const UNDECIDED_SECONDS: u32 = 600;
 
-/// How often a master may change in a quarter of an hour: drains of all nodes move it once for each member.
+/// Maximum normal number of master changes in 15 minutes. Draining all nodes moves the master once per member.
 const USUAL_ELECTIONS: u32 = 6;
 
-/// By what kube-state-metrics says of pods, and by what brokers say of themselves.
+/// Returns the alert rules, based on kube-state-metrics and the members' own metrics.
 fn alerts(desired: &Desired) -> Value {
     let (cluster, namespace) = (&desired.names.cluster, &desired.names.namespace);
     let (name_servers, brokers) =
@@ -95,7 +97,7 @@ fn alerts(desired: &Desired) -> Value {
             reason: "StoragePressure",
             severity: "warning",
             after: "0s",
-            // At this limit each look of the broker makes a little room: it goes up and down.
+            // At this limit each disk check frees a little space, so the usage oscillates.
             expression: format!("max_over_time({}[15m]) >= {full}", of_brokers("disk_used_percent")),
             summary: "the disk of {{ $labels.pod }} is {{ $value }} percent full: its oldest messages go before their time",
         },
@@ -116,7 +118,8 @@ fn alerts(desired: &Desired) -> Value {
             reason: "DeadLetters",
             severity: "warning",
             after: "0s",
-            // Only a master tells of followers. A new slave gets old dead letters too, with the log.
+            // Only a master exports `followers`. Slaves are excluded, because a new one also replicates old dead
+            // letters.
             expression: format!(
                 "sum by (group) (delta({}[15m]) and on (pod) {}) > 0",
                 of_brokers("dead_letters"),
@@ -129,7 +132,7 @@ fn alerts(desired: &Desired) -> Value {
             reason: "ConsumersFail",
             severity: "critical",
             after: "10m",
-            // A few messages that fail again and again are no outage.
+            // A few messages that fail repeatedly are not an outage.
             expression: format!("{failed} > 10 and {failed} > 0.9 * {consumed}"),
             summary: "consumers of {{ $labels.group }} fail on nearly everything; see gantry group describe {{ $labels.group }}",
         },
@@ -176,7 +179,6 @@ fn alerts(desired: &Desired) -> Value {
         summary: "{{ $labels.pod }} reports {{ $labels.reason }}; see kubectl gantry explain",
     });
     alerts.extend(of_access(desired));
-    // A sum of no pods is nothing and would be no alert.
     let summary = format!("no name server of {namespace}/{cluster} is ready: clients find no routes");
     if !desired.spec().stopped {
         alerts.push(Alert {
@@ -202,7 +204,7 @@ fn alerts(desired: &Desired) -> Value {
     alerts.into_iter().map(|alert| alert.json(cluster)).collect()
 }
 
-/// By what all servers say, where the manifest has TLS or access control.
+/// Returns the alerts for TLS and access control, if the manifest enables them.
 fn of_access(desired: &Desired) -> Vec<Alert<'static>> {
     let (cluster, namespace) = (&desired.names.cluster, &desired.names.namespace);
     let servers = Vec::from_iter(
@@ -233,7 +235,8 @@ fn of_access(desired: &Desired) -> Vec<Alert<'static>> {
     expiring.into_iter().chain(guessed).collect()
 }
 
-/// By what controllers say; only their leader tells of groups. `ready` speaks for those that do not run.
+/// Returns the alerts based on controller metrics. Only the leader exports group metrics. `ready` covers controllers
+/// that are not running.
 fn of_failover(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>; 4] {
     let metric =
         |name: &str| format!("gantry_controller_{name}{{namespace=\"{namespace}\",pod=~\"{pods}\"}}");
@@ -259,7 +262,7 @@ fn of_failover(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>; 4] 
             reason: "FrequentFailovers",
             severity: "warning",
             after: "0s",
-            // Across controllers: each shows the epoch only while it leads.
+            // Aggregate across controllers, because each exports the epoch only while it is the leader.
             expression: format!(
                 "max by (group) (max_over_time({0}[15m])) - min by (group) (min_over_time({0}[15m])) > {USUAL_ELECTIONS}",
                 metric("group_epoch")
@@ -281,8 +284,8 @@ fn of_failover(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>; 4] 
     ]
 }
 
-/// Brokers and controllers share no label for a group, so both get its number, from the pod's and the group's name. There is
-/// no alert where names do not contain the number.
+/// Returns the alert for brokers whose epoch is ahead of the controllers'. Their metrics share no group label, so the
+/// index is extracted from the pod and group names. Returns `None` if group names do not contain the index.
 fn state_lost(desired: &Desired, controllers: &str, broker_epochs: &str) -> Option<Alert<'static>> {
     let (cluster, namespace) = (&desired.names.cluster, &desired.names.namespace);
     let template =
@@ -370,7 +373,7 @@ fn of_gateways(namespace: &str, pods: &str, ready: &str) -> [Alert<'static>; 3] 
 
 struct Alert<'a> {
     name: &'a str,
-    /// Where the manual says what to do.
+    /// The reason whose troubleshooting entry gives the remedy.
     reason: &'a str,
     severity: &'a str,
     /// For how long the expression must hold.

@@ -4,6 +4,11 @@
 //! But for the pods' names they publish only pods that are ready: a name server with an empty table is never asked.
 
 use std::collections::BTreeMap;
+//! The name servers' Services: one per pod with a stable name and IP, one for all pods, a headless one for pod DNS
+//! names, and those for external listeners.
+//!
+//! All but the headless Service publish only ready pods, so that clients never query a name server with an empty route
+//! table.
 
 use manifest::cluster::{Listener, ListenerType};
 use serde_json::Value;

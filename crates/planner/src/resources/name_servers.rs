@@ -10,10 +10,10 @@ use crate::labels::Part;
 use crate::object::{Kind, Object};
 use crate::shape::Shape;
 
-/// Long enough to leave: there is nothing to keep.
+/// Termination grace period. A name server has no state to save.
 const GRACE_S: u64 = 30;
 
-/// The cluster autoscaler keeps nodes with pods that have local folders, unless this names them.
+/// The cluster autoscaler does not remove nodes whose pods have local volumes, unless this annotation lists them.
 const MAY_GO: &str = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes";
 
 pub(super) fn build(desired: &Desired, shape: &Shape) -> Object {
@@ -24,7 +24,7 @@ pub(super) fn build(desired: &Desired, shape: &Shape) -> Object {
     object(desired, Part::NameServers, Kind::StatefulSet, &desired.names.name_servers(), body)
 }
 
-/// Returns what name servers' pods are made of; it depends on the manifest alone.
+/// Returns the name servers' pod template. It depends only on the manifest.
 pub(crate) fn template(desired: &Desired) -> Value {
     let spec = &desired.spec().name_servers;
     let static_config = static_config::name_servers(desired).reference.name;
@@ -61,7 +61,7 @@ pub(crate) fn template(desired: &Desired) -> Value {
     )
 }
 
-/// Returns a StatefulSet whose pods are replaced only by the planner's word, all started at once.
+/// Returns a StatefulSet that starts its pods in parallel and leaves their replacement to the planner (`OnDelete`).
 pub(super) fn stateful_set(
     desired: &Desired,
     part: Part,

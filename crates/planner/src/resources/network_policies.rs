@@ -1,4 +1,5 @@
-//! Who may connect: clients by the listeners' peers, brokers to their own group, the operator, and everyone to health.
+//! The NetworkPolicies. They admit clients according to the listeners' peers, brokers to their own group, the operator
+//! to admin ports, and everyone to health ports.
 
 use manifest::cluster::StatelessSpec;
 use serde_json::{Value, json};
@@ -20,7 +21,7 @@ pub(super) fn build(desired: &Desired, shape: &Shape) -> Vec<Object> {
     objects
 }
 
-/// Brokers, the operator and other name servers ask the port of the listener `internal`.
+/// Brokers, the operator and other name servers connect to the port of the `internal` listener.
 fn name_servers(desired: &Desired) -> Object {
     let pods = |part| json!({ "podSelector": { "matchLabels": desired.selector(part) } });
     let ours = with_stateless(desired, vec![pods(Part::Brokers), pods(Part::NameServers), operator(desired)]);
@@ -33,8 +34,8 @@ fn name_servers(desired: &Desired) -> Object {
     policy(desired, Part::NameServers, &desired.names.name_servers(), rules)
 }
 
-/// Tools reach controllers from where clients of the listener `internal` are; what brokers and controllers say carries the
-/// cluster's token.
+/// Tools may connect to controllers from the peers of the `internal` listener. Requests from brokers and controllers
+/// carry the cluster's token.
 fn controllers(desired: &Desired) -> Object {
     let pods = |part| json!({ "podSelector": { "matchLabels": desired.selector(part) } });
     let given =
@@ -47,7 +48,7 @@ fn controllers(desired: &Desired) -> Object {
     policy(desired, Part::Controllers, &desired.names.controllers(), rules)
 }
 
-/// All listeners lead to one port of the pod, which is open for the peers of any of them.
+/// All listeners forward to one pod port, so it admits the peers of every listener.
 fn brokers(desired: &Desired, group: u32) -> Object {
     let Ports { listen, ha, health, admin } = desired.ports(group);
     let part = Part::Group(group);
@@ -69,7 +70,7 @@ fn brokers(desired: &Desired, group: u32) -> Object {
     policy(desired, part, &desired.names.group(group), rules)
 }
 
-/// Without peers of its own it has those of the listener `internal`, or it would be a way around them.
+/// A role without its own peers uses those of the `internal` listener, so that it cannot be used to bypass them.
 fn of_stateless(desired: &Desired, spec: &StatelessSpec) -> Object {
     let given = match (spec.network_policy_peers, desired.internal()) {
         ([], Some(listener)) => &listener.network_policy_peers,
@@ -80,7 +81,7 @@ fn of_stateless(desired: &Desired, spec: &StatelessSpec) -> Object {
     policy(desired, Part::Stateless(spec.role), &desired.names.stateless(spec.role), rules)
 }
 
-/// Adds the cluster's own clients.
+/// Adds the pods of the cluster's stateless roles, which are clients too.
 fn with_stateless(desired: &Desired, mut ours: Vec<Value>) -> Vec<Value> {
     let parts = desired.spec().stateless_in_effect().map(|spec| Part::Stateless(spec.role));
     ours.extend(parts.map(|part| json!({ "podSelector": { "matchLabels": desired.selector(part) } })));
@@ -102,7 +103,7 @@ fn operator(desired: &Desired) -> Value {
     })
 }
 
-/// Without peers it is for everyone.
+/// Returns an ingress rule. Without peers it admits everyone.
 fn rule(ports: &[i32], peers: Vec<Value>) -> Value {
     let ports: Vec<Value> = ports.iter().map(|port| json!({ "port": port, "protocol": "TCP" })).collect();
     match peers.is_empty() {

@@ -1,4 +1,5 @@
-//! The pod template of every role: account, security, scheduling, then the manifest's own template, then its hash.
+//! Builds the pod template of every role: service account, security context and scheduling, then the manifest's
+//! `podTemplate`, then the template hash.
 
 use manifest::cluster::{Object as Json, Scheduling, Stateless, UserIds};
 use serde_json::{Value, json};
@@ -11,13 +12,13 @@ use crate::labels::{self, Part, RESTART, TEMPLATE_HASH};
 use crate::object::Kind;
 use crate::seen::child;
 
-/// The user and group that everything runs as.
+/// The non-root user and group id of all containers.
 const NOBODY: i64 = 65_532;
 
-/// What differs between roles.
+/// The role-specific parts of a pod template.
 pub(super) struct Pod<'a> {
     pub(super) part: Part,
-    /// Name and text.
+    /// Name and value.
     pub(super) annotations: &'a [(&'a str, &'a str)],
     pub(super) container: Value,
     pub(super) volumes: Vec<Value>,
@@ -69,7 +70,7 @@ pub(super) fn build(desired: &Desired, pod: Pod) -> Value {
         template["metadata"]["annotations"][RESTART] = json!(request);
     }
     if let Some(patch) = pod.template {
-        // One that cannot be merged was refused before.
+        // Validation has already rejected templates that cannot be merged.
         template = pod_template::merge(&template, patch).unwrap_or(template);
     }
     let hash = hash(&template);
@@ -77,8 +78,10 @@ pub(super) fn build(desired: &Desired, pod: Pod) -> Value {
     template
 }
 
-/// A request is done when pods have it, and taking it away asks for nothing: they keep what they were made with. A
-/// StatefulSet that is made anew, for larger volumes, has it from the pod that was made last.
+/// Returns the value of the restart annotation for a pod template.
+///
+/// Removing the annotation from the cluster must not cause another restart, so the workload keeps its previous value. A
+/// StatefulSet that is being recreated takes the value from its newest pod.
 fn request_to_restart<'a>(desired: &Desired<'a>, part: Part) -> Option<&'a str> {
     let facts = desired.facts;
     if let Some(asked) = facts.cluster.annotations.get(RESTART) {

@@ -1,5 +1,5 @@
-//! A manifest's own part of a pod template, merged last by Kubernetes' rules for lists. What it may not touch is the
-//! manifest's to say.
+//! Merges the manifest's `podTemplate` into a pod template, using Kubernetes' strategic merge rules. The `manifest`
+//! crate validates which fields it may set.
 
 use k8s_openapi::DeepMerge;
 use k8s_openapi::api::core::v1::PodTemplateSpec;
@@ -11,14 +11,14 @@ use crate::labels::TEMPLATE_HASH;
 /// Merges a patch into a template: lists with a key by that key, other lists as a whole.
 ///
 /// # Errors
-/// It is not one that `manifest` would let pass; nothing is merged then.
+/// Fails if the patch is not a valid pod template, which `manifest` validation also rejects.
 pub(super) fn merge(template: &Value, patch: &Json) -> Result<Value, String> {
     let read =
         |value: Value| serde_json::from_value::<PodTemplateSpec>(value).map_err(|error| error.to_string());
     let mut merged = read(template.clone())?;
     merged.merge_from(read(Value::Object(patch.clone()))?);
     let mut json = json!(merged);
-    // The types have it; an empty one means nothing.
+    // The template hash is computed after the merge, so drop any value from the patch.
     if let Some(annotations) = json.pointer_mut("/metadata/annotations").and_then(Value::as_object_mut) {
         annotations.remove(TEMPLATE_HASH);
     }

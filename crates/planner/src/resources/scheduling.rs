@@ -1,4 +1,4 @@
-//! Where pods run: away from each other, in given zones, and as the manifest says.
+//! Pod scheduling: anti-affinity, zones and the manifest's scheduling fields.
 
 use manifest::cluster::{Scheduling, Spread};
 use serde_json::{Map, Value, json};
@@ -7,11 +7,11 @@ use crate::desired::Desired;
 use crate::labels::Part;
 
 const HOST: &str = "kubernetes.io/hostname";
-/// What it counts that brokers of other groups are on a node; those of the own group count 100.
+/// Anti-affinity weight against brokers of any group. Members of the same group have weight 100.
 const AMONG_ALL: i32 = 50;
 const ZONE: &str = "topology.kubernetes.io/zone";
 
-/// Adds everything about scheduling to a pod's spec.
+/// Adds all scheduling fields to a pod spec.
 pub(super) fn add(desired: &Desired, part: Part, scheduling: &Scheduling, spec: &mut Value) {
     let selector = json!({ "matchLabels": desired.selector(part) });
     let affinity = affinity(desired, part, scheduling, &selector);
@@ -43,7 +43,7 @@ pub(super) fn add(desired: &Desired, part: Part, scheduling: &Scheduling, spec: 
 fn affinity(desired: &Desired, part: Part, scheduling: &Scheduling, selector: &Value) -> Value {
     let mut affinity = Value::Object(scheduling.affinity.clone().unwrap_or_default());
     let term = json!({ "labelSelector": selector, "topologyKey": HOST });
-    // Two members with one node's ports cannot share it.
+    // On the host network, members of a group use the same ports and cannot share a node.
     let apart = match desired.on_host_network() {
         Some(_) if matches!(part, Part::Group(_)) => Spread::Required,
         _ => scheduling.anti_affinity,
@@ -59,7 +59,7 @@ fn affinity(desired: &Desired, part: Part, scheduling: &Scheduling, selector: &V
         Spread::Disabled => {}
     }
     if matches!(part, Part::Group(_)) && scheduling.anti_affinity != Spread::Disabled {
-        // Without it the slaves of all groups may end on one node.
+        // Otherwise the slaves of all groups could be scheduled on one node.
         let all = json!({ "labelSelector": { "matchLabels": desired.selector(Part::Brokers) }, "topologyKey": HOST });
         let term = json!({ "weight": AMONG_ALL, "podAffinityTerm": all });
         push(&mut affinity, "podAntiAffinity", "preferredDuringSchedulingIgnoredDuringExecution", term);
@@ -71,7 +71,7 @@ fn affinity(desired: &Desired, part: Part, scheduling: &Scheduling, selector: &V
     affinity
 }
 
-/// A group has one of them, other roles all.
+/// Returns the allowed zones: one for a broker group, chosen round-robin, and all for other roles.
 fn zones(part: Part, zones: &[String]) -> Vec<String> {
     match part {
         Part::Group(group) if !zones.is_empty() => {
@@ -90,7 +90,7 @@ fn push(affinity: &mut Value, kind: &str, list: &str, term: Value) {
     }
 }
 
-/// Terms are alternatives, so each gets the requirement.
+/// Requires the zones. Node selector terms are ORed, so each term gets the requirement.
 fn require_zones(affinity: &mut Value, zones: &[String]) {
     let requirement = json!({ "key": ZONE, "operator": "In", "values": zones });
     let required = &mut affinity["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];

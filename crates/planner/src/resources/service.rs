@@ -1,15 +1,15 @@
-//! What services have in common.
+//! Shared builders for Services.
 
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-/// Returns a port of a service; numbers in names keep them unique.
+/// Returns a TCP Service port. The name must be unique within the Service.
 pub(super) fn port(name: &str, port: i32, target: i32) -> Value {
     json!({ "name": name, "port": port, "targetPort": target, "protocol": "TCP" })
 }
 
-/// Returns a service with an address inside the Kubernetes cluster.
+/// Returns a ClusterIP Service.
 pub(super) fn cluster_ip(
     selector: &BTreeMap<String, String>,
     ports: Vec<Value>,
@@ -23,7 +23,7 @@ pub(super) fn cluster_ip(
     } })
 }
 
-/// Returns a service that gives each pod a name, ready or not.
+/// Returns a headless Service that gives each pod a DNS name, even if it is not ready.
 pub(super) fn headless(selector: &BTreeMap<String, String>, ports: Vec<Value>) -> Value {
     json!({ "spec": {
         "type": "ClusterIP",

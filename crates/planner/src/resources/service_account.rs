@@ -1,4 +1,4 @@
-//! The account that all pods run as. It may do nothing, and no pod gets its token.
+//! The ServiceAccount that pods run as. It has no permissions, and its token is not mounted.
 
 use serde_json::json;
 
@@ -7,7 +7,7 @@ use crate::desired::Desired;
 use crate::labels::Part;
 use crate::object::{Kind, Object};
 
-/// Returns the account. Where a manifest names another one, that one is used and this one is there all the same.
+/// Returns the ServiceAccount. It is created even if the manifest names another one to use.
 pub(super) fn build(desired: &Desired) -> Object {
     let body = json!({ "automountServiceAccountToken": false });
     object(desired, Part::Cluster, Kind::ServiceAccount, &desired.names.cluster, body)

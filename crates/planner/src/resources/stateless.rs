@@ -1,5 +1,5 @@
-//! The objects of every role without state: Service, Deployment, disruption budget, autoscaler. A role's own file adds what
-//! runs in the pod.
+//! The objects of each stateless role: Service, Deployment, PodDisruptionBudget and autoscaler. `frontend.rs` and
+//! `console.rs` provide the pod contents.
 
 use manifest::cluster::{Autoscaling, Spread, Stateless, StatelessSpec};
 use serde_json::{Value, json};
@@ -15,11 +15,11 @@ use crate::shape::Shape;
 /// The name and number of a port.
 pub(super) type Port = (&'static str, i32);
 
-/// What differs between roles.
+/// The role-specific parts of a Deployment.
 pub(super) struct Workload {
     pub(super) container: Value,
     pub(super) volumes: Vec<Value>,
-    /// The objects behind those volumes.
+    /// The objects that back `volumes`.
     pub(super) mounted: Vec<Object>,
     pub(super) grace_s: u64,
 }
@@ -52,14 +52,14 @@ pub(super) fn ports(role: Stateless) -> Vec<Port> {
     }
 }
 
-/// Returns where clients inside Kubernetes reach a role, if it is enabled.
+/// Returns a role's in-cluster address, if it is enabled.
 pub(super) fn endpoint(desired: &Desired, role: Stateless, port: Port) -> Option<String> {
     let names = &desired.names;
     let enabled = desired.spec().stateless_in_effect().any(|spec| spec.role == role);
     enabled.then(|| format!("{}.{}.svc:{}", names.stateless(role), names.namespace, port.1))
 }
 
-/// Returns a child that is named after its role.
+/// Returns a child resource that is named after its role.
 pub(super) fn of_role(desired: &Desired, role: Stateless, kind: Kind, body: Value) -> Object {
     object(desired, Part::Stateless(role), kind, &desired.names.stateless(role), body)
 }
@@ -92,7 +92,7 @@ fn deployment(desired: &Desired, spec: &StatelessSpec, workload: Workload) -> Ob
         scheduling: spec.scheduling,
         template: spec.pod_template,
     };
-    // Where each needs a node of its own, there may be none for an extra pod.
+    // With required anti-affinity, there may be no free node for a surge pod.
     let unavailable = i32::from(spec.scheduling.anti_affinity == Spread::Required);
     let body = json!({ "spec": {
         "selector": { "matchLabels": desired.selector(part) },
@@ -101,12 +101,13 @@ fn deployment(desired: &Desired, spec: &StatelessSpec, workload: Workload) -> Ob
         "template": pod::build(desired, pod),
     } });
     let mut deployment = of_role(desired, spec.role, Kind::Deployment, body);
-    // Outside the hash: what an autoscaler decides is no reason to write.
+    // Excluded from the hash, so that an autoscaler's change does not trigger a write.
     deployment.json["spec"]["replicas"] = json!(replicas(desired, spec));
     deployment
 }
 
-/// Repeats an autoscaler's number. Leaving the field out would reset it to 1 when autoscaling is switched on.
+/// Returns the replica count, preserving the autoscaler's value. Omitting the field would reset it to 1 when
+/// autoscaling is enabled.
 fn replicas(desired: &Desired, spec: &StatelessSpec) -> i64 {
     if desired.spec().stopped {
         return 0;
@@ -121,7 +122,7 @@ fn budget(desired: &Desired, spec: &StatelessSpec) -> Option<Object> {
     let most = spec.autoscaling.map_or(spec.replicas, |autoscaling| autoscaling.max);
     let body = json!({ "spec": {
         "maxUnavailable": 1,
-        // One that is not ready holds nothing that a drain should wait for.
+        // An unready pod holds no state that a node drain should wait for.
         "unhealthyPodEvictionPolicy": "AlwaysAllow",
         "selector": { "matchLabels": desired.selector(Part::Stateless(spec.role)) },
     } });

@@ -1,6 +1,7 @@
-//! Settings that hold from a member's start: an immutable ConfigMap with one file per pod, named after its content.
+//! Builds the static settings, which a member reads at startup: an immutable ConfigMap with one file per pod, named
+//! after its content hash.
 //!
-//! It has files for as many pods as there may ever be, so that scaling changes nothing.
+//! It has files for the maximum number of pods, so scaling does not change it.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +25,8 @@ const MOST_NAME_SERVERS: u32 = 9;
 /// Where the internal secret is mounted.
 pub(super) const INTERNAL_FOLDER: &str = "/etc/gantry/internal";
 
-/// Returns the settings of all name servers. They have no live ones: they restart one by one, which nobody notices.
+/// Returns the name servers' settings. They have no live settings, because restarting them one at a time does not
+/// affect clients.
 pub(crate) fn name_servers(desired: &Desired) -> Object {
     let others: Vec<String> = desired
         .listeners()
@@ -101,15 +103,15 @@ pub(crate) fn group(desired: &Desired, group: u32) -> Object {
     config_map(desired, Part::Group(group), &names.group(group), files.collect())
 }
 
-/// Returns what of a broker's settings follows from the manifest.
+/// Returns the broker settings that are derived from the manifest.
 pub(super) fn broker(desired: &Desired, group: u32, ordinal: u32) -> BTreeMap<String, String> {
     let name = manifest::group_name(desired.validated, group);
     let role = Leader::FIXED.role_of(ordinal).filter(|_| !desired.is_controlled(group));
     manifest::broker(&desired.effective, &name, ordinal, role)
 }
 
-/// Returns how much a broker's store may take where that is a folder on its node: with more its pod is thrown out, and all
-/// messages with it. The file system knows nothing of such limits.
+/// Returns the size limit of a store on an `emptyDir` volume. Exceeding it evicts the pod and loses all messages, and
+/// the file system does not report the limit.
 fn space(desired: &Desired) -> Option<u64> {
     let brokers = &desired.spec().brokers;
     let limits = [brokers.storage.size.as_ref(), brokers.resources.limits.get("ephemeral-storage")];
@@ -141,7 +143,7 @@ pub(super) fn logging(desired: &Desired) -> [(String, String); 1] {
     [("logFormat".to_owned(), format.to_owned())]
 }
 
-/// Half of what Kubernetes waits: the other half is for flushing and leaving.
+/// Returns half of the termination grace period. The other half is for flushing and shutting down.
 fn usual_drain_ms(desired: &Desired) -> u128 {
     let grace = desired.validated.times().grace_period;
     (grace.as_millis() / 2).min(600_000)

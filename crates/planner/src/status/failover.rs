@@ -1,4 +1,4 @@
-//! What the status says of controllers and of the last change of a master.
+//! Builds the status of the controllers and of the last failover.
 
 use std::time::Duration;
 
@@ -47,7 +47,8 @@ pub(super) fn controllers(desired: &Desired, seen: &Seen, outcome: &Outcome) -> 
     })
 }
 
-/// Returns the latest of all groups. What the status says stays while controllers know of none, or know less of it.
+/// Returns the latest failover of any group. The previous status is kept if the controllers report none, or have less
+/// detail about the same one.
 pub(super) fn last_failover(desired: &Desired, outcome: &Outcome) -> Option<LastFailover> {
     let before = desired.facts.cluster.status.last_failover.clone();
     let Some(found) = latest(desired, outcome, |_| true) else { return before };
@@ -57,16 +58,17 @@ pub(super) fn last_failover(desired: &Desired, outcome: &Outcome) -> Option<Last
     before.filter(is_complete).or(Some(found))
 }
 
-/// Returns the latest recent one that may have lost messages. Controllers keep only the last failover of each group, so the
-/// status remembers it.
+/// Returns the latest recent failover that may have lost messages. Controllers keep only the last failover of each
+/// group, so the status retains it.
 pub(super) fn lossy_failover(desired: &Desired, outcome: &Outcome) -> Option<LastFailover> {
     let before = desired.facts.cluster.status.lossy_failover.clone();
-    // Dated by the election: a group may have been without a master for hours before a person forced one.
+    // Use the election time, because a group may have had no master for hours before an administrator forced an
+    // election.
     let elected_s = |lossy: &LastFailover| {
         let waited = parse_duration(&lossy.elected).unwrap_or_default().as_secs();
         Some(lossy.at.parse::<Timestamp>().ok()?.as_second().saturating_add_unsigned(waited))
     };
-    // In both directions, so that a wrong clock cannot make it last longer.
+    // Check both directions, so that a wrong clock cannot extend the period.
     let is_recent = |lossy: &LastFailover| {
         elected_s(lossy).is_some_and(|at| (desired.now.as_second() - at).abs() < LOSS_REPORTED_S)
     };

@@ -1,32 +1,32 @@
-//! Every reason of a condition in words: what it means and what to do. `gantry explain` says them, alerts carry them, and the
-//! page on troubleshooting is made of them.
+//! The meaning and remedy of every condition reason. `gantry explain`, the alerts and the troubleshooting page use
+//! these texts.
 
 use std::fmt::Write;
 
 use crate::conditions::REASONS;
 
-/// A reason in words. `NAME` stands for the cluster's name; code is in backticks.
+/// The troubleshooting entry of a reason. `NAME` is a placeholder for the cluster's name, and code is in backticks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Reason {
     pub name: &'static str,
     pub means: &'static str,
-    /// The next action of a person; that nothing is to be done is said too.
+    /// What an administrator should do next, even if that is nothing.
     pub action: &'static str,
 }
 
-/// The action of those that only say that all is well.
+/// The action of reasons that report a healthy state.
 const NOTHING: &str = "Nothing.";
 
-/// The page on troubleshooting, below the project's root; each reason has a place there with its name.
+/// Path of the troubleshooting page in the repository. Each reason has an anchor there.
 pub const PAGE: &str = "docs/troubleshooting.md";
 
 impl Reason {
-    /// Returns its place on the page.
+    /// Returns the link to this reason on the troubleshooting page.
     pub fn link(&self) -> String {
         format!("{PAGE}#{}", self.name.to_lowercase())
     }
 
-    /// Returns where it stands, in words: the conditions, or what else.
+    /// Lists the conditions, alerts and events in which the reason appears.
     fn places(&self) -> String {
         let conditions = REASONS.iter().filter(|(_, reasons)| reasons.contains(&self.name));
         let mut places: Vec<String> = conditions.map(|(condition, _)| format!("`{condition}`")).collect();
@@ -36,7 +36,7 @@ impl Reason {
     }
 }
 
-/// Reasons that stand in no condition.
+/// Reasons that appear outside conditions, and where.
 const ELSEWHERE: [(&str, &str); 15] = [
     ("ConsumersFail", "the alert `GantryConsumersFail`"),
     ("DeadLetters", "the alert `GantryDeadLetters`, `gantry status`, the message of a member"),
@@ -58,7 +58,7 @@ const ELSEWHERE: [(&str, &str); 15] = [
     ("WrongSignatures", "the alert `GantryWrongSignatures`"),
 ];
 
-/// Returns a reason by its name, whatever cause it goes on with.
+/// Looks up a reason by name, ignoring a `:cause` suffix.
 pub fn reason(name: &str) -> Option<&'static Reason> {
     let name = name.split(':').next()?;
     MANUAL.iter().find(|reason| reason.name == name)
@@ -620,7 +620,7 @@ kubectl get pods -n gantry-system
 |---|---|---|
 ";
 
-/// What a condition asks.
+/// The question that each condition addresses, for the troubleshooting page.
 const QUESTIONS: [(&str, &str); 13] = [
     ("SpecAccepted", "Is the manifest one that can be applied?"),
     ("Ready", "Is everything as the manifest says, and in sync?"),
@@ -643,7 +643,7 @@ const QUESTIONS: [(&str, &str); 13] = [
     ("Stopped", "Are all members told to stop? Absent otherwise"),
 ];
 
-/// Returns the page on troubleshooting.
+/// Returns the troubleshooting page as Markdown.
 pub fn page() -> String {
     let mut page = HEAD.to_owned();
     for (condition, reasons) in REASONS {

@@ -1,8 +1,8 @@
-//! What keeps a cluster from its goal and does not mend by waiting, the root first: a volume that cannot be had, a pod that
-//! does not run, a pod that Kubernetes does not let be made.
+//! Detects failures that waiting does not fix, root cause first: a volume that cannot be provisioned, a pod that fails,
+//! a pod that Kubernetes does not create.
 //!
-//! Much of that is so for a moment in the usual course of things. A condition remembers since when there is a cause; after a
-//! minute it is said wherever a state would only say that it takes long.
+//! These also occur briefly in normal operation. The `Stuck` condition records when a cause appeared. After a minute,
+//! the cause replaces condition reasons that only indicate progress.
 
 use std::time::Duration;
 
@@ -19,20 +19,20 @@ use crate::seen::{Seen, SeenGroup, SeenRole};
 use crate::stateless::{SeenDeployment, deployments};
 use crate::step::Waiting;
 
-/// The condition, and the reason that begins with it elsewhere.
+/// The condition type. Other conditions use it as a reason prefix.
 pub(crate) const STUCK: &str = "Stuck";
-/// How long a cause may last before it is called one.
+/// How long a cause must persist before the cluster is reported as stuck.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// How long a reason may be.
+/// Maximum length of a condition reason.
 const LONGEST_REASON: usize = 63;
-/// Reasons that only say that something takes its time.
+/// Reasons that only indicate an operation in progress.
 const SLOW: [&str; 5] = ["Creating", "Migrating", "RollingOut", "ScalingOut", "Upgrading"];
 
-/// What does not mend by waiting.
+/// A failure that waiting does not fix.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Cause {
     reason: &'static str,
-    /// In one word, Kubernetes' own where it has one.
+    /// One-word cause, from Kubernetes if it provides one.
     word: String,
     message: String,
 }
@@ -127,7 +127,7 @@ impl Cause {
         });
     }
 
-    /// What a person hears of it, when it lasts.
+    /// Returns the cause as a blocking wait, if it is persistent.
     pub(crate) fn waiting(&self, desired: &Desired) -> Option<Waiting> {
         let waiting = || Waiting { reason: STUCK, message: self.message.clone(), blocked: true };
         self.lasts(desired).then(waiting)

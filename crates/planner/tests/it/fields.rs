@@ -1,5 +1,5 @@
-//! Every field of the manifest and what a change of it does: nothing but settings that running members take over, a
-//! restart of one role or of all, other objects only, volumes, numbers of pods, or nothing at all.
+//! Tests the effect of changing each manifest field: a live settings update, a restart of one or all roles, a change of
+//! other objects, volumes or pod counts, or no effect.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,24 +15,24 @@ use Effect::{Fixed, Later, Live, Nothing, Objects, Pods, Restart, Volumes};
 
 use crate::world::{known_addresses, new_cluster, now};
 
-/// What a change does to objects.
+/// The effect of a field change on the generated objects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Effect {
-    /// Live settings, and nothing that restarts.
+    /// Changes live settings and restarts nothing.
     Live,
-    /// The templates of pods of these roles.
+    /// Changes the pod templates of these roles.
     Restart(&'static [&'static str]),
-    /// Objects beside pods and settings.
+    /// Changes only objects other than pods and settings.
     Objects,
-    /// The numbers of pods, and what goes with each.
+    /// Changes the number of pods and the per-pod objects.
     Pods,
-    /// Claim templates.
+    /// Changes the volume claim templates.
     Volumes,
-    /// It steers the operator.
+    /// Affects only the operator's behavior.
     Nothing,
-    /// A change is refused by the API server; here the pair is not compared.
+    /// The API server rejects a change, so the objects are not compared.
     Fixed,
-    /// Not supported yet: refused.
+    /// Rejected as not supported yet.
     Later,
 }
 
@@ -44,7 +44,7 @@ const GATEWAY: Effect = Restart(&["gateway"]);
 const CONSOLE: Effect = Restart(&["console"]);
 const ALL: Effect = Restart(&["broker", "namesrv"]);
 
-/// Each leaf of the spec, another value, and what becomes of it.
+/// Each leaf field of the spec, with a changed value and its expected effect.
 fn rows() -> Vec<(&'static str, Value, Effect)> {
     let pod = || json!({ "metadata": { "annotations": { "a": "b" } } });
     let mut rows = vec![
@@ -131,7 +131,7 @@ fn rows() -> Vec<(&'static str, Value, Effect)> {
     rows
 }
 
-/// The same for what only a cluster in mode `Controller` has.
+/// Rows for the fields that exist only in `Controller` mode.
 fn controller_rows() -> Vec<(&'static str, Value, Effect)> {
     let mut rows = vec![
         ("image.overrides.controller", json!("x:1"), CONTROLLER),
@@ -152,7 +152,7 @@ fn controller_rows() -> Vec<(&'static str, Value, Effect)> {
     rows
 }
 
-/// The same for a cluster with proxies and a console.
+/// Rows for the proxy, gateway and console.
 fn stateless_rows() -> Vec<(&'static str, Value, Effect)> {
     let pod = || json!({ "metadata": { "annotations": { "a": "b" } } });
     let peers = || json!([{ "ipBlock": { "cidr": "10.0.0.0/8" } }]);
@@ -190,7 +190,7 @@ fn stateless_rows() -> Vec<(&'static str, Value, Effect)> {
     rows
 }
 
-/// What the pods of every role have.
+/// Rows for the pod fields that every role has.
 fn pod_rows(role: &str, effect: Effect) -> impl Iterator<Item = (&'static str, Value, Effect)> {
     let scheduling = [
         ("resources.requests", json!({ "cpu": "1" })),
@@ -214,14 +214,14 @@ fn pod_rows(role: &str, effect: Effect) -> impl Iterator<Item = (&'static str, V
     })
 }
 
-/// The listener that is changed is the second; the first, `internal`, has rows of its own below.
+/// Rows for the second listener. The first listener, `internal`, is tested separately.
 fn listener_rows() -> Vec<(&'static str, Value, Effect)> {
     vec![
         ("name", json!("other"), NAMESRV),
         ("type", json!("LoadBalancer"), Live),
         ("type", json!("Template"), Live),
         ("type", json!("HostNetwork"), BROKER),
-        // Clients are told the node's port.
+        // Clients are given the node port, so the live settings do not change.
         ("port", json!(30911), Objects),
         ("nameServerPort", json!(9999), NAMESRV),
         ("advertised", json!({ "hostTemplate": "{pod}.example.com" }), Live),
@@ -245,7 +245,7 @@ fn every_field_does_what_the_manual_says() {
     }
 }
 
-/// What is switched without a restart; `model/access.rs` says in which order.
+/// Security fields, which change without a restart. `model/access.rs` tests the order of the changes.
 fn security_rows() -> Vec<(&'static str, Value)> {
     vec![
         ("tls.issuer", json!({ "type": "Secret", "secretName": "mine" })),
@@ -275,7 +275,8 @@ fn no_field_of_tls_or_access_control_restarts_a_member() {
     }
 }
 
-/// What a change does here is what the field's description says, from which the manual and `gantry plan` have it.
+/// Checks that the effect matches the change class in the field's description, which the documentation and
+/// `gantry plan` use.
 fn check_mark(path: &str, value: &Value, effect: Effect) {
     let mut path = format!("spec.{path}");
     if path.ends_with(".config") {
@@ -285,14 +286,14 @@ fn check_mark(path: &str, value: &Value, effect: Effect) {
         Live | Objects => &[Mark::Live],
         Restart(_) => &[Mark::Restart],
         Pods => &[Mark::Staged],
-        // Of another class they change in place.
+        // A change of the volume attributes class is applied in place.
         Volumes => &[Mark::Staged, Mark::Live],
         Nothing if DOES_NOTHING_HERE.contains(&&path["spec.".len()..]) => return,
         Nothing => &[Mark::Operator],
         Fixed => &[Mark::Fixed],
         Later => return,
     };
-    // Of an object all fields have it.
+    // For an object, check the change class of all its fields.
     let known: Vec<Mark> = match mark_of(&path) {
         Some(mark) => vec![mark],
         None => fields()
@@ -307,8 +308,8 @@ fn check_mark(path: &str, value: &Value, effect: Effect) {
     );
 }
 
-/// Their effect needs what this cluster has not: another role, a third member, monitoring. `stopped` takes pods away step
-/// by step.
+/// Fields that have no effect in this test. They need another role, a third member or monitoring, and `stopped` removes
+/// pods in later steps.
 const DOES_NOTHING_HERE: &[&str] = &[
     "brokers.replication.requiredAcks",
     "monitoring.podMonitor.interval",
@@ -320,7 +321,7 @@ const DOES_NOTHING_HERE: &[&str] = &[
 #[test]
 fn every_field_of_a_listener_does_what_the_manual_says() {
     for (field, value, expected) in listener_rows() {
-        // Their descriptions have both.
+        // The descriptions of these fields list two change classes.
         if value != json!("HostNetwork") && field != "port" {
             check_mark(&format!("listeners[].{field}"), &value, expected);
         }
@@ -350,7 +351,7 @@ fn every_field_of_a_listener_does_what_the_manual_says() {
     }
 }
 
-/// Where a restart follows, one field of each kind; `FIELDS=all` takes every one.
+/// Tests only one field for each set of restarted roles, unless `FIELDS=all` is set.
 #[test]
 fn what_is_changed_and_changed_back_is_as_it_was() {
     let all = std::env::var("FIELDS").is_ok_and(|fields| fields == "all");
@@ -392,7 +393,7 @@ fn what_is_changed_and_changed_back_is_as_it_was() {
     }
 }
 
-/// What a cluster is, but for numbers and times that are drawn anew.
+/// Returns the cluster's state, with generated addresses, versions and timestamps normalized.
 fn shown(world: &World) -> BTreeMap<String, String> {
     let mut drawn: Vec<(String, String)> =
         (1..=3).map(|node| (format!("198.51.100.{node}"), "NODE".to_owned())).collect();
@@ -404,7 +405,7 @@ fn shown(world: &World) -> BTreeMap<String, String> {
             drawn.extend(opened.map(|port| (port.to_string(), format!("\"PORT-{}\"", reference.name))));
         }
     }
-    // Some are the beginning of others.
+    // Replace the longest first, because some are prefixes of others.
     drawn.sort_by_key(|(text, _)| std::cmp::Reverse(text.len()));
     let plain = |text: String| drawn.iter().fold(text, |text, (from, to)| text.replace(from, to));
     let without_revision = |text: &str| {
@@ -414,7 +415,7 @@ fn shown(world: &World) -> BTreeMap<String, String> {
     let mut all = BTreeMap::new();
     let mounted: BTreeSet<&String> = world.pods.values().flat_map(|pod| &pod.config_maps).collect();
     for (reference, object) in &world.objects {
-        // Settings of former templates are kept for a while.
+        // ConfigMaps of earlier pod templates are retained for a while.
         if object.json["immutable"] == json!(true) && !mounted.contains(&reference.name) {
             continue;
         }
@@ -443,7 +444,7 @@ fn shown(world: &World) -> BTreeMap<String, String> {
         );
         all.insert(format!("pod {name}"), plain(pod));
     }
-    // Volumes of members that have gone are kept.
+    // The volumes of removed members are retained.
     let in_use = |claim: &str| claim.strip_prefix("data-").is_some_and(|pod| world.pods.contains_key(pod));
     for (name, claim) in world.claims.iter().filter(|(name, _)| in_use(name)) {
         let mut annotations = claim.annotations.clone();
@@ -462,7 +463,7 @@ fn no_field_is_forgotten() {
     let known = |leaf: &str| {
         rows.iter().any(|(path, ..)| *path == leaf || leaf.starts_with(&format!("{path}.")))
 || security_rows().iter().any(|(path, _)| leaf.starts_with(path))
-            // Zones need another field changed with them; golden files have them.
+            // Zones require a second field to change as well. The golden files cover them.
             || leaf.ends_with("scheduling.zones")
             || leaf == "listeners"
     };
@@ -475,7 +476,7 @@ fn no_field_is_forgotten() {
     assert_eq!(fields.keys().map(String::as_str).collect::<BTreeSet<_>>(), of_listeners);
 }
 
-/// A pod that is not restricted is not let in by many namespaces.
+/// Many namespaces admit only pods that meet the restricted Pod Security Standard.
 #[test]
 fn pods_keep_to_the_restricted_profile() {
     let manifest = load(&with_all_roles()).unwrap();

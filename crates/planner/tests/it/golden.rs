@@ -1,5 +1,5 @@
-//! The objects of each example, as committed YAML. After a change that is meant:
-//! `GOLDEN=write make test ONLY='package(planner) & test(/^golden::/)'`, then read the difference.
+//! Compares the objects generated for each example manifest with committed YAML. After an intended change, run
+//! `GOLDEN=write make test ONLY='package(planner) & test(/^golden::/)'` and review the diff.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -89,7 +89,7 @@ fn a_broker_on_an_empty_dir_is_told_the_limit_at_which_its_pod_is_evicted() {
     }
 }
 
-/// Asks Prometheus' own `promtool`, from the PATH; without one only the text of the alerts is tested, by the committed objects.
+/// Tests the alert rules with Prometheus' `promtool`, which must be on the `PATH`.
 #[test]
 fn alerts_fire_when_somebody_is_needed_and_not_otherwise() {
     try_alerts("../deploy/production.yaml", "orders", "tests/alerts.yaml");
@@ -126,7 +126,7 @@ fn clients_are_told_addresses_of_name_servers_that_lead_there() {
     assert_eq!((&leads_there["port"], &leads_there["targetPort"]), (&json!(19876), &json!(19876)));
 }
 
-/// The manifests in `deploy/`, and those of the tests.
+/// Returns the manifests in `deploy/` and `tests/manifests/`.
 fn examples() -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut files = vec![folder.join("../deploy/security/secured.yaml")];
@@ -160,7 +160,7 @@ fn objects_as_yaml(manifest: &str) -> String {
     documents.collect::<Vec<_>>().join("---\n")
 }
 
-/// What an object is, first.
+/// Sorts the top-level keys, so that `apiVersion` comes first.
 fn in_order(json: &Value) -> Value {
     let sorted: BTreeMap<&String, &Value> = json.as_object().unwrap().iter().collect();
     json!(sorted)

@@ -1,9 +1,11 @@
-//! The planner against a model of Kubernetes that does what the real one may do: it loses the operator after any single
-//! write, shows it old views, refuses writes, answers late or not at all, kills pods and loses children. First it breaks
-//! things and safety is checked at every write; then it stops and must end up as the manifest says.
+//! Randomized tests of the planner against a model of Kubernetes. The model kills the operator after any write, serves
+//! stale views, rejects writes, delays or drops responses, kills pods and deletes child resources. Each run first
+//! injects faults and checks safety at every write. It then stops the faults, and the cluster must converge to the
+//! manifest.
 //!
-//! A schedule that fails joins `seeds.txt`. `MODEL_SEEDS=1000 make test ONLY='package(planner) & test(/^model::/)'` runs more schedules,
-//! `MODEL_SEED=7` just one, with its log.
+//! Add the seed of a failing schedule to `seeds.txt`.
+//! `MODEL_SEEDS=1000 make test ONLY='package(planner) & test(/^model::/)'` runs more schedules, and `MODEL_SEED=7` runs
+//! one with its log.
 
 mod access;
 mod failover;
@@ -19,7 +21,7 @@ use kubernetes::World;
 use random::Random;
 use user::User;
 
-/// Schedules that run where nothing is said: not more than some 20 s.
+/// Number of schedules to run by default, which takes at most about 20 s.
 const USUAL_SEEDS: u64 = 20;
 
 #[test]
@@ -53,7 +55,7 @@ fn whatever_goes_wrong_nothing_is_lost_and_all_ends_as_the_manifest_says() {
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 
-/// Those that once failed.
+/// Returns the seeds that have failed in the past.
 fn known_seeds() -> impl Iterator<Item = u64> {
     include_str!("model/seeds.txt").lines().filter_map(|line| line.parse().ok())
 }

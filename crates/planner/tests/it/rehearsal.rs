@@ -1,4 +1,5 @@
-//! Rehearsals of a day's work: what restarts, in which order, which groups stop taking messages, what is waited for.
+//! Dry runs of routine operations. Checks which pods restart and in which order, which groups stop accepting writes,
+//! and what the operator waits for.
 
 mod stateless;
 
@@ -27,7 +28,7 @@ fn manifest(fields: &[(&str, Value)]) -> Validated {
     manifest::load(&document.to_string()).unwrap_or_else(|problems| panic!("{problems}"))
 }
 
-/// What becomes of a complete cluster when fields change.
+/// Runs a dry run of changing the `after` fields on a converged cluster.
 fn change(before: &[(&str, Value)], after: &[(&str, Value)]) -> Rehearsal {
     let operator = OperatorSettings::default();
     let facts = settled(&manifest(before), &operator, now());
@@ -65,7 +66,7 @@ fn pause(group: u32, restarts: &[&str]) -> Pause {
     Pause { group, restarts, others_take: true, ends: true }
 }
 
-/// A complete cluster, and what is Ready, in the end.
+/// Asserts that the cluster ends up `Ready` with this number of pods.
 fn assert_is_ready(rehearsal: &Rehearsal, pods_in_all: usize) {
     let conditions = &rehearsal.after.cluster.status.conditions;
     let ready = conditions.iter().find(|condition| condition.kind == "Ready").unwrap();
@@ -107,23 +108,23 @@ fn producers_leave_a_group_once_for_its_slave_that_all_messages_wait_for_and_its
     let once = |group| Pause { restarts: pods(group).to_vec(), ..pause(group, &[]) };
     assert_eq!(rehearsal.pauses, [once(0), once(1)]);
     assert_is_ready(&rehearsal, 5);
-    // A group alone pauses until both are back.
+    // A single group pauses until both members are ready again.
     let rehearsal = change(&[sync.clone(), ("brokers.groups", json!(1))], &[("version", json!("0.1.1"))]);
     assert_eq!(rehearsal.pauses, [Pause { others_take: false, ..once(0) }]);
     assert_is_ready(&rehearsal, 3);
-    // So it does where masters wait for a person.
+    // Slave restarts also pause the group when masters need approval.
     let supervised = ("brokers.rollout.approval", json!("Supervised"));
     let rehearsal = change(&[sync.clone(), supervised], &[("version", json!("0.1.1"))]);
     let order = ["mq-broker-0-1", "mq-broker-1-1", "mq-broker-0-0", "mq-broker-1-0"];
     let paused: Vec<&String> = rehearsal.pauses.iter().flat_map(|pause| &pause.restarts).collect();
     assert_eq!((paused.len(), paused), (4, order.map(str::to_owned).iter().collect()));
-    // A third member stands in for a slave.
+    // With a third member, a slave can restart without a pause.
     let three = ("brokers.replicasPerGroup", json!(3));
     let rehearsal = change(&[sync, three], &[("version", json!("0.1.1"))]);
     assert_eq!(rehearsal.pauses, [pause(0, &["mq-broker-0-0"]), pause(1, &["mq-broker-1-0"])]);
 }
 
-/// A group's master once restarted while the one before had not been told yet to take messages again.
+/// A master must not restart before the previous group is writable again.
 #[test]
 fn masters_that_were_approved_restart_one_after_the_other() {
     let supervised = ("brokers.rollout.approval", json!("Supervised"));
@@ -197,7 +198,7 @@ fn a_cluster_that_stops_takes_no_messages_any_more() {
     assert_eq!((progressing.status.as_str(), progressing.reason.as_str()), ("False", "Idle"));
 }
 
-/// A pod that cannot start holds the roll up, however long one looks; the bound of a rehearsal ends it.
+/// A pod that cannot start blocks the rolling restart indefinitely. The dry run ends at its iteration limit.
 #[test]
 fn what_does_not_run_at_the_start_stays_so() {
     let mut facts = settled(&manifest(&[]), &OperatorSettings::default(), now());
@@ -205,7 +206,7 @@ fn what_does_not_run_at_the_start_stays_so() {
     (slave.ready, slave.ready_since) = (false, Some("2029-12-31T23:00:00Z".parse().unwrap()));
     let changed = manifest(&[("version", json!("0.1.1"))]);
     let rehearsal = rehearse(&changed, &facts, now());
-    // Its own restart asks nothing of it.
+    // A pod need not be ready for its own restart.
     assert_eq!(restarts(&rehearsal)[1], "mq-broker-0-1");
     let master = facts.pods.iter_mut().find(|pod| pod.name == "mq-broker-0-0").unwrap();
     (master.ready, master.ready_since) = (false, Some("2029-12-31T23:00:00Z".parse().unwrap()));
@@ -213,7 +214,7 @@ fn what_does_not_run_at_the_start_stays_so() {
     assert!(rehearsal.waiting.iter().any(|waiting| waiting.message == "member 0 of group 0 is not ready"));
 }
 
-/// Whoever looks from a desk cannot ask brokers.
+/// A dry run from outside the Kubernetes cluster cannot query the brokers.
 #[test]
 fn members_that_cannot_be_asked_are_taken_to_run_as_they_were_told() {
     let mut facts = settled(&manifest(&[]), &OperatorSettings::default(), now());
@@ -225,7 +226,7 @@ fn members_that_cannot_be_asked_are_taken_to_run_as_they_were_told() {
     assert_is_ready(&changed, 5);
 }
 
-/// Addresses that follow from nodes would change otherwise.
+/// Otherwise, addresses that depend on the node would change.
 #[test]
 fn a_pod_that_restarts_comes_to_its_node_again() {
     let mut facts = settled(&manifest(&[]), &OperatorSettings::default(), now());

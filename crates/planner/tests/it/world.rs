@@ -1,4 +1,4 @@
-//! Facts for tests: a cluster that is new, and one whose services have addresses.
+//! Observed-state fixtures: a new cluster, and one whose Services have addresses.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ pub fn now() -> Timestamp {
     "2030-01-01T00:00:00Z".parse().unwrap()
 }
 
-/// Nothing is there but the cluster's own object.
+/// Returns the state of a cluster that has no child resources.
 pub fn new_cluster(validated: &Validated) -> Facts {
     let metadata = &validated.cluster().metadata;
     Facts {
@@ -27,11 +27,11 @@ pub fn new_cluster(validated: &Validated) -> Facts {
     }
 }
 
-/// Every service gets an address of its own, every pod of a StatefulSet a node.
+/// Assigns an address to every Service, and a node to every StatefulSet pod.
 pub fn known_addresses(facts: &mut Facts, objects: &[Object]) {
     let services = objects.iter().filter(|object| object.reference.kind == Kind::Service);
     for object in services {
-        // Of the name, so that another service changes nothing.
+        // Derive the address from the name, so that adding a Service does not change the others.
         let next =
             object.reference.name.bytes().fold(7_u32, |sum, byte| (sum * 31 + u32::from(byte)) % 60_000);
         let mut json = object.json.clone();
@@ -66,7 +66,7 @@ pub fn known_addresses(facts: &mut Facts, objects: &[Object]) {
     }
 }
 
-/// Returns one object.
+/// Returns the object with this kind and name. Panics if there is none.
 pub fn find<'a>(objects: &'a [Object], kind: Kind, name: &str) -> &'a Object {
     let wanted = ObjectRef::new(kind, name);
     objects.iter().find(|object| object.reference == wanted).unwrap_or_else(|| panic!("no {wanted}"))

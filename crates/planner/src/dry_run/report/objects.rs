@@ -1,4 +1,4 @@
-//! Which objects a plan makes, changes and removes, and what changes in them. Pure.
+//! Computes which Kubernetes objects a plan creates, changes and removes, and which of their fields change.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,13 +12,13 @@ use crate::{properties, same_amount};
 
 type Objects = BTreeMap<ObjectRef, Observed>;
 
-/// What becomes of an object.
+/// The change to one object.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct ObjectChange {
     pub kind: &'static str,
     pub name: String,
     pub change: Change,
-    /// Of one that changes.
+    /// The changed fields. Empty for a created or removed object.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub paths: Vec<PathChange>,
 }
@@ -31,7 +31,7 @@ pub enum Change {
     Removed,
 }
 
-/// A place in an object that differs.
+/// A field whose value differs, identified by its JSON path.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct PathChange {
     pub path: String,
@@ -43,11 +43,11 @@ pub struct PathChange {
 
 /// Annotations that follow from the rest of their object, or from the time.
 const BOOKKEEPING: [&str; 5] = [CONTENTS, INTENT_HASH, TEMPLATE_HASH, PERMISSION_SINCE, NAME_SERVERS_SINCE];
-/// Settings likewise.
+/// A derived setting that is not reported.
 const REVISION: &str = "configRevision";
 
-/// Returns what differs. What is gone from an object counts where we had put it there: `owned` says what that was, as
-/// Kubernetes adds much of its own.
+/// Returns the differences between two sets of objects. Kubernetes adds many fields of its own, so a removed field is
+/// reported only if it is in `owned`, the fields that the operator wrote.
 pub fn changes(before: &Objects, after: &Objects, owned: &BTreeMap<ObjectRef, Value>) -> Vec<ObjectChange> {
     let all: BTreeSet<&ObjectRef> = before.keys().chain(after.keys()).collect();
     let change = |reference: &ObjectRef| {
@@ -72,20 +72,20 @@ pub fn changes(before: &Objects, after: &Objects, owned: &BTreeMap<ObjectRef, Va
     all.into_iter().filter_map(change).collect()
 }
 
-/// Returns what differs between two values that nobody else has added to.
+/// Returns the differences between two values that contain no fields from other writers.
 pub fn differences(path: &str, before: &Value, after: &Value) -> Vec<PathChange> {
     let mut paths = Vec::new();
     differ(path, before, after, before, &mut paths);
     paths
 }
 
-/// Of metadata only what is ours to say.
+/// Compares two objects. Of the metadata, only labels and annotations are compared.
 fn of_object(before: &Value, after: &Value, owned: &Value, paths: &mut Vec<PathChange>) {
     for part in ["labels", "annotations"] {
         let of = |json: &Value| json["metadata"][part].clone();
         differ(&format!("metadata.{part}"), &of(before), &of(after), &of(owned), paths);
     }
-    // What is in a Secret is neither read nor shown.
+    // The data of a Secret is never read or shown.
     if after["kind"] == "Secret" {
         return;
     }
@@ -99,7 +99,7 @@ fn of_object(before: &Value, after: &Value, owned: &Value, paths: &mut Vec<PathC
 }
 
 fn differ(path: &str, before: &Value, after: &Value, owned: &Value, paths: &mut Vec<PathChange>) {
-    // Kubernetes leaves out what is empty, and writes amounts its own way.
+    // Kubernetes omits empty values and normalizes quantities.
     if before == after || (is_empty(before) && is_empty(after)) {
         return;
     }
@@ -118,7 +118,7 @@ fn differ(path: &str, before: &Value, after: &Value, owned: &Value, paths: &mut 
                 differ(&format!("{path}[{place}]"), old, new, &owned, paths);
             }
         }
-        // Kubernetes' own.
+        // A field that Kubernetes added.
         (_, Value::Null) if owned.is_null() => {}
         (Value::String(old), Value::String(new)) if path.ends_with(".properties\"]") => {
             of_settings(path, old, new, paths);
@@ -176,7 +176,7 @@ mod tests {
         BTreeMap::from([(ObjectRef::new(Kind::ConfigMap, "x"), observed)])
     }
 
-    /// What changes, without its place in JSON's structs.
+    /// Returns each changed field as `path before after`.
     fn paths(before: Value, after: Value, owned: Value) -> Vec<String> {
         let owned = BTreeMap::from([(ObjectRef::new(Kind::ConfigMap, "x"), owned)]);
         let changes = changes(&one(before), &one(after), &owned);

@@ -1,26 +1,27 @@
-//! When a certificate is issued or copied again, and which authorities are trusted beside it.
+//! Decides when a certificate is reissued or copied again, and which CAs are trusted along with it.
 //!
-//! Another authority takes three revisions, each when all members have the one before: it is trusted beside the former
-//! one; the certificate is one of its own; the former one is dropped.
+//! A CA rotation takes three revisions, each after all members have loaded the previous one: trust both CAs, switch to
+//! a certificate of the new CA, drop the old CA.
 
 use std::collections::BTreeSet;
 
 use crate::access::{Chain, Entry, Keys, SERVER};
 use crate::desired::Desired;
 
-/// Where a certificate comes from.
+/// The source of a certificate.
 pub(super) struct Origin {
     pub(super) secret: String,
-    /// Another one is another authority.
+    /// Identifies the CA. A different id triggers a CA rotation.
     pub(super) id: String,
     pub(super) version: String,
-    /// The end of the certificate in that Secret; without one the Secret holds an authority of ours.
+    /// Expiry of the externally issued certificate in `secret`. `None` if the Secret holds a CA that the operator
+    /// manages.
     pub(super) ready_made: Option<i64>,
-    /// Those that our authority is to sign.
+    /// Host names of a certificate that the operator's CA signs.
     pub(super) names: BTreeSet<String>,
 }
 
-/// Returns the next state, and what has to be written for it.
+/// Returns the next chain and the entries to write for it.
 pub(super) fn decide(
     desired: &Desired,
     keys: Keys,
@@ -64,7 +65,7 @@ pub(super) fn decide(
 fn is_due(desired: &Desired, chain: &Chain, origin: &Origin, settled: bool) -> bool {
     let left_s = chain.until - desired.now.as_second();
     if chain.issuer != origin.id {
-        // One member that takes nothing over must not keep all others at a certificate that has expired.
+        // A member that never loads the Secret must not keep all others on an expired certificate.
         return chain.trusted == origin.id && (settled || left_s <= 0);
     }
     match origin.ready_made {

@@ -1,4 +1,5 @@
-//! Whether members have what is in the Secret. A kubelet updates a volume about once a minute, or when its pod changes.
+//! Tracks whether members have loaded the access Secret. The kubelet updates a volume about once a minute, or when its
+//! pod changes.
 
 use serde_json::json;
 
@@ -10,23 +11,24 @@ use crate::plan::scale_in::elapsed;
 use crate::rehearse::SLOWEST_START;
 use crate::step::{Action, Step};
 
-/// Members that have taken a revision over replace their open connections within this time.
+/// Members reconnect within this time after loading a revision.
 const RECONNECT_S: i64 = 3;
-/// A pod that is still behind is touched again: its kubelet may have heard of the pod before it heard of the Secret.
+/// Interval for touching a pod that is still behind. Its kubelet may have seen the pod update before the Secret update.
 const TOUCH_AGAIN_S: i64 = 10;
-/// From then on a member that is behind needs a person.
+/// A member that is still behind after this time needs an administrator.
 pub(super) const SLOW_S: i64 = 180;
 
 pub(super) fn servers<'a>(desired: &Desired<'a>) -> impl Iterator<Item = &'a PodFacts> + use<'a> {
     desired.facts.pods.iter().filter(|pod| is_server(pod))
 }
 
-/// Returns a pod that was made before members mounted the Secret.
+/// Returns a pod that does not mount the Secret, because an older operator created it.
 pub(super) fn without_mount<'a>(desired: &Desired<'a>) -> Option<&'a PodFacts> {
     servers(desired).find(|pod| !pod.mounts_access)
 }
 
-/// Returns the pods that are waited for. One that does not run is not: it starts with what the Secret holds then.
+/// Returns the pods that have not loaded the revision yet. Failing pods are skipped, because they load the current
+/// Secret when they start.
 pub(super) fn behind<'a>(desired: &Desired<'a>, record: &Record) -> Vec<&'a PodFacts> {
     let starts = |pod: &PodFacts| {
         let since = pod.ready_since.or(pod.created);
@@ -45,7 +47,7 @@ pub(super) fn is_settled(desired: &Desired, record: &Record) -> bool {
     servers(desired).next().is_none() || (has_rested && without_mount(desired).is_none())
 }
 
-/// Returns the step that has a pod's kubelet update its volumes now, if that is due.
+/// Returns a step that annotates a pod so that its kubelet refreshes its volumes, if that is due.
 pub(super) fn touch(desired: &Desired, record: &Record, pod: &PodFacts) -> Option<Step> {
     let now = desired.now.as_second();
     let mark = format!("{}/{}", record.revision, (now - record.revision).clamp(0, SLOW_S) / TOUCH_AGAIN_S);

@@ -1,4 +1,4 @@
-//! Where certificates come from: an authority of the cluster's own, or a Secret that somebody else fills.
+//! Sources of certificates: a CA that the operator manages, or a Secret that an administrator or cert-manager provides.
 
 use std::collections::BTreeSet;
 
@@ -14,10 +14,11 @@ use crate::labels::CONTENTS;
 use crate::shape::Shape;
 use crate::step::{Action, Step, Waiting};
 
-/// An authority lasts as long as so many certificates, and is renewed at half of that: clients keep copies of it.
+/// A CA's validity as a multiple of the certificate validity. The CA is renewed at half of it, because clients keep
+/// copies.
 const AUTHORITY_LIVES: i64 = 20;
 
-/// Returns the origin of the certificate that clients see, if it can be used.
+/// Returns the source of the client-facing certificate, if it is usable.
 pub(super) fn of_servers(
     desired: &Desired,
     shape: &Shape,
@@ -34,7 +35,8 @@ pub(super) fn of_servers(
     ready_made(desired, tls, name).map_err(|waiting| decision.waiting.push(waiting)).ok()
 }
 
-/// Members have an authority of their own: a company's vouches for everyone in the company.
+/// Returns the source of the members' certificate. Members have a dedicated CA, because a company CA would authenticate
+/// everyone in the company.
 pub(super) fn of_members(desired: &Desired, decision: &mut Decision) -> Option<Origin> {
     authority(desired, desired.names.members_authority(), BTreeSet::from([MEMBER_NAME.to_owned()]), decision)
 }
@@ -70,7 +72,8 @@ fn ready_made(desired: &Desired, tls: &Tls, name: String) -> Result<Origin, Wait
     Ok(Origin { id: name.clone(), secret: name, version, ready_made: Some(until), names: BTreeSet::new() })
 }
 
-/// A renewal keeps name and key, so that the old certificate and the new one vouch for the same certificates.
+/// Creates or renews a self-signed CA. A renewal keeps the name and key, so the old and the new CA certificate verify
+/// the same certificates.
 fn authority(
     desired: &Desired,
     name: String,

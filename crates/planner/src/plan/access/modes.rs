@@ -1,5 +1,5 @@
-//! The next modes on the way to those of the manifest. Members take a change over at different times, so each posture
-//! has to work together with all that some member may still have.
+//! Computes the next security modes on the way to those in the manifest. Members apply a change at different times, so
+//! each step must be compatible with the modes that some member may still have.
 
 use manifest::cluster::TlsMode::{Disabled, Permissive, Required};
 use manifest::cluster::{ClusterSpec, InternalTls};
@@ -7,18 +7,18 @@ use manifest::cluster::{ClusterSpec, InternalTls};
 use crate::access::Posture;
 use crate::names::INTERNAL;
 
-/// What a step may rely on.
+/// The conditions that the next step can rely on.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Given {
-    /// Every member runs with the present posture.
+    /// Every member runs with the current modes.
     pub(super) settled: bool,
-    /// What the manifest asks of listeners has its certificate.
+    /// The listeners' certificate is available.
     pub(super) certificate: bool,
     /// There is a super user, and every member signs as the inner user.
     pub(super) users: bool,
 }
 
-/// Returns what a manifest asks for.
+/// Returns the modes that the manifest specifies.
 pub(crate) fn wanted(spec: &ClusterSpec) -> Posture {
     let modes = spec.listeners.iter().map(|listener| (listener.name.clone(), listener.tls.mode));
     let tls = spec.tls.clone().unwrap_or_default();
@@ -31,7 +31,7 @@ pub(crate) fn wanted(spec: &ClusterSpec) -> Posture {
     };
     posture.internal = match tls.internal {
         InternalTls::Required => Required,
-        // Members use this listener too, and must get in whoever issues its certificate.
+        // Members use this listener too, and must be able to connect regardless of which CA issues its certificate.
         InternalTls::Disabled if posture.mode(INTERNAL) == Required => Permissive,
         InternalTls::Disabled => Disabled,
     };
@@ -41,7 +41,7 @@ pub(crate) fn wanted(spec: &ClusterSpec) -> Posture {
 pub(super) fn decide(now: &Posture, wanted: &Posture, given: Given) -> Posture {
     let mut next = wanted.clone();
     if !given.certificate {
-        // Members and the clients beside them go on working. Other listeners close rather than stay open.
+        // Keep `internal` usable for members and in-cluster clients. Other listeners fail closed.
         next.client_auth = next.client_auth.min(now.client_auth);
         next.listeners.insert(INTERNAL.to_owned(), now.mode(INTERNAL).min(wanted.mode(INTERNAL)));
         next.listeners.retain(|_, mode| *mode != Disabled);

@@ -1,4 +1,6 @@
-//! The two users that members read from files.
+//! Plans the super user and the inner user, which members read from files.
+//!
+//! The inner user is the account with which the cluster's servers call each other.
 
 use serde_json::json;
 
@@ -6,7 +8,7 @@ use super::{Decision, lacks, secret, source, unusable};
 use crate::access::{Entry, INNER_USERS, Record, SUPER_USERS, text};
 use crate::desired::Desired;
 
-/// Copies the super user when its Secret changes. While that cannot be used, the one before holds.
+/// Copies the super user when its Secret changes. While that Secret is unusable, the previous user stays in effect.
 pub(super) fn super_user(desired: &Desired, record: &mut Record, decision: &mut Decision) -> Option<Entry> {
     const FIELD: &str = "spec.acl.superUserSecretRef";
     let Some(name) = desired.spec().acl.super_user_secret_ref.as_ref().map(|secret| &secret.name) else {
@@ -28,8 +30,10 @@ pub(super) fn super_user(desired: &Desired, record: &mut Record, decision: &mut 
         .then(|| Entry::SuperUser { from: name.clone() })
 }
 
-/// Draws the inner user, or copies it from where it is kept. Stores hold passwords that are sealed with its secret, so
-/// a cluster with users keeps it in a Secret without an owner, which outlives the cluster as volume claims do.
+/// Generates the inner user, or copies it from its own Secret.
+///
+/// Stores contain passwords that are encrypted with the inner user's secret. So a cluster with users saves it in a
+/// Secret without an owner reference, which outlives the cluster as PVCs do.
 pub(super) fn inner_user(desired: &Desired, record: &mut Record, decision: &mut Decision) -> Option<Entry> {
     let (access, name) = (desired.names.access_secret(), desired.names.inner_user_secret());
     let is_missing = secret(desired, &access).is_none_or(|access| lacks(access, INNER_USERS));

@@ -1,4 +1,4 @@
-//! The conditions of TLS and access control. A cluster that asks for neither has none of them.
+//! The conditions for TLS and access control. They are absent if the cluster uses neither.
 
 use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::status::Certificate;
@@ -53,7 +53,7 @@ impl View<'_, '_> {
     }
 }
 
-/// Returns what a manifest with TLS or access control leaves open; `None` for one with neither.
+/// Describes the security gaps of a manifest. Returns `None` if it has neither TLS nor access control.
 pub(crate) fn gaps(spec: &ClusterSpec) -> Option<Vec<String>> {
     let (tls, acl) = (spec.tls.as_ref(), &spec.acl);
     let plain = spec.listeners.iter().filter(|listener| listener.tls.mode != TlsMode::Required).map(|listener| {
@@ -90,7 +90,7 @@ pub(crate) fn gaps(spec: &ClusterSpec) -> Option<Vec<String>> {
     (tls.is_some() || acl.enabled).then(|| plain.chain(others).collect())
 }
 
-/// Returns the certificates that members were given, for the status.
+/// Returns the status entries of the members' certificates.
 pub(crate) fn certificates(desired: &Desired) -> Vec<Certificate> {
     chains(desired).map(|(name, chain)| Certificate { name, not_after: time(chain.until) }).collect()
 }

@@ -1,4 +1,4 @@
-//! TLS and access control are switched while the Secret reaches each pod in its own time.
+//! Tests switching TLS and ACL while the Secret propagates to each pod with a different delay.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -48,7 +48,7 @@ fn members_reach_each_other_whatever_is_switched_and_however_late_each_hears_of_
             reconcile(&mut world, &mut random, round % 3 == 0).unwrap();
             newest.follow(world.access().unwrap());
             pods.values_mut().filter(|_| random.one_in(3)).for_each(|has| *has = newest.clone());
-            // The operator calls with the newest.
+            // The operator connects with the newest revision.
             for (a, b) in pods.values().chain([&newest]).flat_map(|a| pods.values().map(move |b| (a, b))) {
                 assert!(a.reaches(b), "seed {seed}, round {round}: {a:#?} does not reach {b:#?}");
             }
@@ -64,7 +64,7 @@ fn members_reach_each_other_whatever_is_switched_and_however_late_each_hears_of_
     }
 }
 
-/// What a pod has of the Secret.
+/// The revision of the Secret that a pod has mounted.
 #[derive(Debug, Clone)]
 struct Mounted {
     record: Record,
@@ -198,7 +198,7 @@ fn edit(world: &mut World, mode: &str, more: &str) {
     settle(world);
 }
 
-/// Time passes, and the operator looks once.
+/// Advances the clock and reconciles once.
 fn pass(world: &mut World, seconds: i64) {
     world.now = Timestamp::from_second(world.now.as_second() + seconds).unwrap();
     reconcile(world, &mut Random::with_state(1), false).unwrap();
@@ -217,7 +217,7 @@ fn modes(world: &World) -> (TlsMode, Option<Enforcement>) {
     (posture.mode("internal"), posture.acl)
 }
 
-/// Where the two ports of a broker's service lead.
+/// Returns the two target ports of a broker's Service.
 fn targets(world: &World) -> [u64; 2] {
     let ports = &world.objects[&ObjectRef::new(Kind::Service, "mq-broker-0-0")].json["spec"]["ports"];
     [0, 1].map(|place| ports[place]["targetPort"].as_u64().unwrap())

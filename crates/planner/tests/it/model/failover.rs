@@ -1,4 +1,5 @@
-//! Stories of mode `Controller`. Each sets facts by hand and looks at the next plan, or lets a rehearsal play the rest.
+//! Scenarios for `Controller` mode. Each edits the observed state, then checks the next plan or runs a dry run to
+//! completion.
 
 use std::sync::LazyLock;
 
@@ -47,7 +48,7 @@ fn who_leads_a_group_is_observed_and_nothing_is_made_up_where_it_is_not_known() 
     assert_eq!(seen(&story), "mq-broker-0-0 slave; mq-broker-0-1 master; AllGroupsWritable");
     story.election().master = None;
     assert_eq!(seen(&story), "mq-broker-0-0 slave; GroupWithoutMaster");
-    // Without controllers brokers are believed, but no master of an epoch that is over.
+    // Without controllers, the brokers' own reports are used, except for a master of an outdated epoch.
     story.facts.controllers.clear();
     assert_eq!(
         (seen(&story).as_str(), story.reason("Degraded").as_str()),
@@ -289,7 +290,7 @@ fn controllers_behind_the_brokers_have_lost_their_state() {
     assert!(restarts(&rolling));
     rolling.member(1).epoch = rolling.election().epoch + 1;
     assert!(!restarts(&rolling));
-    // After a rebuild the controllers begin at 0.
+    // After a rebuild, the controllers start at epoch 0.
     story.election().epoch = 0;
     assert_ne!(story.reason("Degraded"), "StateLost");
 }
@@ -379,7 +380,7 @@ fn a_fixed_cluster_migrates_group_by_group_and_keeps_its_promise_until_then() {
     assert!(story.plan().status.brokers.group_statuses.iter().all(|group| group.epoch == Some(1)));
 }
 
-/// A cluster with one group of three, where member 0 and controller 0 lead at first.
+/// A cluster with one group of three. Initially member 0 is the master and controller 0 is the leader.
 #[derive(Clone)]
 struct Story {
     spec: Value,
@@ -416,7 +417,7 @@ impl Story {
         planner::plan(&self.manifest(), &self.facts, self.now)
     }
 
-    /// Goes on until the cluster is ready.
+    /// Runs a dry run until the cluster is ready, and continues from its final state.
     fn rehearse(&mut self) -> Rehearsal {
         let rehearsal = rehearse(&self.manifest(), &self.facts, self.now);
         self.facts = rehearsal.after.clone();
@@ -490,7 +491,7 @@ fn disruptions<'a>(steps: impl Iterator<Item = &'a Step>) -> Vec<String> {
     steps.filter_map(disruption).collect()
 }
 
-/// An order, or a step that disturbs somebody, in few words.
+/// Summarizes a controller command or a disruptive step. Returns `None` for other steps.
 fn disruption(step: &Step) -> Option<String> {
     Some(match &step.action {
         Action::Order { order, .. } => match order {
@@ -511,7 +512,7 @@ fn disruption(step: &Step) -> Option<String> {
     })
 }
 
-/// Where a service leads that a step changes.
+/// Describes which pod a step points a Service at.
 fn turn(step: &Step) -> Option<String> {
     let Action::Apply { object, .. } = &step.action else { return None };
     let pod = object.json["spec"]["selector"][POD_NAME]

@@ -1,4 +1,5 @@
-//! What stands around the planner's Kubernetes in memory: kubelets, daemons, storage and consumers, and old views of it all.
+//! The simulated environment around the planner's in-memory Kubernetes: kubelets, daemons, storage, consumers and stale
+//! cache views.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Deref, DerefMut};
@@ -19,23 +20,23 @@ use serde_json::{Value, json};
 
 use crate::model::Random;
 
-/// A version that no registry has.
+/// A version whose image cannot be pulled.
 pub const BAD_VERSION: &str = "0.1.666";
 const NODES: u64 = 3;
-/// How many views ago the operator may look.
+/// Number of past views that the operator's caches may return.
 const OLDEST_VIEW: usize = 12;
 
-/// What runs in a pod.
+/// The process in a pod.
 #[derive(Clone)]
 pub struct Member {
     /// Ticks until it is ready.
     pub starts_in: u64,
-    /// What a broker has taken over, and its lag.
+    /// The live settings that the broker has applied.
     pub settings: BTreeMap<String, String>,
     pub lag: u64,
 }
 
-/// Something that others put into a child, and where.
+/// A value that another writer added to a child resource, at the JSON pointer `pointer`.
 #[derive(Debug, Clone)]
 pub struct Foreign {
     pub of: ObjectRef,
@@ -50,25 +51,25 @@ pub struct World {
     pub operator: OperatorSettings,
     pub manifest: Validated,
     pub kubernetes: Kubernetes,
-    /// By pod.
+    /// Indexed by pod name.
     pub members: BTreeMap<String, Member>,
-    /// Whether the storage has a volume for such a claim.
+    /// Returns whether a volume can be provisioned for the PVC.
     pub provides: fn(&ClaimFacts) -> bool,
-    /// Stores on claims.
+    /// Store id by PVC name.
     pub stores: BTreeMap<String, String>,
-    /// Messages not read, and topics, by group.
+    /// Unconsumed messages and topic counts, by group.
     pub unread: BTreeMap<u32, u64>,
     pub topics: BTreeMap<u32, u32>,
-    /// Groups whose own topic was made on others.
+    /// Groups whose exclusive topic has been created on other groups.
     pub handed_over: BTreeSet<u32>,
-    /// Groups that were removed: their numbers must not come again.
+    /// Removed groups, whose indexes must never be reused.
     pub removed: BTreeSet<u32>,
-    /// What others put into children.
+    /// Values that other writers added to child resources.
     pub foreign: Vec<Foreign>,
-    /// What the operator did, and what it waits for.
+    /// The steps that the operator executed, and what it is waiting for.
     pub history: Vec<String>,
     pub waiting: Vec<Waiting>,
-    /// Pods that do not have the newest revision of the members' Secret at once, with the one they have.
+    /// Pods that lag behind the newest revision of the access Secret, with the revision that they have.
     pub late: BTreeMap<String, i64>,
     pub secrets: BTreeMap<String, Option<SecretFacts>>,
     views: Vec<(Validated, Facts)>,
@@ -125,7 +126,7 @@ impl World {
         }
     }
 
-    /// Time passes, and everyone but the operator does what it does.
+    /// Advances the clock and runs everything except the operator.
     pub fn tick(&mut self, random: &mut Random, faults: bool) {
         let seconds = 1 + random.below(if faults { 12 } else { 20 });
         self.now = Timestamp::from_second(self.now.as_second() + i64::try_from(seconds).unwrap()).unwrap();
@@ -136,7 +137,7 @@ impl World {
         self.keep_view();
     }
 
-    /// What was owned goes with its owner; what is being deleted goes when its finalizers are through.
+    /// Simulates garbage collection of owned objects, and the completion of pending deletions.
     fn run_deletions(&mut self, random: &mut Random) {
         let gone = self.is_gone();
         let going = self.objects.iter().filter(|(_, object)| gone || object.deleting);
@@ -148,14 +149,14 @@ impl World {
         }
     }
 
-    /// Somebody deletes a claim, and with it what is on its volume.
+    /// Deletes a PVC and the data on its volume, as a user would.
     pub fn delete_volume(&mut self, claim: &str) {
         if self.delete_claim(claim) {
             self.stores.remove(claim);
         }
     }
 
-    /// Somebody deletes the cluster: it goes when nobody holds it.
+    /// Marks the cluster as deleted. It disappears when its finalizers are removed.
     pub fn delete_cluster(&mut self) {
         self.log(|| "somebody deletes the cluster".to_owned());
         self.cluster.deleting = true;
@@ -178,7 +179,7 @@ impl World {
         }
     }
 
-    /// A pod that waited for a volume starts when there is one.
+    /// Starts a pod that was waiting for its volume, once the volume is bound.
     fn start_with_volume(&mut self, pod: &str, is_new: bool, random: &mut Random) {
         let Some(claim) = self.kubernetes.claims.get_mut(&format!("data-{pod}")) else { return };
         let waited = is_new || claim.unbound;
@@ -220,7 +221,7 @@ impl World {
             let starts_in = self.members[&name].starts_in.saturating_sub(1);
             let broker = self.group_of(&name).is_some();
             if broker && starts_in == 0 {
-                // The mounted file comes late; a new process has read it at its start.
+                // Updates of the mounted file are delayed, but a new process reads it at startup.
                 let first = self.members[&name].settings.is_empty();
                 if let Some(mounted) = self.mounted(&name).filter(|_| first || random.one_in(5)) {
                     self.hand_over(&name, mounted);
@@ -242,7 +243,7 @@ impl World {
         }
     }
 
-    /// What the kubelet mounts for a pod.
+    /// Returns the live settings file that the kubelet mounts in a pod.
     fn mounted(&self, pod: &str) -> Option<BTreeMap<String, String>> {
         let group = self.group_of(pod)?;
         let name = format!("{}-broker-{group}-live", self.cluster.name);
@@ -256,7 +257,7 @@ impl World {
         )
     }
 
-    /// A daemon ignores revisions that are not newer.
+    /// Applies live settings to a member. Like the daemon, ignores revisions that are not newer.
     pub fn hand_over(&mut self, pod: &str, settings: BTreeMap<String, String>) {
         let revision = |settings: &BTreeMap<String, String>| {
             settings.get("configRevision").and_then(|text| text.parse::<u64>().ok()).unwrap_or(0)
@@ -306,7 +307,7 @@ impl World {
         pod.strip_prefix(&start)?.split('-').next()?.parse().ok()
     }
 
-    /// What the members' Secret holds.
+    /// Returns the record in the members' access Secret.
     pub fn access(&self) -> Option<Record> {
         Record::read(
             &self.objects.get(&ObjectRef::new(Kind::Secret, format!("{}-access", self.cluster.name)))?.json,
@@ -319,7 +320,7 @@ impl World {
         sets.filter_map(|set| self.group_of(&set.name)).collect()
     }
 
-    /// Everything as it is now; members answer unless they do not.
+    /// Returns the current observed state. With `faults`, members randomly fail to respond.
     pub fn facts(&self, random: &mut Random, faults: bool) -> Facts {
         let mut facts = Facts { secrets: self.secrets.clone(), ..self.state() };
         let newest = self.access().map(|record| record.revision);
@@ -335,7 +336,7 @@ impl World {
         for group in &self.cluster.status.brokers.group_statuses {
             let index = u32::try_from(group.index).unwrap();
             let silent = faults && random.one_in(15);
-            // Each has a topic that no other has.
+            // Each group has a topic that no other group has.
             let topics = if self.handed_over.contains(&index) { vec![] } else { vec![format!("of-{index}")] };
             let drain = DrainFacts {
                 routes_are_read_only: true,
@@ -368,7 +369,7 @@ impl World {
         }
     }
 
-    /// What the API server knows.
+    /// Returns the state that the API server holds.
     fn state(&self) -> Facts {
         let mut facts = Facts { operator: self.operator.clone(), ..self.kubernetes.facts() };
         let class = |is_default| StorageClassFacts { can_expand: true, is_default };
@@ -395,19 +396,19 @@ impl World {
         }
     }
 
-    /// Whether the manifest says so, or said so a moment ago.
+    /// Returns whether the predicate holds for the current manifest or a recent one.
     pub fn said(&self, what: impl Fn(&ClusterSpec) -> bool) -> bool {
         let views = self.views.iter().map(|(manifest, _)| manifest);
         views.chain([&self.manifest]).any(|manifest| what(&manifest.cluster().spec))
     }
 
-    /// Returns what a child was a while ago, if anyone knows.
+    /// Returns a child resource from a random earlier view, if it exists there.
     pub fn earlier(&self, reference: &ObjectRef, random: &mut Random) -> Option<Value> {
         let (_, view) = random.one_of(&self.views)?;
         Some(view.objects.get(reference)?.json.clone())
     }
 
-    /// What the operator's caches say: each kind as old as it likes.
+    /// Simulates the operator's caches. Each kind is stale by an independent random amount.
     pub fn cached(&self, random: &mut Random) -> (Validated, Facts) {
         let (mut manifest, mut facts) = (self.manifest.clone(), self.facts(random, true));
         let mut old = || {
@@ -434,7 +435,7 @@ impl World {
         planner::plan(&self.manifest, &self.facts(&mut Random::with_state(1), false), self.now)
     }
 
-    /// Whether every pod is there and runs.
+    /// Returns whether every pod exists and is ready, or the cluster's deletion is complete.
     pub fn is_quiet(&self) -> bool {
         let protected = self.manifest.cluster().spec.deletion.protection;
         if self.cluster.deleting && !protected {
@@ -451,7 +452,7 @@ impl World {
         pods.all(|pod| self.pods.get(&pod).is_some_and(|pod| pod.ready && !pod.terminating))
     }
 
-    /// Whether what runs is what the manifest says.
+    /// Checks that the cluster matches the manifest.
     pub fn is_as_wanted(&self) -> Result<(), String> {
         let spec = &self.manifest.cluster().spec;
         if self.is_gone() {

@@ -1,4 +1,5 @@
-//! The operator: observes, plans, carries out, as `step.rs` says, and may die after any write. Safety is checked at each.
+//! The simulated operator. Observes, plans and executes steps as `step.rs` specifies, and may crash after any write.
+//! Safety invariants are checked at every write.
 
 use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::status::ClusterStatus;
@@ -14,7 +15,7 @@ use serde_json::Value;
 use crate::model::Random;
 use crate::model::kubernetes::World;
 
-/// When restarts may begin where a schedule has a window: the first four of ten minutes.
+/// The maintenance window used by schedules: the first four of every ten minutes.
 pub const WINDOW: &str = "*/10 * * * *";
 pub const WINDOW_MINUTES: i64 = 4;
 
@@ -46,7 +47,7 @@ pub fn reconcile(world: &mut World, random: &mut Random, faults: bool) -> Result
     let nothing = plan.steps.is_empty() && plan.waiting.iter().all(|waiting| waiting.blocked);
     for step in plan.steps {
         if faults && random.one_in(12) {
-            // It dies before the write, and another one takes over.
+            // The operator crashes before the write, and another pod becomes the leader.
             return Ok(false);
         }
         if step.looks_again() && !still_planned(world, random, faults, &step) {
@@ -73,7 +74,7 @@ pub fn reconcile(world: &mut World, random: &mut Random, faults: bool) -> Result
     Ok(nothing)
 }
 
-/// Reconciles until nothing is left to do and every pod runs.
+/// Reconciles until nothing is left to do and every pod is ready.
 pub fn settle(world: &mut World) {
     let mut random = Random::with_state(11);
     for _ in 0..300 {
@@ -86,14 +87,14 @@ pub fn settle(world: &mut World) {
     panic!("not settled: {:#?} {:#?}", plan.steps, plan.waiting);
 }
 
-/// Past the caches, just before.
+/// Returns whether the step is still planned from the live state, bypassing the caches.
 fn still_planned(world: &World, random: &mut Random, faults: bool, step: &Step) -> bool {
     let plan = planner::plan(&world.manifest, &world.facts(random, faults), world.now);
     !world.is_gone() && plan.steps.iter().any(|planned| planned.action == step.action)
 }
 
-/// Carries a step out, if its preconditions hold and it is safe. `read_at` is the version of the cluster that was planned
-/// from.
+/// Executes a step if its preconditions hold, and fails if it is unsafe. `read_at` is the cluster's resource version at
+/// planning time.
 fn take(world: &mut World, step: &Step, read_at: &str) -> Result<bool, String> {
     if world.is_gone() || !world.holds(&step.action) {
         return Ok(false);
@@ -116,7 +117,7 @@ fn take(world: &mut World, step: &Step, read_at: &str) -> Result<bool, String> {
     Ok(true)
 }
 
-/// What no step may do, whatever the planner was shown.
+/// Checks the safety invariants, which must hold however stale the planner's input was.
 fn check(world: &mut World, step: &Step) -> Result<(), String> {
     match &step.action {
         Action::RemoveFinalizer => {
@@ -218,7 +219,7 @@ fn check_set(
     }
 }
 
-/// A StatefulSet that is made for fewer pods than there are takes some away.
+/// Checks that a new StatefulSet does not remove existing pods by having too few replicas.
 fn check_made(world: &World, set: &ObjectRef, json: &Value) -> Result<(), String> {
     let replicas = json["spec"]["replicas"].as_u64().unwrap();
     let start = format!("{}-", set.name);
@@ -251,7 +252,7 @@ fn check_restart(world: &World, pod: &str, step: &Step) -> Result<(), String> {
         check_rollout(world, pod)?;
     }
     let Some(group) = world.group_of(pod) else {
-        // A moment after a pod is ready, nodes know of it.
+        // Nodes route to a pod only a few seconds after it becomes ready.
         let served = |since: Timestamp| world.now.as_second() - since.as_second() >= 5;
         let ready = |other: &&String| {
             let facts = &world.pods[*other];
@@ -265,14 +266,14 @@ fn check_restart(world: &World, pod: &str, step: &Step) -> Result<(), String> {
         };
     };
     others_are_ready(world, group, pod)?;
-    // A master that others stand in for goes only when one of them can.
+    // A master may restart only if another group can accept its writes.
     let writable = |other: u32| {
         let master = format!("{}-broker-{other}-0", world.cluster.name);
         world.pods.get(&master).is_some_and(|pod| pod.ready) && is_told(world, &master, "6")
     };
     let others = world.groups().into_iter().filter(|other| *other != group);
     let quiet = is_told(world, pod, "4") || is_told(world, pod, "0");
-    // So does a slave that every message waits for.
+    // The same applies to a slave that must acknowledge every message.
     let brokers = &world.manifest.cluster().spec.brokers;
     let awaited = brokers.replication.mode == ReplicationMode::Sync
         && brokers.replicas_per_group <= brokers.replication.required_acks.unwrap_or(2);
@@ -289,7 +290,7 @@ fn check_restart(world: &World, pod: &str, step: &Step) -> Result<(), String> {
     Ok(())
 }
 
-/// Whether a broker runs with this permission.
+/// Returns whether a broker runs with this `brokerPermission`.
 fn is_told(world: &World, pod: &str, permission: &str) -> bool {
     let settings = world.members.get(pod).map(|member| &member.settings);
     settings.and_then(|settings| settings.get("brokerPermission")).is_some_and(|told| told == permission)
@@ -331,8 +332,8 @@ fn check_removal(world: &World, claim: &str) -> Result<(), String> {
     }
 }
 
-/// A member may begin anew only when a person gave its store up, or where the manifest lets slaves do so whose store is
-/// gone.
+/// Checks that a member's expected store id changes only if an administrator requested the replacement, or if a slave
+/// lost its store and the manifest allows replacing it.
 fn check_stores(world: &World, before: &Value, after: &Value) -> Result<(), String> {
     let expected = |json: &Value, file: &str| {
         let text = json["data"][file].as_str()?;
@@ -362,7 +363,7 @@ fn state_of(world: &World, group: u32) -> Option<GroupState> {
     known.map(|known| known.state)
 }
 
-/// How a person wants restarts: masters with an approval, the first one within a window, not in too many groups at once.
+/// Checks the rollout settings: approval for masters, starting within the window, and the limit on parallel groups.
 fn check_rollout(world: &World, pod: &str) -> Result<(), String> {
     let rollout = &world.manifest.cluster().spec.brokers.rollout;
     let members_of = |set: &str| {

@@ -1,5 +1,5 @@
-//! The model's choices. They use all 64 bits of each number, unlike `testkit`'s, because the stories and the schedules in
-//! `seeds.txt` were recorded that way.
+//! Random choices for the model. Unlike `testkit`'s, they use all 64 bits of each number, because the scenarios and the
+//! seeds in `seeds.txt` depend on that.
 
 pub struct Random(testkit::random::Random);
 
@@ -20,7 +20,7 @@ impl Random {
         self.below(times) == 0
     }
 
-    /// Returns one of them, if there is any.
+    /// Returns a random item, or `None` if there are none.
     pub fn one_of<T>(&mut self, all: impl IntoIterator<Item = T>) -> Option<T> {
         let all: Vec<T> = all.into_iter().collect();
         let place = self.below(all.len().max(1) as u64) as usize;

@@ -1,4 +1,4 @@
-//! One story each, on a Kubernetes where nothing goes wrong but what the story is about.
+//! Scenario tests on the Kubernetes model. Each injects only the fault that it is about.
 
 use std::collections::BTreeMap;
 
@@ -79,7 +79,7 @@ fn a_secret_without_its_token_is_made_again_and_one_that_reads_otherwise_keeps_i
     let mended = &world.objects[&secret].json;
     assert_eq!(mended["metadata"]["labels"]["gantry.rs/cluster"], "mq");
     assert_eq!((&mended["data"]["token"], &mended["data"]["theirs"]), (&token["token"], &json!("dA==")));
-    // Whoever may not read what is in it, as `gantry plan` does not, has nothing to say of it.
+    // A caller that cannot read the Secret's data, such as `gantry plan`, plans no step for it.
     let known = world.objects.get_mut(&secret).unwrap();
     known.json = json!({ "metadata": known.json["metadata"] });
     assert_eq!(world.live_plan().steps, []);
@@ -102,7 +102,7 @@ fn a_settled_cluster_asks_for_no_write_not_even_of_its_status() {
         brokers.selector.as_deref(),
         Some("gantry.rs/cluster=mq,gantry.rs/component=broker,gantry.rs/role=master")
     );
-    // Who scales by load multiplies it by the pods of that selector, and gets a number of groups.
+    // An autoscaler multiplies the load by the number of selected pods, so that number must equal the number of groups.
     let selected =
         world.pods.values().filter(|pod| pod.labels.get(ROLE).is_some_and(|role| role == "master"));
     assert_eq!(selected.count(), 2);
@@ -141,11 +141,11 @@ fn a_new_version_reaches_slaves_before_masters_and_masters_without_producers() {
             "mq-broker-1-0"
         ]
     );
-    // Each group is told to refuse messages and to take them again.
+    // Each group is made read-only for its restart.
     for group in 0..2 {
         let pushes = |permission: &str| {
             let wanted = format!("permission Some(\"{permission}\")");
-            // The kubelet may bring it to one of the two first.
+            // The kubelet may deliver the setting to one of the two members before the push.
             let start = format!("Push mq-broker-{group}-");
             world.history.iter().any(|done| done.starts_with(&start) && done.ends_with(&wanted))
         };
@@ -165,7 +165,8 @@ fn a_request_to_restart_is_done_once_and_taking_it_away_restarts_nobody() {
     };
     assert_eq!(restarts_with(&mut world, Some("monday"), TWO_BY_TWO), 7);
     assert_eq!(restarts_with(&mut world, None, TWO_BY_TWO), 0);
-    // A StatefulSet that is made anew, for larger volumes, forgets nothing, and new groups have nothing to forget.
+    // A StatefulSet that is recreated for larger volumes retains the last restart request. New groups start without
+    // one.
     let more = TWO_BY_TWO.replace("10Gi", "20Gi").replace("groups: 2", "groups: 3");
     assert_eq!(restarts_with(&mut world, None, &more), 0);
     assert_eq!(restarts_with(&mut world, Some("monday"), &more), 2);
@@ -230,7 +231,8 @@ fn a_name_server_restarts_only_while_clients_reach_another_one() {
     }
 }
 
-/// Producers learn from it where else to send: what it does not say they find out by failures.
+/// Producers learn from the name server that a group is read-only. Without it, they would find out only through failed
+/// sends.
 #[test]
 fn the_only_name_server_is_there_while_producers_are_sent_away() {
     let one = TWO_BY_TWO.replace("replicas: 3", "replicas: 1");
@@ -268,7 +270,7 @@ fn is_told_to_refuse(world: &World, group: u32) -> bool {
 fn the_only_name_server_restarts_when_no_group_is_about_to_lose_its_producers() {
     let one = TWO_BY_TWO.replace("replicas: 3", "replicas: 1");
     let mut world = settled(&one);
-    // A broker's restart has begun, and then something of the name server changes too.
+    // The name server's settings change after a broker's restart has started.
     let broker = one.replace("groups: 2", "groups: 2\n    config: { maxMessageSize: 8MiB }");
     world.manifest = manifest::load(&broker).unwrap();
     while !is_told_to_refuse(&world, 0) {
@@ -295,7 +297,7 @@ fn name_servers_begin_to_restart_only_within_a_window_and_go_on_when_it_closes()
     let (status, waiting) = (world.live_plan().status, world.live_plan().waiting);
     assert!(waiting.iter().any(|waiting| waiting.reason == "WindowClosed"), "{waiting:?}");
     assert_eq!(status.rollout.and_then(|rollout| rollout.current), None);
-    // One that does not run may be mended by it.
+    // A crashing pod is restarted outside the window, because the new version may fix it.
     let broken = world.pods.get_mut("mq-namesrv-2").unwrap();
     let before = broken.clone();
     (broken.ready, broken.trouble) = (false, Some("CrashLoopBackOff".to_owned()));
@@ -333,7 +335,7 @@ fn name_servers_wait_while_other_clusters_restart_and_their_own_restart_takes_a_
     assert_eq!((evicts(&held), restarts_now(&held)), (false, None));
     let begins = plan(&world, true);
     assert_eq!((evicts(&begins), restarts_now(&begins).as_deref()), (true, Some("mq-namesrv-0")));
-    // What has begun goes on.
+    // A rollout that has started continues.
     run(&mut world, 1);
     assert_eq!(restarts_now(&plan(&world, false)).as_deref(), Some("mq-namesrv-0"));
     for _ in 0..10 {
@@ -375,7 +377,7 @@ fn a_group_goes_only_when_its_members_run_with_what_they_were_told_last() {
         reconcile(&mut world, &mut random, false).unwrap();
         world.tick(&mut random, false);
     }
-    // It refuses messages by an earlier word, and may yet take over a later one that lets them in.
+    // The broker is read-only because of an old revision, and could still apply a later one that makes it writable.
     let settings = &mut world.members.get_mut("mq-broker-1-0").unwrap().settings;
     settings.insert("configRevision".to_owned(), "1".to_owned());
     assert_eq!(settings["brokerPermission"], "4");
@@ -401,7 +403,7 @@ fn a_group_whose_master_is_gone_for_good_says_what_to_do_and_goes_when_it_is_giv
     assert_eq!(world.groups(), [0]);
 }
 
-/// Members have taken over what the API server forgot when it was set back to a backup.
+/// After the API server is restored from a backup, the members have a newer settings revision than it does.
 #[test]
 fn members_take_over_settings_that_a_backup_brought_back() {
     let mut world = settled(TWO_BY_TWO);
@@ -456,7 +458,7 @@ fn a_member_that_runs_and_takes_no_settings_is_reported() {
     let plan = world.live_plan();
     assert_eq!(said(&plan.status, "Ready"), "False Degraded");
     assert!(plan.waiting.iter().any(|waiting| waiting.blocked && waiting.message.contains("mq-broker-1-0")));
-    // One that starts takes its time.
+    // A member that has just started gets a grace period.
     world.pods.get_mut("mq-broker-1-0").unwrap().ready_since = Some(world.now);
     assert_eq!(world.live_plan().waiting, []);
 }
@@ -490,14 +492,14 @@ fn groups_that_are_quiet_together_go_on_when_fewer_may_be() {
     assert_eq!(world.cluster.status.version.as_deref(), Some("0.1.1"));
 }
 
-/// The model refuses to let a volume go while no other member has its messages.
+/// The model fails if a volume is deleted while no other member has its messages.
 #[test]
 fn volumes_of_members_that_do_not_come_back_from_a_stop_are_kept_until_the_master_runs() {
     let two = TWO_BY_TWO.replace("10Gi", "10Gi, whenScaled: Delete");
     let mut world = settled(&two);
     change(&mut world, &two.replace("version:", "stopped: true\n  version:"));
     assert_eq!((world.pods.len(), world.claims.len()), (0, 4));
-    // Nothing else can be done while the StatefulSet of no pods is on its way out.
+    // No other step is possible while the empty StatefulSet is being deleted.
     world.objects.get_mut(&ObjectRef::new(Kind::StatefulSet, "mq-broker-0")).unwrap().deleting = true;
     world.manifest = manifest::load(&two.replace("replicasPerGroup: 2", "replicasPerGroup: 1")).unwrap();
     for _ in 0..5 {
@@ -617,7 +619,7 @@ fn an_object_of_someone_else_is_left_alone() {
     }
     assert_eq!(world.objects[&service].json, json);
     assert_eq!(reason(&world.live_plan(), "SpecAccepted"), "NameCollision");
-    // Its address is not taken for the broker's.
+    // The other Service's IP is not used as the broker's address.
     assert!(!world.objects.contains_key(&ObjectRef::new(Kind::StatefulSet, "mq-broker-0")));
 }
 
@@ -632,13 +634,13 @@ fn an_empty_volume_is_held_until_it_is_given_up() {
     give_up(&mut world, "mq-broker-1-1");
     settle(&mut world);
     assert_eq!(reason(&world.live_plan(), "Ready"), "AllInSync");
-    // What was said of one store says nothing of the next.
+    // The annotation applies to one store id only.
     lose(&mut world, "mq-broker-1-1");
     run(&mut world, 20);
     assert_eq!(reason(&world.live_plan(), "Degraded"), "VolumeLost");
 }
 
-/// As the message of the condition says.
+/// Sets the replace annotation that the blocked step's message suggests.
 fn give_up(world: &mut World, pod: &str) {
     let plan = world.live_plan();
     let entry = |text: &str| {
@@ -705,7 +707,7 @@ fn two_swapped_volumes_are_both_refused() {
     assert!(world.claims.values().all(|claim| !claim.deleting));
 }
 
-/// A new cluster where the volumes of an earlier one of its name are left.
+/// Returns a new cluster with the retained volumes of an earlier one of the same name.
 fn after(earlier: &World, manifest: &str) -> World {
     let mut world = new(manifest);
     let left = |claim: &ClaimFacts| {
@@ -752,7 +754,7 @@ fn volumes_of_a_cluster_of_another_shape_are_taken_over_only_when_told_to() {
         assert_eq!(reason(&world.live_plan(), "SpecAccepted"), "NameCollision");
         assert_eq!(world.objects.len(), 0);
     }
-    // Nor when a master's volume is not among them: a slave's would be emptied.
+    // Also rejected if a master's volume is missing, because its slave's data would be erased.
     let mut world = after(&earlier, TWO_BY_TWO);
     let master = world.claims.remove("data-mq-broker-1-0").unwrap();
     run(&mut world, 5);
@@ -790,7 +792,7 @@ fn a_size_or_a_class_that_cannot_be_had_is_corrected_in_the_manifest() {
 fn a_size_that_was_asked_for_in_vain_is_taken_back_and_one_that_volumes_have_is_not() {
     let mut world = settled(TWO_BY_TWO);
     change(&mut world, &TWO_BY_TWO.replace("10Gi", "1Pi"));
-    // Kubernetes took it, and the storage never gives so much.
+    // Kubernetes accepted the request, but the storage never provides that capacity.
     world.claims.values_mut().for_each(|claim| claim.capacity = Some("10Gi".to_owned()));
     let twenty = TWO_BY_TWO.replace("10Gi", "20Gi");
     change(&mut world, &twenty);
@@ -800,7 +802,7 @@ fn a_size_that_was_asked_for_in_vain_is_taken_back_and_one_that_volumes_have_is_
     assert_eq!((plan.steps.len(), reason(&plan, "SpecAccepted").as_str()), (0, "ShrinkRefused"));
 }
 
-/// As `kubectl get` shows it: who waits for a cluster sees whether waiting helps.
+/// The reason appears in `kubectl get`, so that a user can see whether waiting will help.
 #[test]
 fn a_cluster_that_cannot_come_up_says_so_after_a_minute_with_the_root_first() {
     let mut world = new(&TWO_BY_TWO.replace("10Gi", "10Gi, storageClassName: fsat"));
@@ -838,7 +840,7 @@ fn a_rollout_that_stands_still_names_the_pod_that_stops_it() {
         (ready.reason.as_str(), ready.message.as_str()),
         ("Stuck:ImagePullBackOff", "mq-namesrv-0 does not run: ImagePullBackOff",)
     );
-    // A pod that nobody lets be made has no word of its own.
+    // A pod that cannot be created has no status that could give a reason.
     world.manifest = manifest::load(TWO_BY_TWO).unwrap();
     settle(&mut world);
     let mut facts = world.facts(&mut Random::with_state(1), false);
@@ -862,7 +864,7 @@ fn a_cluster_goes_in_order_and_its_volumes_only_when_asked_for() {
     }
 }
 
-/// A deletion cannot be taken back: a cluster that waits for the protection to end may do so for years.
+/// A deletion cannot be undone, so a protected cluster may remain in this state for years.
 #[test]
 fn a_protected_cluster_that_is_deleted_is_looked_after_as_ever() {
     let protected = TWO_BY_TWO.replace("version:", "deletion: { protection: true }\n  version:");
@@ -884,7 +886,7 @@ fn a_protected_cluster_that_is_deleted_is_looked_after_as_ever() {
         (world.live_plan().steps, reason(&world.live_plan(), "Paused")),
         (vec![], "Requested".to_owned())
     );
-    // Kubernetes takes its children away itself, and would again.
+    // With foreground deletion, Kubernetes deletes the child resources and would delete recreated ones too.
     world.manifest = manifest::load(&protected).unwrap();
     assert_ne!(world.live_plan().steps, []);
     world.cluster.finalizers.insert("foregroundDeletion".to_owned());
@@ -976,7 +978,7 @@ fn what_members_do_not_say_is_unknown_and_not_out_of_sync() {
     assert_eq!(said(&slave, "Available"), "True AllGroupsWritable");
     let all = cut_off_from(&world, &["-0", "-1"], false);
     assert_eq!(said(&all, "Redundant"), "Unknown ObservationFailed");
-    // What is known to be lost is said all the same.
+    // A member that is known to be down is still reported.
     world.pods.get_mut("mq-broker-0-1").unwrap().ready = false;
     assert_eq!(said(&cut_off_from(&world, &["broker-1-1"], false), "Redundant"), "False ReplicaOutOfSync");
     world.pods.get_mut("mq-broker-0-1").unwrap().ready = true;
@@ -1025,7 +1027,7 @@ fn a_refused_manifest_changes_nothing_but_what_is_said_of_it() {
     let forbidden = manifest::load(&bad.replace("brokerID: \"7\", ", "")).unwrap_err();
     let again = planner::refused(&forbidden, &world.facts(&mut Random::with_state(1), false), world.now);
     assert_eq!(said(&again, "SpecAccepted"), "False ForbiddenConfigKey");
-    // Mended, it is as before.
+    // Fixing the manifest restores the previous state.
     change(&mut world, TWO_BY_TWO);
     assert_eq!(said(&world.cluster.status, "SpecAccepted"), "True Accepted");
     assert_eq!(restarts(&world), Vec::<String>::new());
@@ -1070,7 +1072,7 @@ fn run(world: &mut World, ticks: usize) {
     }
 }
 
-/// Somebody deletes a member's volume, and a new one takes its place.
+/// Replaces a member's volume with an empty one.
 fn lose(world: &mut World, pod: &str) {
     let claim = format!("data-{pod}");
     world.stores.remove(&claim);
@@ -1135,7 +1137,7 @@ fn a_slave_that_every_message_waits_for_restarts_only_when_producers_have_left()
     let order =
         ["mq-broker-0-1", "mq-broker-0-0", "mq-broker-1-1", "mq-broker-1-0"].map(str::to_owned).to_vec();
     assert_eq!(restarts_of(&sync), (order.clone(), vec![]));
-    // An acknowledgement of the master alone waits for no slave.
+    // With asynchronous replication, slaves restart while the group is writable.
     let slaves = ["mq-broker-0-1", "mq-broker-1-1"].map(str::to_owned).to_vec();
     assert_eq!(restarts_of(TWO_BY_TWO), (order, slaves));
     let (order, sent_to) = restarts_of(&sync.replace("replicasPerGroup: 2", "replicasPerGroup: 3"));
@@ -1224,7 +1226,7 @@ fn a_load_balancer_takes_its_time_before_a_person_is_called() {
     assert_eq!(said(&world.cluster.status, "Ready"), "True AllInSync");
 }
 
-/// It was in no route afterwards, and nobody was told.
+/// Otherwise the topic would silently disappear from all routes.
 #[test]
 fn a_topic_that_only_the_group_has_that_goes_is_made_on_the_others_before() {
     let mut world = settled(TWO_BY_TWO);
@@ -1238,7 +1240,7 @@ fn a_topic_that_only_the_group_has_that_goes_is_made_on_the_others_before() {
     );
 }
 
-/// The brokers' port was open to anyone, and only who read the NetworkPolicy knew.
+/// Otherwise the brokers' port would be open to all clients, with no sign of it outside the NetworkPolicy.
 #[test]
 fn peers_of_a_listener_that_limit_name_servers_only_are_named() {
     let world = new(TWO_BY_TWO);

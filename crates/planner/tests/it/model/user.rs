@@ -1,4 +1,5 @@
-//! The user and other misfortunes: changes of the manifest, of children and volumes by hand, and the end of the cluster.
+//! The simulated user. Randomly edits the manifest, changes or deletes child resources and volumes, and deletes the
+//! cluster.
 
 use manifest::Validated;
 use planner::labels::{APPROVE, CLUSTER, CLUSTER_UID, INTENT_HASH, REPLACE, RESTART};
@@ -9,7 +10,7 @@ use crate::model::Random;
 use crate::model::kubernetes::{BAD_VERSION, Foreign, World};
 use crate::model::operator::{WINDOW, WINDOW_MINUTES};
 
-/// What users change.
+/// The manifest fields that the user edits.
 #[derive(Debug)]
 struct Spec {
     version: &'static str,
@@ -34,7 +35,7 @@ struct Spec {
     deletion: &'static str,
 }
 
-/// Who has a cluster, and their doings that are undone in the end.
+/// The owner of a cluster, and the changes that must be undone at the end of a run.
 pub struct User {
     spec: Spec,
     /// Claims whose volumes were swapped.
@@ -124,7 +125,7 @@ spec:
         manifest::load(&text).unwrap()
     }
 
-    /// Now and then somebody does something.
+    /// Performs random actions, each with a small probability.
     pub fn act(&mut self, world: &mut World, random: &mut Random) {
         if world.is_gone() {
             return;
@@ -195,7 +196,7 @@ spec:
         world.log(|| format!("manifest: {:?}", self.spec));
     }
 
-    /// A volume is lost with its claim or without, its claim is deleted, or two are swapped.
+    /// Injects a volume fault: a volume is lost with or without its PVC, a PVC is deleted, or two volumes are swapped.
     fn touch_volumes(&mut self, world: &mut World, random: &mut Random) {
         let Some(claim) = random.one_of(world.claims.keys().cloned()) else { return };
         let pod = claim.trim_start_matches("data-").to_owned();
@@ -216,7 +217,7 @@ spec:
             2 => {
                 world.log(|| format!("somebody deletes claim {claim}"));
                 world.delete_volume(&claim);
-                // Often they go on with the pod, sometimes they see what they have done.
+                // Half of the time, the user does not delete the pod as well.
                 if random.one_in(2) {
                     return;
                 }
@@ -234,7 +235,7 @@ spec:
         }
     }
 
-    /// Does what messages ask a person for. Returns whether there was anything to do.
+    /// Does what the messages of blocked steps ask an administrator to do. Returns whether there was anything to do.
     pub fn help(&mut self, world: &mut World) -> bool {
         let mut helped = false;
         for waiting in world.waiting.clone().iter().filter(|waiting| waiting.blocked) {
@@ -246,7 +247,7 @@ spec:
                 helped |= annotate(world, APPROVE, rollout);
             }
             if let Some(entry) = asked(REPLACE) {
-                // A volume that has the wrong store is emptied before it is given up.
+                // A volume with the wrong store is emptied before its replacement is requested.
                 if waiting.reason == "StoreIdentityMismatch" {
                     if !self.swapped.is_empty() {
                         continue;
@@ -259,7 +260,7 @@ spec:
                     helped |= annotate(world, REPLACE, format!("{before},{entry}"));
                 }
             }
-            // A claim of which nobody knows what was on it, or that is on its way out.
+            // Handle a PVC that is being deleted, or whose former contents are unknown.
             for word in waiting.message.split([' ', ',', ';']).filter(|word| word.starts_with("data-")) {
                 let pod = word.trim_start_matches("data-").to_owned();
                 if waiting.message.contains("being deleted") && world.pods.contains_key(&pod) {
@@ -280,7 +281,7 @@ spec:
         helped
     }
 
-    /// The last changes: a cluster that can be, often after one more restart of all brokers.
+    /// Makes the final edits, so that the cluster can converge. Often triggers one more restart of all brokers.
     pub fn settle(&mut self, world: &mut World, random: &mut Random) {
         if world.is_gone() {
             return;
@@ -330,7 +331,7 @@ fn annotate(world: &mut World, key: &str, value: String) -> bool {
     world.cluster.annotations.insert(key.to_owned(), value.clone()) != Some(value)
 }
 
-/// At once, or with its pods, or without them, or when its own finalizer is through.
+/// Deletes a random child resource: with its pods, without its pods, or delayed by a finalizer.
 fn delete_child(world: &mut World, random: &mut Random) {
     let Some(reference) = random.one_of(world.objects.keys().cloned()) else { return };
     let how = random.below(3);
@@ -348,7 +349,7 @@ fn delete_child(world: &mut World, random: &mut Random) {
     }
 }
 
-/// Somebody changes a child by hand: what is theirs, or what is ours.
+/// Edits a random child resource by hand, in a field that the operator does or does not manage.
 fn meddle(world: &mut World, random: &mut Random) {
     let Some(reference) = random.one_of(world.objects.keys().cloned()) else { return };
     let version = world.fresh();
@@ -387,7 +388,7 @@ fn meddle(world: &mut World, random: &mut Random) {
         },
         _ => {
             json.pointer_mut(place).unwrap()["theirs"] = Value::from("theirs");
-            // Elsewhere it goes with the next write.
+            // The operator's next write may remove values under `spec`.
             if !place.starts_with("/spec") {
                 let of = reference.clone();
                 world.foreign.push(Foreign { of, uid, place: format!("{place}/theirs") });

@@ -1,4 +1,4 @@
-//! Proxies, gateways and the console come, change and go without touching a broker.
+//! Tests that proxies, gateways and the console are added, changed and removed without affecting the brokers.
 
 use planner::facts::{Facts, OperatorSettings};
 use planner::object::{Kind, ObjectRef};
