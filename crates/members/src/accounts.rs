@@ -1,4 +1,4 @@
-//! Users with their rights, as they are copied to a group that joins.
+//! Reads and writes users with their ACLs, to copy them to a broker group that is being added.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use client::{Client, RequestError, users};
 use protocol::bodies::acl::{AclInfo, UserInfo, subject};
 use protocol::codes::ResponseCode;
 
-/// A change is answered when the broker's disk and its slaves have it.
+/// A broker responds to a change only after it is flushed and replicated.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -17,17 +17,18 @@ pub(crate) struct Account {
 }
 
 impl Account {
-    /// Makes a master have just this; repeatable.
+    /// Creates or replaces this user and its ACL on a master. Idempotent.
     pub(crate) async fn put(&self, master: &Client) -> Result<(), RequestError> {
         users::put_user(master, &self.user, TIMEOUT).await?;
         users::set_acl(master, &self.rights, TIMEOUT).await
     }
 }
 
-/// Returns those that a master stores. Users from its files come without a password, and every broker has them.
+/// Returns the users that a master stores. Users from its credential files are skipped: they are listed without a
+/// password, and every broker has them.
 pub(crate) async fn read(master: &Client) -> Result<Vec<Account>, RequestError> {
     let users = match users::list_users(master, TIMEOUT).await {
-        // A broker from before access control.
+        // The broker's version has no access control.
         Err(error) if error.refusal() == Some(ResponseCode::REQUEST_CODE_NOT_SUPPORTED) => {
             return Ok(Vec::new());
         }
@@ -42,7 +43,8 @@ pub(crate) async fn read(master: &Client) -> Result<Vec<Account>, RequestError> 
     Ok(users.into_iter().filter(|user| user.password.is_some()).map(account).collect())
 }
 
-/// Returns those that are not there as they should be; of several with one name the first counts.
+/// Returns the wanted accounts that are missing or different on the target. If a name occurs twice, the first account
+/// wins.
 pub(crate) fn lacking<'a>(wanted: impl Iterator<Item = &'a Account>, there: &[Account]) -> Vec<Account> {
     let mut lacking = BTreeMap::new();
     for account in wanted {

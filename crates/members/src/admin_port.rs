@@ -1,6 +1,7 @@
-//! HTTP to the admin ports of members: status, settings, orders, as JSON and text. Each call has a connection of its own: one
-//! that is kept takes 28 KiB, which for the nine hundred brokers of a hundred clusters is more than all else an operator
-//! keeps, and a settled cluster is asked only every ten seconds.
+//! HTTP client for the admin ports of members: status, settings and controller commands.
+//!
+//! Each call opens its own connection. An idle connection takes 28 KiB, which for the 900 brokers of 100 clusters would
+//! exceed the rest of the operator's memory, and a stable cluster is polled only every ten seconds.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -22,22 +23,22 @@ use crate::{AdminPort, TellError, controllers};
 
 /// How long a pod may take to accept a connection, its handshake included.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long a broker may take to say how it is: it answers from memory.
+/// The timeout of a status request, which a broker serves from memory.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long it may take to take over settings, which it also writes to its disk.
+/// The timeout for applying settings, which the member also writes to disk.
 const PUSH_TIMEOUT: Duration = Duration::from_secs(5);
-/// A controller holds a request for news, or works on an order, for 8 s at most.
+/// A controller suspends a long poll, or works on a command, for at most 8 s.
 const HELD_TIMEOUT: Duration = Duration::from_secs(10);
-/// Bytes of an answer; a broker's status has about one thousand, a controller's as many for each group.
+/// The maximum size of a response. A broker's status has about 1 KB, and a controller's about 1 KB per group.
 const LONGEST_ANSWER: usize = 256 * 1024;
-/// The same of metrics, which grow with topics and consumer groups.
+/// The maximum size of a metrics page, which grows with the number of topics and consumer groups.
 const LONGEST_METRICS: usize = 32 << 20;
-/// The gauge with the revision of the settings in force.
+/// The gauge that reports the revision of the security settings in effect.
 const REVISION: &str = "gantry_tls_revision ";
-/// Characters of a refusal that are handed on.
+/// The maximum number of characters of an error response that are passed on.
 const LONGEST_REFUSAL: usize = 500;
 
-/// A client of all admin ports; clones share the bounds.
+/// A client for all admin ports. Clones share the concurrency limit.
 #[derive(Clone)]
 pub(super) struct AdminPorts {
     calls: Arc<Semaphore>,
@@ -60,7 +61,8 @@ impl AdminPorts {
         self.ask(&at, &path, time, |body| serde_json::from_slice(body).map(controllers::facts)).await
     }
 
-    /// Asks the health port: name servers have no other, and it answers whatever has become of certificates.
+    /// Reads the revision from the health port, which name servers also have and which responds regardless of the state
+    /// of certificates.
     pub(super) async fn mounted(&self, at: SocketAddr) -> Answer<i64> {
         let request = Request::get("/metrics");
         let exchange = self.exchange(at, Connector::default(), request, Bytes::new(), LONGEST_METRICS);
@@ -112,7 +114,7 @@ impl AdminPorts {
         }
     }
 
-    /// Returns any answer; the time includes waiting for one's turn.
+    /// Sends a request and returns the response, whatever its status code. The timeout includes waiting for a permit.
     async fn call(
         &self,
         at: &AdminPort,
@@ -138,7 +140,7 @@ impl AdminPorts {
         longest: usize,
     ) -> Result<(StatusCode, Bytes), String> {
         let address = address.to_string();
-        // The member closes it, and waits for what is late on the way.
+        // The member closes the connection, so that TIME_WAIT is on its side.
         let request = request.header("host", &address).header("connection", "close").body(Full::new(body));
         let request = request.map_err(|error| error.to_string())?;
         let _turn = self.calls.acquire().await.map_err(|error| error.to_string())?;
@@ -153,7 +155,7 @@ impl AdminPorts {
             let body = Limited::new(response.into_body(), longest).collect().await;
             Ok((code, body.map_err(|error| error.to_string())?.to_bytes()))
         };
-        // What goes wrong with the connection shows in the answer.
+        // Connection errors also surface in the response future.
         futures::future::join(answer, connection).await.0
     }
 }
@@ -217,7 +219,8 @@ mod tests {
         "lagBytes":null,"lagMillis":null,"inSync":false,"configRevision":7,"configHash":"h","permission":4,
         "diskUsedPercent":12}"#;
 
-    /// Answers each request on each connection with the same text, which may be no HTTP at all; says what came.
+    /// Starts a server that responds to every request with the same text, which need not be HTTP. Returns its address
+    /// and the requests that it receives.
     async fn server(answer: String) -> (SocketAddr, mpsc::UnboundedReceiver<(usize, String)>) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
@@ -256,7 +259,7 @@ mod tests {
         AdminPort { address, token: Token("secret".to_owned()), caller: Default::default() }
     }
 
-    /// The two crates share no dependency that could hold the list.
+    /// The list is duplicated because the two crates share no dependency that could hold it.
     #[test]
     fn the_operator_and_gantry_status_agree_on_what_is_a_fault() {
         assert_eq!(planner::faults::ADVISORY, client::health::ADVISORY);
@@ -280,7 +283,7 @@ mod tests {
             ..MemberFacts::default()
         };
         for expected_connection in 0..2 {
-            // What is not known does not become a number.
+            // Null fields stay unknown and do not become zero.
             assert_eq!(ports.status(at(address)).await, Answer::Known(expected.clone()));
             let (connection, request) = requests.recv().await.unwrap();
             assert_eq!(connection, expected_connection);

@@ -1,5 +1,5 @@
-//! What a master still holds, be it Gantry's or Java's. The rules are those of `held.rs`; added here is what Java's brokers
-//! leave out of their lists and statistics.
+//! Counts the backlog of a Gantry or Java master. The rules are in `drain/remaining.rs`; this module adds what Java
+//! brokers omit from their lists and statistics.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,44 +11,46 @@ use protocol::requests::{PULL_SUBSCRIPTION, PullMessage};
 use crate::held::{Bounds, Found, Kind, held, kind};
 use crate::look::{LookError, look_at};
 
-/// Java's log of popped messages: a checkpoint for each pop, and the acknowledgements.
+/// Java's revive log of popped messages: a checkpoint for each POP, and the acknowledgements.
 const REVIVE_PREFIX: &str = "rmq_sys_REVIVE_LOG_";
 const REVIVE_GROUP: &str = "CID_RMQ_SYS_REVIVE_GROUP";
 const CHECKPOINT_TAG: &str = "ck";
-/// Only brokers with a timer wheel have it.
+/// A setting that only brokers with a timer wheel have.
 const WHEEL_SETTING: &str = "timerRollWindowSlot";
 
-/// What a master holds.
+/// The messages that remain on a master.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Backlog {
-    /// Messages that are unread, delayed or undecided, once for each group that is owed them, connected or not.
+    /// Unread, scheduled and half messages. A message counts once for each consumer group that has yet to read it,
+    /// connected or not.
     pub messages: u64,
-    /// The largest parts of that, in words.
+    /// Descriptions of the largest contributions to `messages`.
     pub largest: Vec<String>,
-    /// By topic and queue, the end of each queue that holds messages. Equal in two looks, nothing was written in between.
+    /// The max offset of each non-empty queue, by topic and queue id. If two checks find the same offsets, nothing was
+    /// written in between.
     pub ends: BTreeMap<(String, i32), i64>,
-    /// Dead letters that are kept there.
+    /// The number of dead letters on the master.
     pub dead_letters: u64,
 }
 
-/// What is counted.
+/// Limits which topics and consumer groups are counted.
 #[derive(Debug, Clone, Copy)]
 pub struct Scope<'a> {
-    /// These topics only; all if it is empty.
+    /// The topics to count; empty means all.
     pub topics: &'a BTreeSet<String>,
-    /// But no consumer group or topic of these names.
+    /// Names of consumer groups and topics to exclude.
     pub without: &'a BTreeSet<String>,
 }
 
-/// Whether applications read a topic of this name: it holds neither dead letters nor the broker's own records.
+/// Returns whether a topic is read by applications, which excludes dead letters and the broker's own records.
 pub fn is_for_consumers(topic: &str) -> bool {
     kind(topic) == Kind::Read
 }
 
-/// Counts what a master holds. `others` are all other masters that its consumers may be connected to.
+/// Counts the backlog of a master. `others` are all other masters that its consumers may be connected to.
 ///
 /// # Errors
-/// One of them did not answer; nothing is known then.
+/// A request to one of the masters failed; there is no partial result.
 pub async fn backlog(master: &Client, others: Vec<Client>, scope: Scope<'_>) -> Result<Backlog, LookError> {
     let mut found = look_at(master.clone(), others).await?;
     let config = replica::settings(master).await?;
@@ -66,7 +68,8 @@ pub async fn backlog(master: &Client, others: Vec<Client>, scope: Scope<'_>) -> 
     for (name, topic) in found.topics.iter_mut().filter(|(name, _)| name.starts_with(REVIVE_PREFIX)) {
         let done = found.offsets.get(&format!("{name}@{REVIVE_GROUP}"));
         for (id, bounds) in &mut topic.queues {
-            // This offset is that of the last checkpoint that is done; it never passes the acknowledgements behind it.
+            // This is the offset of the last completed checkpoint. It never advances past the acknowledgements that
+            // follow it.
             let next = done.and_then(|done| done.get(id)).map_or(0, |last| last + 1).max(bounds.min);
             bounds.min =
                 skip_acknowledgements(master, Queue { topic: name, id: *id }, next, bounds.max).await?;
@@ -75,8 +78,8 @@ pub async fn backlog(master: &Client, others: Vec<Client>, scope: Scope<'_>) -> 
     Ok(count(found, scope))
 }
 
-/// Java lists 18 delay levels however many it has, and some versions list no half or timer topic. The statistics of
-/// RocketMQ 4 leave out queues that are only read.
+/// Adds the queues that Java brokers do not list. Java lists 18 delay levels however many it has, some versions list no
+/// half or timer topic, and the statistics of RocketMQ 4 omit read-only queues.
 async fn add_unlisted_queues(
     master: &Client,
     config: &BTreeMap<String, String>,
@@ -99,7 +102,8 @@ async fn add_unlisted_queues(
     Ok(())
 }
 
-/// Returns an offset before which no checkpoint is left; `end` or more if there is none at all.
+/// Skips acknowledgements in a revive queue. Returns the offset from which the next checkpoint is found, or at least
+/// `end` if there is none.
 async fn skip_acknowledgements(
     master: &Client,
     queue: Queue<'_>,

@@ -1,4 +1,5 @@
-//! As whom members are called: as one of them, with what they mount.
+//! The credentials for calling a cluster's servers (its members): the account (the inner user) and the certificate with
+//! which they authenticate to each other.
 
 use std::sync::Arc;
 
@@ -8,17 +9,17 @@ use planner::access::{INNER_USERS, MEMBER, requires_member_tls};
 
 use crate::Secret;
 
-/// The inner user and the members' certificate of one cluster. The default calls unsigned and in plain text.
+/// The inner user and member certificate of one cluster. The default sends unsigned requests in plain text.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Caller(Arc<Secret>);
 
 impl Caller {
-    /// Takes them from the Secret `<cluster>-access`.
+    /// Takes the credentials from the Secret `<cluster>-access`.
     pub fn of(access: &Secret) -> Caller {
         Caller(Arc::new(access.clone()))
     }
 
-    /// Returns how to connect and sign.
+    /// Returns the client options for TLS and request signing.
     pub fn options(&self) -> ClientOptions {
         ClientOptions { tls: self.connector(), signer: Signer::new(self.user()), ..ClientOptions::default() }
     }
@@ -32,7 +33,7 @@ impl Caller {
         Credentials::parse_lines(self.0.get(INNER_USERS).ok()?).ok()?.into_iter().next()
     }
 
-    /// Plain text is tried too until all members are known to have TLS.
+    /// Returns a connector that falls back to plain text until all members are known to use TLS.
     pub(crate) fn connector(&self) -> Connector {
         let pem = [MEMBER.certificate, MEMBER.key, MEMBER.authorities]
             .map(|key| self.0.get(key).map(str::as_bytes));

@@ -1,4 +1,4 @@
-//! What controllers say, in the planner's words, and the planner's orders in theirs.
+//! Converts controller status and commands between their wire types and the planner's types.
 
 use planner::facts::{ControllerFacts, ElectionFacts, FailoverFacts, PeerFacts};
 use planner::step::Order;

@@ -1,6 +1,6 @@
-//! Topics, subscription groups, request modes and users that some brokers have and another lacks, and making them there through the requests that
-//! any client may send. Only what people made is copied: brokers make their own topics, and retry and dead-letter topics
-//! when they need them.
+//! Compares topics, subscription groups, request modes and users between brokers, and copies the missing ones with
+//! ordinary admin requests. Only user-created entries are copied: brokers create their system, retry and dead-letter
+//! topics themselves.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,12 +15,12 @@ use crate::held::{Kind, is_retry, is_system_group, kind};
 use crate::look::{LookError, each, open};
 use crate::{Copying, Draining, Master};
 
-/// What the other broker lacks or has otherwise.
+/// The entries that are missing or different on the target broker.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Lacking {
     pub(crate) topics: Vec<TopicConfig>,
     pub(crate) groups: Vec<SubscriptionGroupConfig>,
-    /// Consumers ask any broker whether to pull or pop, so all must agree.
+    /// Consumers query any broker for their request mode (pull or POP), so all brokers must agree.
     modes: Vec<SetMessageRequestMode>,
     accounts: Vec<Account>,
 }
@@ -31,7 +31,7 @@ impl Lacking {
             .unwrap_or(u32::MAX)
     }
 
-    /// Returns some of the names, for people.
+    /// Returns the first few names, for error messages.
     fn names(&self) -> String {
         let topics = self.topics.iter().map(|topic| format!("topic {}", topic.topic_name));
         let groups = self.groups.iter().map(|group| format!("group {}", group.group_name));
@@ -41,7 +41,7 @@ impl Lacking {
     }
 }
 
-/// Why not everything is there afterwards.
+/// The reason why a copy is incomplete.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CopyError {
     #[error(transparent)]
@@ -50,14 +50,14 @@ pub(crate) enum CopyError {
     NotTaken(String),
 }
 
-/// What a broker has.
+/// The metadata of one broker.
 #[derive(Debug, Clone, Default)]
 struct Lists {
     topics: BTreeMap<String, TopicConfig>,
     groups: BTreeMap<String, SubscriptionGroupConfig>,
     modes: MessageRequestModes,
     accounts: Vec<Account>,
-    /// Topics that it made for itself.
+    /// The system topics that the broker created for itself.
     own: BTreeSet<String>,
 }
 
@@ -68,7 +68,7 @@ pub(crate) async fn lacking(connections: &Connections, copying: &Copying) -> Res
     Ok(compare(&from, &read_inherited(&to, copying).await?))
 }
 
-/// Makes what is lacking, reads it back, and returns how many there were.
+/// Creates the missing entries, verifies them by reading back, and returns their number.
 pub(crate) async fn copy(connections: &Connections, copying: &Copying) -> Result<u32, CopyError> {
     let from = read_sources(connections, copying).await?;
     let to = open(connections, &copying.to).await?;
@@ -91,7 +91,7 @@ pub(crate) async fn only_here(connections: &Connections, draining: &Draining) ->
     Ok(if heirs.is_empty() { Lacking::default() } else { held_by_none(&from, &heirs) })
 }
 
-/// Makes some of that on all that stay, and returns how many there were.
+/// Creates those exclusive entries of a draining group that `what` names on all successors, and returns their number.
 pub(crate) async fn hand_over(
     connections: &Connections,
     draining: &Draining,
@@ -120,7 +120,7 @@ async fn read_sources(connections: &Connections, copying: &Copying) -> Result<Ve
     each(clients.iter().map(|client| read_inherited(client, copying))).await
 }
 
-/// Reads what a group that joins has to have.
+/// Reads the metadata that a joining (newly added) broker group inherits.
 async fn read_inherited(client: &Client, copying: &Copying) -> Result<Lists, LookError> {
     let mut lists = if copying.only_users { Lists::default() } else { read(client).await? };
     if copying.caller.user().is_some() {
@@ -184,7 +184,7 @@ fn held_by_none(from: &[Lists], heirs: &[Lists]) -> Lacking {
     lacking
 }
 
-/// Whether a topic is as wanted: what a broker adds to its attributes does not count.
+/// Returns whether an existing topic matches the wanted one. Attributes that the broker added are ignored.
 fn is_as(wanted: &TopicConfig, there: &TopicConfig) -> bool {
     let has = |(key, value): (&String, &String)| there.attributes.get(key) == Some(value);
     let with_same_attributes = TopicConfig { attributes: wanted.attributes.clone(), ..there.clone() };
@@ -197,7 +197,7 @@ mod tests {
 
     use super::*;
 
-    /// Topics with their queues, subscription groups with their retries.
+    /// Builds metadata from topics with their queue counts and subscription groups with their retry limits.
     fn lists(topics: &[(&str, i32)], groups: &[(&str, i32)]) -> Lists {
         let topic = |(name, queues): &(&str, i32)| {
             let config = TopicConfig {
@@ -224,7 +224,7 @@ mod tests {
         }
     }
 
-    /// Those made on one of two groups only were missing on a third one.
+    /// An entry that exists on only one of two groups must also reach a third.
     #[test]
     fn what_any_of_the_others_has_is_copied_and_the_first_ones_where_they_differ() {
         let first = lists(&[("A", 8), ("Both", 8), ("broker-0", 1)], &[("both", 16)]);
@@ -257,7 +257,7 @@ mod tests {
         assert_eq!(compare(&from, &from[0]), Lacking::default());
     }
 
-    /// When the group went, these were in no route, and nobody was told.
+    /// Without a handover, these entries would silently disappear from all routes when the group is removed.
     #[test]
     fn what_a_group_that_goes_has_alone_is_what_no_other_has_in_any_way() {
         let goes = lists(

@@ -1,4 +1,4 @@
-//! Reads what masters have of topics, groups and users, and makes the calls that `planner::documents` decides on.
+//! Reads the topics, groups and users on a cluster's masters, and executes the calls that `planner::documents` plans.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,26 +23,26 @@ use crate::{Group, Groups};
 
 mod wire;
 
-/// How many masters are asked or told at a time.
+/// The maximum number of masters that are queried or updated concurrently.
 const MASTERS_AT_ONCE: usize = 4;
-/// How many topics or groups go into one request, and how long a broker may take to store them.
+/// The maximum number of topics or groups in one request. `BATCH_TIMEOUT` applies to each such request.
 const BATCH: usize = 100;
 const BATCH_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long new topics are waited for at name servers, and how often these are asked.
+/// How long to wait for new topics to appear in the name servers' routes.
 const ROUTED_WITHIN: Duration = Duration::from_secs(3);
 const ASK_AGAIN: Duration = Duration::from_millis(20);
 
-/// Where a cluster is reached. When it changes, documents are due for another look.
+/// The addresses of a cluster. When they change, its documents must be reconciled again.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Target {
     pub groups: Vec<Group>,
     pub name_servers: Vec<String>,
-    /// As brokers register it; without one, name servers forget a deleted topic for all clusters.
+    /// The cluster name that brokers register. Without it, name servers remove a deleted topic for all clusters.
     pub cluster_name: Option<String>,
 }
 
 impl Target {
-    /// Returns the groups that stay.
+    /// Returns the target for all groups that are not being removed.
     pub fn of(groups: &Groups, cluster_name: &str) -> Target {
         Target {
             groups: groups
@@ -57,14 +57,15 @@ impl Target {
     }
 }
 
-/// The masters that answered, from the look until the calls.
+/// One reconcile of a cluster's documents. Holds the state of the masters that responded, from planning until
+/// execution.
 pub struct Session {
     connections: Connections,
     target: Target,
     masters: BTreeMap<u32, Reached>,
 }
 
-/// One master with all its settings, so that a change keeps those that no document declares.
+/// A connected master with its full settings, so that an update preserves those that no document declares.
 struct Reached {
     client: Client,
     name: String,
@@ -73,7 +74,7 @@ struct Reached {
     users: BTreeMap<String, User>,
 }
 
-/// Calls that were not made, and why.
+/// The entities whose calls failed, each with the error.
 pub type Failures = Vec<(Entity, String)>;
 
 /// Returns a random password of letters and digits.
@@ -82,7 +83,7 @@ pub fn draw_password(length: usize) -> String {
 }
 
 impl Session {
-    /// Adds what masters have to the facts, and plans. Changes nothing.
+    /// Adds the masters' current state to `input` and computes a plan. Changes nothing on the brokers.
     pub async fn plan(
         connections: Connections,
         target: Target,
@@ -110,7 +111,8 @@ impl Session {
         (Session { connections, target, masters }, documents::plan(facts, now, &mut draw_password))
     }
 
-    /// Makes the plan's calls; those that fail are noted in it and returned. Safe to cancel: the next plan has the rest.
+    /// Executes the plan's calls. Failures are recorded in the plan and returned. Safe to cancel: the next plan
+    /// contains the remaining calls.
     pub async fn carry_out(self, plan: &mut Plan) -> Failures {
         let calls_of = |index: u32| plan.calls.iter().filter(|call| call.master == index).collect::<Vec<_>>();
         let told: Vec<_> =
@@ -130,7 +132,7 @@ impl Session {
     }
 
     async fn tell(&self, master: &Reached, mut calls: Vec<&Call>) -> Failures {
-        // Users first: a right that is withdrawn waits for nothing.
+        // Users first, so that revoking a permission is not delayed.
         calls.sort_by_key(|call| (std::cmp::Reverse(call.entity.kind), call.change == Change::Delete));
         let alike = |a: &&Call, b: &&Call| {
             matches!(
@@ -144,13 +146,13 @@ impl Session {
         while let Some(batch) = batches.pop() {
             let Err(error) = master.make(batch).await else { continue };
             let failed = match error.refusal() {
-                // One bad entry must not hold up the others.
+                // Retry one by one, so that one invalid entry does not block the others.
                 Some(_) if batch.len() > 1 => {
                     batches.extend(batch.chunks(1));
                     continue;
                 }
                 Some(_) => batch.to_vec(),
-                // Each further call would take its whole time too.
+                // The master is unreachable: each remaining call would also run into its timeout.
                 None => [batch, &std::mem::take(&mut batches).concat()].concat(),
             };
             failures
@@ -161,7 +163,7 @@ impl Session {
         };
         let last = calls.iter().rfind(is_new).filter(|_| failures.is_empty());
         if let Some(call) = last {
-            // Whoever sees Ready sends next. A name server that takes longer hears of it all the same.
+            // Clients send as soon as they see Ready, so wait for the route. A slower name server still gets it later.
             let _ = timeout(ROUTED_WITHIN, self.routed(&call.entity.name, &master.name)).await;
         }
         failures
@@ -249,11 +251,11 @@ impl Reached {
         if shrinking.is_empty() {
             return Ok(backlogs);
         }
-        // Before the queues, so that a timer that fires in between is counted in one of the two.
+        // Read timers before queues, so that a timer that fires in between is counted in one of them.
         let timers = survey::pending_timers_by_topic(&self.client).await?;
         for name in shrinking {
             let queues = survey::queues(&self.client, name).await?;
-            // Of a topic that is closed for reading, brokers show only the queues that are written.
+            // For a topic without read permission, brokers list only the write queues.
             if queues.contains_key(&(count(name) - 1)) {
                 let queues = queues.into_iter().map(|(id, at)| (id, at.min_offset..at.max_offset)).collect();
                 let timers = timers.get(name).copied().unwrap_or(0);
@@ -295,7 +297,8 @@ impl Reached {
         Ok(())
     }
 
-    /// A user is enabled only once its rights are in place: a `Deny` may be all that limits it.
+    /// Creates or updates a user. It is enabled only after its ACL is in place, because a `Deny` may be its only
+    /// restriction.
     async fn put_user(&self, name: &str, user: &User) -> Result<(), RequestError> {
         let found = self.users.get(name);
         let meanwhile =

@@ -1,4 +1,3 @@
-//! Asks brokers and name servers what a draining group still holds; what that means is decided in `held.rs`.
 
 use std::collections::BTreeSet;
 
@@ -15,12 +14,12 @@ use protocol::names::BENCHMARK_TOPIC;
 use crate::held::{Bounds, Connected, Found, Kind, Topic, kind};
 use crate::{Draining, Master};
 
-/// How many requests one look has under way.
+/// The maximum number of concurrent requests of one check.
 pub(crate) const REQUESTS_AT_ONCE: usize = 16;
 pub(crate) const MESSAGE_TYPE: &str = "message.type";
 const ORDERED: &str = "FIFO";
 
-/// Why something was not found out.
+/// The error of a query to brokers or name servers.
 #[derive(Debug, thiserror::Error)]
 pub enum LookError {
     #[error(transparent)]
@@ -33,16 +32,16 @@ pub enum LookError {
     Restless { looks: usize },
 }
 
-/// What a look found.
+/// The result of one check of a draining master.
 #[derive(Debug)]
 pub(crate) struct Seen {
     pub(crate) found: Found,
-    /// Whether messages came into the broker's log meanwhile. One that was moved, to be read later or again, may have
-    /// been missed where it was and where it went.
+    /// Whether the commit log grew during the check. A message that was rewritten meanwhile, for a delay or a retry,
+    /// may have been missed in both its old and its new queue.
     pub(crate) moved: bool,
 }
 
-/// Connects to a master and checks that it is the one.
+/// Connects to a master and verifies its broker name.
 pub(crate) async fn open(connections: &Connections, master: &Master) -> Result<Client, LookError> {
     let client = connections.to(&master.address).await?;
     if survey::system_topics(&client).await?.contains(&master.name) {
@@ -101,13 +100,13 @@ pub(crate) async fn look_at(master: Client, others: Vec<Client>) -> Result<Found
     Ok(found)
 }
 
-/// How producers are led to a group.
+/// The ways in which name servers still direct producers to a group.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Led {
-    /// Whether a route does, or there is nobody to ask.
+    /// Whether a route lists the group as writable, or no route could be queried.
     pub(crate) by_routes: bool,
-    /// Topics with an order configuration that names the group: their producers send to all groups that it names,
-    /// whatever the routes say.
+    /// Topics whose order configuration names the group. Their producers send to every group that it names, regardless
+    /// of the routes.
     pub(crate) by_order: BTreeSet<String>,
 }
 
@@ -158,7 +157,7 @@ async fn topic(master: &Client, config: TopicConfig) -> Result<(String, Topic), 
     Ok((config.topic_name, Topic { ordered, queues: queues.into_iter().map(bounds).collect() }))
 }
 
-/// Whether a topic's settings say that its messages have an order.
+/// Returns whether a topic's settings mark its messages as ordered.
 pub fn is_ordered(config: &TopicConfig) -> bool {
     config.order
         || config.is_lite()

@@ -1,5 +1,5 @@
-//! Members whose answers are set by a test, and which remember what they were told. Whoever has no answer set does not
-//! answer.
+//! A [`Members`] implementation for tests, with preset responses and a record of the changes it received. A member
+//! without a preset response behaves as unreachable.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -12,17 +12,17 @@ use planner::step::Order;
 
 use crate::{AdminPort, Copying, Draining, Members, TellError};
 
-/// What they would answer and what they were told.
+/// Fake members: their preset responses and the calls they received.
 #[derive(Debug, Default)]
 pub struct Fake {
     pub says: Mutex<Says>,
     pub told: Mutex<Vec<Told>>,
 }
 
-/// The answers.
+/// The preset responses.
 #[derive(Debug, Clone, Default)]
 pub struct Says {
-    /// By admin address; who has no entry here takes no settings either.
+    /// By admin address. A broker without an entry also accepts no settings.
     pub status: BTreeMap<SocketAddr, MemberFacts>,
     /// By admin address.
     pub controllers: BTreeMap<SocketAddr, ControllerFacts>,
@@ -30,11 +30,11 @@ pub struct Says {
     pub mounted: BTreeMap<SocketAddr, i64>,
     /// By name of the group's master.
     pub drains: BTreeMap<String, DrainFacts>,
-    /// By name of the master that lacks something.
+    /// By name of the target master.
     pub copies: BTreeMap<String, u32>,
 }
 
-/// Something they were told.
+/// A recorded call that changes a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Told {
     Push { at: SocketAddr, properties: BTreeMap<String, String> },
@@ -64,7 +64,7 @@ impl Members for Fake {
             .boxed()
     }
 
-    /// A member that takes settings says from then on that it runs with their revision and permission.
+    /// After a push, the member's status reports the new revision and permission.
     fn push(
         &self,
         at: &AdminPort,

@@ -1,5 +1,6 @@
-//! For how long consumer groups have been idle: brokers do not say, so it is counted from the first look that found
-//! nobody, as long as looks follow each other and nobody has read anything in between. A new process counts anew.
+//! Tracks how long consumer groups have been idle, which brokers do not report. The time counts from the first check
+//! that found no consumer, as long as checks continue and the group consumes nothing in between. It resets when the
+//! process restarts.
 
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
@@ -8,10 +9,10 @@ use tokio::time::Instant;
 
 use crate::held::Idle;
 
-/// Looks further apart than this say nothing about the time between them.
+/// The idle time resets if two checks are further apart than this.
 const LONGEST_GAP: Duration = Duration::from_secs(300);
 
-/// What earlier looks found, by draining group.
+/// The result of the previous check, by draining group.
 #[derive(Debug, Default)]
 pub(crate) struct IdleTimes {
     looks: HashMap<(String, String), Look>,
@@ -30,8 +31,8 @@ struct Since {
 }
 
 impl IdleTimes {
-    /// Notes who is idle in a group of a cluster and returns since when each has been. Forgets groups that nobody looks
-    /// at any more, so that there are only as many entries as drains.
+    /// Records the idle consumer groups of a draining group and returns how long each has been idle. Drops the entries
+    /// of groups that are no longer checked, so that the map is bounded by the number of drains.
     pub(crate) fn note(
         &mut self,
         (cluster, group): (&str, &str),

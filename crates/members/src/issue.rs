@@ -1,4 +1,5 @@
-//! Draws, signs and copies what a plan says a Secret is to hold. Writing it is the caller's.
+//! Generates the passwords and certificates, and copies the values, that a plan specifies for a Secret. The caller
+//! writes the Secret.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,12 +12,12 @@ use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, 
 
 use crate::Secret;
 
-/// Certificates begin so much earlier, for clocks that are behind.
+/// Certificates are backdated by this many seconds, to tolerate clock skew.
 const BACKDATED_S: i64 = 3_600;
 const SECRET_BYTES: usize = 32;
 const SERIAL_BYTES: usize = 16;
 
-/// Why a Secret cannot be filled.
+/// The error for a Secret whose content cannot be generated.
 #[derive(Debug, thiserror::Error)]
 #[error("fill Secret {secret}: {why}")]
 pub struct IssueError {
@@ -60,6 +61,7 @@ fn make<'a>(
             }
             vec![(key, text)]
         }
+        // The account with which the cluster's servers call each other. An existing password is kept.
         Entry::InnerUser => {
             let drawn: String = draw(SECRET_BYTES)?.iter().map(|byte| format!("{byte:02x}")).collect();
             vec![(INNER_USERS, kept(INNER_USERS).map_or(format!("{INNER_USER}:{drawn}\n"), str::to_owned))]
@@ -74,7 +76,7 @@ fn make<'a>(
         }
         Entry::Certificate { keys, authority, names, until } => {
             let mut params = params(own, names, now, *until)?;
-            // The servers' certificate must not pass for a client's.
+            // Only `MEMBER`, for mutual TLS between the cluster's servers, may be used as a client certificate.
             params.extended_key_usages =
                 if *keys == MEMBER { vec![ServerAuth, ClientAuth] } else { vec![ServerAuth] };
             let signer = secret(authority)?;
@@ -103,7 +105,8 @@ fn params(
     Ok(params)
 }
 
-/// Returns certificate and key. Keys are ECDSA P-256, whose handshakes cost a fraction of RSA's.
+/// Returns a self-signed CA certificate and its key, reusing `key` if given. Keys are ECDSA P-256, whose handshakes are
+/// much cheaper than RSA's.
 fn authority(mut params: CertificateParams, key: Option<&str>) -> Result<[String; 2], rcgen::Error> {
     let key = key.map_or_else(KeyPair::generate, KeyPair::from_pem)?;
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
@@ -146,7 +149,7 @@ mod tests {
 
     const NOW: i64 = 1_900_000_000;
 
-    /// Fills the Secret `ca`, which held `before`.
+    /// Generates an entry of the Secret `ca`, whose previous content is `before`.
     fn filled(entry: Entry, before: &Secret) -> Secret {
         let object = Object { reference: ObjectRef::new(Kind::Secret, "ca"), json: serde_json::json!({}) };
         let secrets = BTreeMap::from([("ca".to_owned(), before.clone())]);

@@ -1,20 +1,20 @@
-//! Asking and telling a cluster's members: the one seam between whoever carries out plans, the operator or `gantry up`,
-//! and the processes. Callers bring addresses as they observed them; nothing here knows where a member runs.
+//! Queries and commands that the operator and `gantry up` send to a cluster's members, that is, to its server
+//! processes. Callers supply the addresses, so this crate does not depend on where a member runs.
 //!
-//! | Module   | Holds                                                                       |
-//! |----------|-----------------------------------------------------------------------------|
-//! | [`real`] | the members of real clusters, and a bound on each call                      |
-//! | `questions` | what is asked before a plan is made, whom and in which order            |
-//! | `admin_port` | status and settings, by HTTP                                            |
-//! | `controllers` | their status and orders, between the wire's words and the planner's      |
-//! | `look`, `held`, `idle` | what a draining group holds: asked, decided, and for how long nobody reads |
-//! | [`documents`] | declared topics, groups and users: read from masters, and told to them |
-//! | `copying`, `accounts` | topics, subscription groups and users for a group that joins               |
-//! | `secret`, [`issue`], `caller` | what is in Secrets; certificates and users for them; calling members with those |
-//! | [`backlog`] | the same count for any master, Java's too: what `gantry migrate` waits for |
-//! | [`fake`] | members whose answers are set, for tests of what is made of them            |
+//! | Module | Contents |
+//! |---|---|
+//! | [`remote`] | the [`Members`] implementation for real clusters, with timeouts and concurrency limits |
+//! | `probe` | the queries that precede each plan, and their order |
+//! | `admin_port` | the HTTP client for status, live settings and controller commands |
+//! | `controllers` | conversion of controller status and commands between wire and planner types |
+//! | `drain`, `idle` | the unconsumed messages of a draining broker group; idle times of consumer groups |
+//! | [`backlog`] | the backlog of a Gantry or Java master, for `gantry migrate` |
+//! | [`documents`] | reconciliation of topic, consumer group and user resources with the masters |
+//! | `copying`, `accounts` | copying of topics, consumer groups and users between broker groups |
+//! | `secret`, [`issue`], `caller` | reading Secrets; generating certificates and passwords; client credentials |
+//! | `fake` | members with preset responses, for tests |
 //!
-//! An answer that did not come is [`Answer::Unknown`], never a zero and never the answer of before.
+//! A query without a response returns [`Observation::Unknown`], never zero or an earlier result.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod accounts;
@@ -48,17 +48,17 @@ pub use questions::{Answers, Group, Groups, Questions};
 pub use real::Real;
 pub use secret::Secret;
 
-/// A broker's or a controller's admin port and what opens it.
+/// The admin port of a broker or controller, with the credentials for it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AdminPort {
     /// The pod's address and its port `admin`.
     pub address: SocketAddr,
-    /// `token` of the secret `<c>-internal`.
+    /// `token` of the Secret `<cluster>-internal`.
     pub token: Token,
     pub caller: Caller,
 }
 
-/// A secret; its text is nowhere but in requests.
+/// A bearer token for admin ports. `Debug` does not print it.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Token(pub String);
 
@@ -68,36 +68,35 @@ impl fmt::Debug for Token {
     }
 }
 
-/// A group's master by its remoting port.
+/// The master of a broker group, addressed by its remoting port.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Master {
-    /// The group's `brokerName`. A broker of another name at the address is not taken for this one: addresses of pods
-    /// are given away again.
+    /// The group's `brokerName`. It is verified on connect, because pod addresses are reused.
     pub name: String,
     /// The pod's address and its port `remoting`, `host:port`.
     pub address: String,
 }
 
-/// Everyone who knows what a draining group still holds.
+/// A draining broker group, with all servers that must be queried to find its remaining messages.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Draining {
-    /// Namespace and name; with the group it says what is remembered from one look to the next.
+    /// The cluster's namespace and name. Together with the group, this is the key of the state retained between checks.
     pub cluster: String,
     pub master: Master,
-    /// The masters of all other groups that run: a consumer group that is connected to any of them has members. One
-    /// that is left out makes consumer groups look idle.
+    /// The masters of all other running groups. A consumer group is active if it is connected to any of them, so
+    /// omitting one can make consumer groups look idle.
     pub other_masters: Vec<Master>,
-    /// Those of them whose groups take messages and are to stay.
+    /// The masters of the other groups that accept messages and are not being removed.
     pub heirs: Vec<Master>,
     /// Every name server of the cluster as `host:port`, also those that are not ready.
     pub name_servers: Vec<String>,
     pub caller: Caller,
 }
 
-/// The masters that have the topics and the one that is to have them.
+/// The source and target masters for copying topics, subscription groups and users.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Copying {
-    /// What one of them has is copied; of what several have, the first one's.
+    /// Entries of any source are copied. If several have the same entry, the first source wins.
     pub from: Vec<Master>,
     pub to: Master,
     /// Whether topics and subscription groups are left out.
@@ -105,48 +104,47 @@ pub struct Copying {
     pub caller: Caller,
 }
 
-/// Why a member was not told something.
+/// The error for a change that a member did not confirm.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TellError {
-    /// No answer in time: it may have been taken over all the same. Telling it again does no harm.
+    /// No response arrived in time. The change may have been applied, and it is safe to retry.
     #[error("{what}: {why}")]
     NoAnswer { what: String, why: String },
-    /// The member refuses it, in its words.
+    /// The member rejected the change; `why` is its message.
     #[error("{what}: refused: {why}")]
     Refused { what: String, why: String },
 }
 
-/// The members of all clusters. Every call ends within a named time and may be dropped at any moment; none is retried
-/// here.
+/// Access to the members of all clusters. Every call has a timeout and is safe to cancel. No call is retried.
 pub trait Members: Send + Sync {
-    /// Asks a broker about itself.
+    /// Queries a broker's status.
     fn status(&self, at: &AdminPort) -> BoxFuture<'_, Answer<MemberFacts>>;
 
-    /// Asks a server, at its health port, which revision of the Secret `<c>-access` it runs with.
+    /// Queries, at a server's health port, which revision of the Secret `<cluster>-access` it has loaded.
     fn mounted(&self, at: SocketAddr) -> BoxFuture<'_, Answer<i64>>;
 
     /// Asks a controller about itself and the groups. With `after`, it answers when its revision is another than that, or
     /// after some seconds.
     fn controller(&self, at: &AdminPort, after: Option<u64>) -> BoxFuture<'_, Answer<ControllerFacts>>;
 
-    /// Gives a controller an order. Returns when it is carried out.
+    /// Sends a command to a controller. Returns when it has been executed.
     fn order(&self, at: &AdminPort, order: &Order) -> BoxFuture<'_, Result<(), TellError>>;
 
-    /// Hands a broker or a controller its live settings. Returns when they hold, or when it has newer ones.
+    /// Sends live settings to a broker or controller. Returns when they are in effect, or if the member has newer ones.
     fn push(
         &self,
         at: &AdminPort,
         properties: &BTreeMap<String, String>,
     ) -> BoxFuture<'_, Result<(), TellError>>;
 
-    /// Asks what a draining group still holds.
+    /// Queries the messages that remain on a draining group.
     fn drain(&self, draining: &Draining) -> BoxFuture<'_, Answer<DrainFacts>>;
 
-    /// Asks how many topics and subscription groups the others have and the one lacks or has otherwise.
+    /// Returns how many topics and subscription groups are missing or different on the target.
     fn copies(&self, copying: &Copying) -> BoxFuture<'_, Answer<u32>>;
 
-    /// Makes those topics and subscription groups and returns how many there were. Repeatable; what it made before it
-    /// failed stays.
+    /// Copies the missing topics and subscription groups and returns their number. Idempotent; a failure leaves the
+    /// entries that were already copied.
     fn copy_metadata(&self, copying: &Copying) -> BoxFuture<'_, Result<u32, TellError>>;
 
     /// Makes what only a draining group has on all that stay, as far as none of them has it, and returns how many there

@@ -1,4 +1,4 @@
-//! What members are asked before a plan is made, whom and in which order, and what they say.
+//! The queries that are sent to a cluster's members before each plan, their order, and their results.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -9,64 +9,65 @@ use planner::facts::{Answer, ControllerFacts, DrainFacts, GroupState, GroupStatu
 
 use crate::{AdminPort, Caller, Copying, Draining, Master, Members};
 
-/// How many members of a cluster are asked at a time how they are.
+/// The maximum number of concurrent status queries to one cluster.
 const MOST_ASKED_AT_A_TIME: usize = 32;
 
-/// A cluster's groups, as they are recorded and reached.
+/// The broker groups recorded in a cluster's status, with their addresses.
 #[derive(Debug, Default)]
 pub struct Groups {
-    /// See [`Draining::cluster`].
+    /// See [`DrainTarget::cluster`].
     pub cluster: String,
     pub groups: Vec<Group>,
-    /// See [`Draining::name_servers`].
+    /// See [`DrainTarget::name_servers`].
     pub name_servers: Vec<String>,
-    /// See [`Copying::only_users`].
+    /// See [`MetadataCopy::only_users`].
     pub only_users: bool,
     pub caller: Caller,
 }
 
-/// One of them.
+/// A broker group with its state and its master.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Group {
     pub index: u32,
     pub state: GroupState,
-    /// Nobody as long as it has no address.
+    /// `None` while the master has no address.
     pub master: Option<Master>,
     pub master_is_ready: bool,
 }
 
-/// Everything there is to ask. Who has no address cannot be asked, and so does not answer.
+/// The queries for one reconcile. An entry without an address is not queried, and its result is unknown.
 #[derive(Debug, Default)]
 pub struct Questions {
     /// By broker.
     pub status: Vec<(String, Option<AdminPort>)>,
     /// By controller.
     pub controllers: Vec<(String, Option<AdminPort>)>,
-    /// Health ports by pod, while a revision of the Secret `<c>-access` is on its way.
+    /// Health ports by pod, while a new revision of the Secret `<cluster>-access` is propagating.
     pub mounted: Vec<(String, Option<SocketAddr>)>,
-    /// By group that drains.
+    /// By index of each draining group.
     pub drains: Vec<(u32, Option<Draining>)>,
-    /// By group that joins.
+    /// By index of each joining (newly added) broker group.
     pub copies: Vec<(u32, Option<Copying>)>,
 }
 
-/// What members and name servers said.
+/// The responses of members and name servers.
 #[derive(Debug, Default)]
 pub struct Answers {
     /// By broker.
     pub members: BTreeMap<String, Answer<MemberFacts>>,
     /// By controller.
     pub controllers: BTreeMap<String, Answer<ControllerFacts>>,
-    /// By pod.
+    /// The loaded revision of the Secret `<cluster>-access`, by pod.
     pub mounted: BTreeMap<String, Answer<i64>>,
-    /// By group.
+    /// By index of each draining broker group.
     pub drains: BTreeMap<u32, Answer<DrainFacts>>,
+    /// The number of topics, consumer groups and users that each joining broker group still lacks.
     pub copies: BTreeMap<u32, Answer<u32>>,
 }
 
 impl Groups {
-    /// Returns the groups that are recorded. `master` finds the pod that leads a group of that number, and where its
-    /// clients reach it.
+    /// Builds the groups from the recorded status. `master` returns the master pod of the group with an index, and its
+    /// client address.
     pub fn of<'a>(
         cluster: String,
         recorded: &[GroupStatus],
@@ -93,15 +94,15 @@ impl Groups {
         }
     }
 
-    /// Returns the masters of groups and of the one that is to have what they have.
+    /// Returns the copy from the groups `from` to the group `to`, or `None` if one of their masters has no address.
     pub fn copying(&self, from: &[u32], to: u32) -> Option<Copying> {
         let master = |index| self.groups.iter().find(|group| group.index == index)?.master.clone();
         let from = from.iter().map(|index| master(*index)).collect::<Option<_>>()?;
         Some(Copying { from, to: master(to)?, only_users: self.only_users, caller: self.caller.clone() })
     }
 
-    /// Returns from where a group that joins gets its topics: all groups that take messages. One whose master does not run
-    /// is not waited for: what only it has stays where clients find it, and more room may be just what is missing.
+    /// Returns the copy that initializes a joining group from all active groups. A group whose master is down is
+    /// skipped: clients still find its topics there, and the new capacity may be urgently needed.
     fn copying_to(&self, to: u32) -> Option<Copying> {
         let active =
             self.groups.iter().filter(|group| group.state == GroupState::Active && group.master_is_ready);
@@ -149,19 +150,20 @@ impl Questions {
         }
     }
 
-    /// Asks how members are, then what they hold: what is found on a group after it said that it takes no messages is all
-    /// that it will ever hold. Each question has its own limit of time. Safe to cancel.
+    /// Queries the members' status first and their remaining messages second, so that the count is final if the status
+    /// reported the group as read-only. Each query has its own timeout. Safe to cancel.
     pub async fn ask(&self, members: &dyn Members) -> Answers {
         let status = asked(&self.status, |at| members.status(at));
         let status = futures::stream::iter(status).buffer_unordered(MOST_ASKED_AT_A_TIME).collect();
-        // Controllers after brokers: then a broker is in a later epoch only if the controllers have lost state.
+        // Query controllers after brokers, so that a broker is in a later epoch only if the controllers have lost
+        // state.
         let status = async {
             (status.await, join_all(asked(&self.controllers, |at| members.controller(at, None))).await)
         };
         let mounted = asked(&self.mounted, |at| members.mounted(*at));
         let mounted = futures::stream::iter(mounted).buffer_unordered(MOST_ASKED_AT_A_TIME).collect();
         let ((status, controllers), mounted) = join(status, mounted).await;
-        // All at once: one that does not answer takes its whole time.
+        // Run these concurrently, because an unreachable member takes its full timeout.
         let drains = join_all(asked(&self.drains, |draining| members.drain(draining)));
         let copies = join_all(asked(&self.copies, |copying| members.copies(copying)));
         let (drains, copies) = join(drains, copies).await;
@@ -195,7 +197,7 @@ mod tests {
     use super::*;
     use crate::{Master, TellError, Token};
 
-    /// Members that take a moment to say how they are.
+    /// Members that yield once per query, and log when each query starts and ends.
     #[derive(Default)]
     struct Slow(Mutex<Vec<&'static str>>);
 
@@ -275,7 +277,7 @@ mod tests {
         assert_eq!(of(vec![group(3, Active, false), joins()]), [(4, None)]);
     }
 
-    /// Otherwise a message could come in after the look and before the answer that no more come.
+    /// Otherwise a message could arrive after the count but before the group reports that it is read-only.
     #[tokio::test]
     async fn what_a_group_holds_is_looked_for_after_it_said_whether_it_takes_messages() {
         let master = Master { name: "g".to_owned(), address: String::new() };

@@ -1,4 +1,5 @@
-//! The members of real clusters: HTTP to admin ports, the remoting protocol for everything else, and a bound on each.
+//! The [`Members`] implementation for real clusters: HTTP to admin ports and the remoting protocol for everything else,
+//! with timeouts and concurrency limits.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -22,31 +23,31 @@ use crate::idle::IdleTimes;
 use crate::look::{self, Led, LookError, Seen};
 use crate::{AdminPort, Caller, Copying, Draining, Members, TellError};
 
-/// How long a look at a drain or a comparison may take, waiting for its turn included.
+/// The timeout of a drain check or a metadata comparison, including the wait for a permit.
 const LOOK_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long making topics and groups may take; what is left is made the next time.
+/// The timeout for creating topics and groups. The next reconcile creates the rest.
 const COPY_TIMEOUT: Duration = Duration::from_secs(60);
-/// How many members are asked or told something at once.
+/// The maximum number of concurrent calls to admin ports.
 const CALLS_AT_ONCE: usize = 128;
-/// How many requests for news are held at once, one for each cluster with controllers.
+/// The maximum number of concurrent long polls. Each cluster with controllers has one.
 const HELD_AT_ONCE: usize = 512;
-/// How many looks, comparisons and copies go on at once.
+/// The maximum number of concurrent drain checks, comparisons and copies.
 const LOOKS_AT_ONCE: usize = 4;
-/// How often a broker that seems empty is looked at until nothing moved meanwhile.
+/// How many times a broker that seems empty is checked, until its commit log is unchanged during a check.
 const LOOKS_FOR_REST: usize = 3;
 
-/// The members of real clusters; clones share bounds, and for how long groups have been idle.
+/// A client for the members of real clusters. Clones share the concurrency limits and the idle times.
 #[derive(Clone)]
 pub struct Real {
     ports: AdminPorts,
-    /// Apart, so that requests that are held take nobody's turn.
+    /// A separate limit, so that long polls do not block other calls.
     held: AdminPorts,
     looks: Arc<Semaphore>,
     idle: Arc<Mutex<IdleTimes>>,
 }
 
 impl Real {
-    /// Makes one; a process needs one.
+    /// Creates a client. One per process is enough.
     pub fn new() -> Self {
         Self {
             ports: AdminPorts::new(CALLS_AT_ONCE),
@@ -56,8 +57,8 @@ impl Real {
         }
     }
 
-    /// Does something with connections of its own: they are used for a moment in half a minute, and an address may be
-    /// another pod's by then.
+    /// Runs `work` under the concurrency limit and a timeout, with new connections. They are not reused, because they
+    /// are needed only about every 30 s, and the address may belong to another pod by then.
     async fn bounded<T>(
         &self,
         caller: &Caller,
@@ -90,7 +91,7 @@ impl Real {
         };
         let led = led.unwrap_or_else(|why| {
             debug!(cluster, group, "not known where producers are led: {why}");
-            // A name server that does not say may lead producers to it.
+            // An unreachable name server may still route producers to the group.
             Led { by_routes: true, ..Led::default() }
         });
         let times = self.idle.lock().note((cluster, group), &held.idle, Instant::now());
@@ -119,7 +120,7 @@ impl Default for Real {
     }
 }
 
-/// Looks until a broker that seems to hold nothing for anyone was at rest while it was looked at.
+/// Counts the outstanding messages. A count of zero is accepted only if the commit log did not grow during the check.
 async fn at_rest<F>(mut look: impl FnMut() -> F) -> Result<Held, LookError>
 where
     F: Future<Output = Result<Seen, LookError>>,
@@ -229,7 +230,7 @@ mod tests {
     use super::*;
     use crate::held::{Bounds, Found, Topic};
 
-    /// Delayed messages are held whoever reads.
+    /// Uses delayed messages, which count regardless of consumers.
     fn seen(delayed: i64, moved: bool) -> Seen {
         let queues = [(0, Bounds { min: 0, max: delayed })].into();
         let topic = Topic { ordered: false, queues };

@@ -1,4 +1,4 @@
-//! The content of a Secret, from an API server or from a folder, and what the planner is told of it.
+//! The content of a Secret, read from the API server or from a directory, and its summary for the planner.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -10,10 +10,10 @@ use planner::access::{INNER_USER, SERVER, decode, text};
 use planner::facts::{CertificateFacts, SecretFacts};
 use serde_json::Value;
 
-/// Kubernetes takes no more in a whole Secret.
+/// Kubernetes' size limit for a whole Secret.
 const LARGEST_FILE: u64 = 1 << 20;
 
-/// A Secret's keys that hold text.
+/// The text entries of a Secret.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub struct Secret {
     /// Changes with the content.
@@ -22,14 +22,15 @@ pub struct Secret {
 }
 
 impl Secret {
-    /// Returns one that no API server has given a version.
+    /// Creates a Secret whose version is a hash of its content, for use without an API server.
     pub fn new(data: BTreeMap<String, String>) -> Secret {
         let mut hasher = DefaultHasher::new();
         data.hash(&mut hasher);
         Secret { version: format!("{:016x}", hasher.finish()), data }
     }
 
-    /// Reads a Kubernetes object. The version ends up in an annotation, so it says nothing about the content.
+    /// Reads a Kubernetes object. The version is its `resourceVersion` and not a hash, because it ends up in an
+    /// annotation and must not reveal the content.
     pub fn of_json(json: &Value) -> Secret {
         let keys = json["data"].as_object().into_iter().flat_map(|data| data.keys());
         Secret {
@@ -38,10 +39,10 @@ impl Secret {
         }
     }
 
-    /// Reads the text files of a folder, through links.
+    /// Reads the text files of a directory, following symlinks.
     ///
     /// # Errors
-    /// The folder, or a file in it, cannot be read.
+    /// The directory, or a file in it, cannot be read.
     pub fn read_folder(folder: &Path) -> io::Result<Secret> {
         let mut data = BTreeMap::new();
         for entry in fs::read_dir(folder)? {
@@ -59,7 +60,7 @@ impl Secret {
         Ok(Secret::new(data))
     }
 
-    /// Returns what it is good for.
+    /// Returns whether the Secret holds a usable certificate and a usable user.
     pub fn facts(&self) -> SecretFacts {
         SecretFacts {
             version: self.version.clone(),
@@ -73,7 +74,7 @@ impl Secret {
         text.map(String::as_str).ok_or_else(|| format!("it has no {key}"))
     }
 
-    /// Returns `username` and `password` as a line of a file of users.
+    /// Returns `username` and `password` as a line of a credentials file.
     pub(crate) fn user(&self) -> Result<String, String> {
         let (name, password) = (self.get("username")?.trim(), self.get("password")?.trim());
         let is_odd = |letter: char| letter == ':' || letter.is_whitespace() || letter.is_control();
@@ -88,7 +89,7 @@ impl Secret {
         Ok(format!("{name}:{password}\n"))
     }
 
-    /// Reads it as members will, so that none is given what it could not start with.
+    /// Parses the certificate as members do, so that no member is given one that would prevent it from starting.
     fn certificate(&self) -> Result<CertificateFacts, String> {
         let (chain, key) = (self.get(SERVER.certificate)?, self.get(SERVER.key)?);
         let identity =

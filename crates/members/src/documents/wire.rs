@@ -1,4 +1,4 @@
-//! Topics, groups and users between the wire's words and the planner's. Pure.
+//! Converts topics, groups and users between their wire types and the planner's types.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ pub(super) fn topic(config: &TopicConfig) -> Topic {
     }
 }
 
-/// In a request, attributes are changes: those that it does not name stay.
+/// Builds the request for a topic. Its attributes are a patch: those that it does not name are unchanged.
 pub(super) fn topic_config(name: &str, topic: &Topic, found: Option<&TopicConfig>) -> TopicConfig {
     let found = found.cloned().unwrap_or_default();
     let bit = |is_set: bool, bit: i32| if is_set { bit } else { 0 };

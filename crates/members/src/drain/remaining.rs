@@ -1,28 +1,29 @@
-//! What a broker still holds that somebody is to read, decided from what was found on it and around it. Pure.
+//! Counts the messages on a broker that still have to be consumed, from a snapshot of the cluster. Does no I/O.
 //!
-//! A message is counted for each consumer group that is owed it, and a group is owed the messages of a topic on this
-//! broker when the group exists on any broker of the cluster and
+//! A message counts once for each consumer group that is expected to read it. The group must exist on some broker of
+//! the cluster, and:
 //!
-//! | it                                                                | then its messages are                  |
-//! |-------------------------------------------------------------------|----------------------------------------|
-//! | is connected anywhere and subscribes to the topic, or to none     | `remaining`: they will be read         |
-//! | is connected and broadcasts                                       | not counted: members know, no broker   |
-//! | has an offset on the topic on any broker, or it is its retry topic| `idle`: nobody is there to read them   |
+//! | If the group | its messages are |
+//! |---|---|
+//! | is connected anywhere and subscribes to the topic, or to no topic | `remaining`: they will be read |
+//! | is connected in broadcast mode | not counted: only the clients know their offsets |
+//! | has an offset on the topic on any broker, or the topic is its retry topic | `idle`: no consumer is reading them |
 //!
-//! It begins at its offset, and where it has none at the first message of the queue. That is how brokers treat a group
-//! that is new to a queue, unless the queue's beginning is gone or long ago; then consumers decide, and one that starts
-//! at the end commits it with its first pull. So a group without an offset has read nothing, as far as anyone knows.
+//! Counting starts at the group's offset, or at the start of the queue if it has none. Brokers treat a group that is
+//! new to a queue in the same way, unless the start of the queue is deleted or old. In that case the consumer decides,
+//! and one that starts at the end commits this offset with its first pull. So a group without an offset is assumed to
+//! have read nothing.
 //!
 //! | Topic | Counted |
 //! |---|---|
-//! | what is not below, also of the broker's own | as above |
-//! | a pop retry topic | for its group, like the topic it belongs to. A message in flight holds the offset back |
-//! | a parent of lite topics | for a group that is bound to it: what it has not acknowledged in any of them |
-//! | `%DLQ%group` | only for groups that are connected: given up on is given up on |
-//! | delayed messages, timers | what is not delivered yet |
-//! | half messages | what is neither committed nor rolled back |
-//! | `rmq_sys_`, but for Gantry's own | everything, because nobody here knows its readers |
-//! | the broker's notes | nothing |
+//! | any topic not listed below, including the broker's own | as above |
+//! | a POP retry topic | for its group, like the original topic; an in-flight message holds the offset back |
+//! | a parent of lite topics | for a group that is bound to it: the unacknowledged messages in all its lite topics |
+//! | `%DLQ%group` | only for connected groups, because dead letters are not expected to be consumed |
+//! | delay levels, timers | messages that are not delivered yet |
+//! | half messages | those that are neither committed nor rolled back |
+//! | `rmq_sys_*`, except Gantry's own | everything, because the readers are unknown |
+//! | the broker's internal records | nothing |
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,21 +32,21 @@ use protocol::pop;
 
 const SYSTEM_GROUP_PREFIX: &str = "CID_RMQ_SYS_";
 const SYSTEM_TOPIC_PREFIX: &str = "rmq_sys_";
-/// How many lags are named.
+/// The number of largest lags that are reported.
 const TOP: usize = 10;
 
-/// What was found, all of one moment.
+/// The queues and offsets of one broker, with the consumer groups of its cluster.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Found {
     /// The topics of the broker.
     pub(crate) topics: BTreeMap<String, Topic>,
-    /// Its consumer offsets: `topic@group`, queue, offset.
+    /// The broker's consumer offsets, by `topic@group` and queue id.
     pub(crate) offsets: BTreeMap<String, BTreeMap<i32, i64>>,
-    /// By `parent@group`, what groups have not acknowledged in lite topics.
+    /// The number of unacknowledged messages in lite topics, by `parent@group`.
     pub(crate) unread_lite: BTreeMap<String, u64>,
-    /// By delay level.
+    /// The delivery offset of each delay level.
     pub(crate) delay_offsets: BTreeMap<i32, i64>,
-    /// Timer messages whose time has not come.
+    /// The number of timer messages that are not due yet.
     pub(crate) pending_timers: u64,
     /// The consumer groups that exist on any broker of the cluster.
     pub(crate) groups: BTreeSet<String>,
@@ -61,7 +62,7 @@ pub(crate) struct Topic {
     pub(crate) queues: BTreeMap<i32, Bounds>,
 }
 
-/// The first offset of a queue and the one behind its last.
+/// The first offset of a queue, and the offset after its last message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Bounds {
     pub(crate) min: i64,
@@ -74,35 +75,35 @@ pub(crate) struct Connected {
     pub(crate) topics: BTreeSet<String>,
 }
 
-/// What is held.
+/// The messages that still have to be consumed on a broker.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Held {
     pub(crate) remaining: u64,
     pub(crate) idle: BTreeMap<String, Idle>,
-    /// Ordered topics that have part in `remaining`.
+    /// The ordered topics that contribute to `remaining`.
     pub(crate) unread_ordered: Vec<String>,
     pub(crate) top_lags: Vec<String>,
 }
 
-/// A group that is owed messages and not there.
+/// A consumer group with unread messages but no running consumer.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Idle {
     pub(crate) remaining: u64,
-    /// The sum of its offsets on those topics: it changes whenever somebody reads for the group.
+    /// The sum of its offsets on those topics. It changes whenever the group consumes.
     pub(crate) consumed: i64,
 }
 
 impl Found {
-    /// Notes that a group subscribes to a topic or has offsets on it.
+    /// Records that a group subscribes to a topic or has offsets on it.
     pub(crate) fn note_reader(&mut self, topic: &str, group: &str) {
         self.readers.entry(topic.to_owned()).or_default().insert(group.to_owned());
     }
 
-    /// Returns the groups that are owed messages of a topic.
+    /// Returns the groups that are expected to read a topic.
     fn owed<'a>(&'a self, topic: &'a str) -> BTreeSet<&'a str> {
         let readers = self.readers.get(topic).into_iter().flatten().map(String::as_str);
         let own = topic.strip_prefix(names::RETRY_PREFIX);
-        // A group that pops has no offset on its retry topic before it has read there.
+        // A POP group has no offset on its retry topic until it has read from it.
         let popping = pop::readings(topic)
             .filter(|(group, of)| self.readers.get(*of).is_some_and(|all| all.contains(*group)));
         readers
@@ -117,17 +118,17 @@ impl Found {
     }
 }
 
-/// Whether a group belongs to brokers and tools.
+/// Returns whether a consumer group belongs to brokers or tools.
 pub fn is_system_group(group: &str) -> bool {
     names::SYSTEM_GROUPS.contains(&group) || group.starts_with(SYSTEM_GROUP_PREFIX)
 }
 
-/// Whether a topic holds what a group could not consume.
+/// Returns whether a topic is a retry topic.
 pub(crate) fn is_retry(topic: &str) -> bool {
     topic.starts_with(names::RETRY_PREFIX)
 }
 
-/// What a topic is for.
+/// The class of a topic, which determines how its messages are counted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     Read,
@@ -151,7 +152,7 @@ pub(crate) fn kind(topic: &str) -> Kind {
     }
 }
 
-/// Counts what is held.
+/// Counts the outstanding messages in a snapshot.
 pub(crate) fn held(found: &Found) -> Held {
     let mut held = Held::default();
     let mut lags: Vec<(u64, String)> = Vec::new();
@@ -213,7 +214,7 @@ fn count_readers(found: &Found, name: &str, topic: &Topic, held: &mut Held, lags
     }
 }
 
-/// Returns how many messages of a topic lie behind the offsets; a queue without one is counted whole.
+/// Returns the number of messages after the given offsets. A queue without an offset counts in full.
 fn lag(topic: &Topic, offset: impl Fn(i32) -> Option<i64>) -> u64 {
     let of_queue = |(queue, bounds): (&i32, &Bounds)| {
         let from = offset(*queue).unwrap_or(bounds.min).max(bounds.min);
@@ -224,10 +225,10 @@ fn lag(topic: &Topic, offset: impl Fn(i32) -> Option<i64>) -> u64 {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Presence {
-    /// It reads the topic, or assigns its queues itself and does not say which.
+    /// The group subscribes to the topic, or assigns its queues itself and reports no subscription.
     Reads,
     Broadcasts,
-    /// It is connected for other topics.
+    /// The group is connected, but only for other topics.
     Elsewhere,
     Away,
 }
@@ -260,7 +261,7 @@ mod tests {
         words.iter().map(|word| (*word).to_owned()).collect()
     }
 
-    /// One topic, one group that reads it, offsets by queue.
+    /// Builds a snapshot with one topic, one group that reads it, and its offsets by queue.
     fn found(topic: &str, bounds: &[(i64, i64)], group: &str, offsets: &[(i32, i64)]) -> Found {
         Found {
             topics: [(topic.to_owned(), queues(bounds))].into(),
