@@ -1,6 +1,8 @@
-//! A change takes two steps: a preview that says what will happen, and its confirmation, which works once.
+//! Changes made from the console. Each takes two steps: a preview of its effects, and a confirmation that can be used
+//! only once.
 //!
-//! Each action returns its preview together with the work as a future that nobody has polled yet.
+//! Each action returns its preview together with a future that applies the change. The future is not polled until the
+//! confirmation.
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::VecDeque;
@@ -28,7 +30,7 @@ pub mod users;
 const PREVIEW_LASTS: Duration = Duration::from_secs(600);
 /// Previews and results that a session keeps.
 const MAX_CHANGES: usize = 8;
-/// After this the viewer gets a page that waits for the result.
+/// How long a confirmation waits for the result before it shows a progress page.
 const RESULT_WITHIN: Duration = Duration::from_secs(20);
 
 type Work = LocalBoxFuture<'static, Vec<Outcome>>;
@@ -51,13 +53,13 @@ pub struct Preview {
     pub effects: Vec<String>,
     pub columns: &'static [&'static str],
     pub rows: Vec<Vec<String>>,
-    /// Whether something is lost or somebody is disturbed.
+    /// Whether the change can lose data or disrupt clients.
     pub dangerous: bool,
-    /// The page that shows what it is about.
+    /// Path of the page for the affected resource.
     pub path: String,
 }
 
-/// What came of a change at one broker or queue, or for one message.
+/// The result of a change for one broker, queue or message.
 #[derive(Serialize)]
 pub struct Outcome {
     pub target: String,
@@ -73,7 +75,7 @@ pub enum State {
     Unknown,
 }
 
-/// Works out the change that a form asks for and returns its token. Nothing is changed.
+/// Prepares the change that a form requests and returns its token. Does not modify the cluster.
 pub async fn preview(visit: &Visit) -> Result<String> {
     visit.reader().forget();
     let change = match visit.fields.required("do")? {
@@ -99,7 +101,7 @@ pub async fn preview(visit: &Visit) -> Result<String> {
     Ok(token)
 }
 
-/// Carries out a change unless that has begun already. It goes on when the viewer leaves.
+/// Applies a change unless it has already started. The change continues if the viewer disconnects.
 pub async fn confirm(visit: &Visit, token: &str) -> Result<()> {
     let change = visit.session.changes.find(token)?;
     let Some(work) = change.work.take() else { return Ok(()) };
@@ -156,7 +158,7 @@ impl Outcome {
     }
 }
 
-/// Refuses while a master is away: the brokers would end up disagreeing.
+/// Returns all broker groups. Fails if any has no master, because a change would leave the groups inconsistent.
 async fn all_masters(visit: &Visit) -> Result<Vec<BrokerGroup>> {
     let cluster = visit.reader().cluster().await?;
     match without_master(&cluster.brokers).join(", ").as_str() {
@@ -165,7 +167,7 @@ async fn all_masters(visit: &Visit) -> Result<Vec<BrokerGroup>> {
     }
 }
 
-/// Reads the name of a topic or a group.
+/// Reads and validates a topic or group name from a form field.
 fn name(visit: &Visit, field: &str, longest: usize) -> Result<String> {
     let name = visit.fields.required(field)?;
     if name.len() > longest || illegal_character(name).is_some() {

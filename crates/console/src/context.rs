@@ -1,4 +1,4 @@
-//! What a page gets, and what it returns.
+//! The input and output of page handlers: the request context, the session and the rendered page.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -23,24 +23,24 @@ pub struct Session {
     pub changes: Changes,
 }
 
-/// One request of a viewer.
+/// The context of one authenticated request.
 pub struct Visit {
     pub console: Rc<Console>,
     pub session: Rc<Session>,
     pub from: IpAddr,
     /// The query, or the form of a POST.
     pub fields: Fields,
-    /// What the page could not find out, and why.
+    /// Errors for the data that could not be loaded, shown as a warning on the page.
     pub gaps: RefCell<BTreeSet<String>>,
 }
 
-/// A page in both its forms.
+/// A page, rendered as both HTML and JSON.
 pub struct Page {
     pub title: String,
     pub html: Markup,
-    /// An object.
+    /// Always a JSON object.
     pub json: Value,
-    /// Whether browsers keep it up to date.
+    /// Whether the browser refreshes the page periodically.
     pub live: bool,
 }
 
@@ -67,7 +67,7 @@ impl Visit {
         !self.console.options.read_only
     }
 
-    /// Returns an answer that the page can do without, and notes why if there is none.
+    /// Returns a result that is optional for the page. On error, records it in `warnings` and returns `None`.
     pub fn known<T>(&self, answer: Result<T>) -> Option<T> {
         answer.map_err(|problem| self.gaps.borrow_mut().insert(problem.text)).ok()
     }

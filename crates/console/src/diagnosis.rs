@@ -1,4 +1,4 @@
-//! Why a consumer group is behind, and what to do about it. Pure.
+//! Diagnoses why a consumer group lags and suggests a remedy. Does no I/O.
 
 use client::groups::members::Members;
 use client::groups::{Described, Position};
@@ -7,7 +7,8 @@ use protocol::bodies::message_queue::MessageQueue;
 use protocol::names::RETRY_PREFIX;
 use serde::Serialize;
 
-/// Consumers commit every 5 s and rebalance within 20 s, so a shorter wait says nothing.
+/// Age from which an unconsumed message counts as late. Consumers commit every 5 s and rebalance within 20 s, so
+/// shorter delays are normal.
 const LATE_MS: i64 = 30_000;
 
 #[derive(Debug, Serialize)]
@@ -18,7 +19,7 @@ pub struct Cause {
     pub action: &'static str,
 }
 
-/// Returns nothing for a group that keeps up.
+/// Returns the likely causes of a group's lag, or none if it keeps up.
 pub fn diagnose(group: &Described, members: &Members, now_ms: i64) -> Vec<Cause> {
     let mut causes = Vec::new();
     let mut found = |reason, message: String, action| causes.push(Cause { reason, message, action });

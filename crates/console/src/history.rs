@@ -1,15 +1,16 @@
-//! The last hour of rates and lag, in memory. But for `now_ms` pure.
+//! In-memory history of the last hour: rates, lag and broker group membership.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
 const KEPT_MS: i64 = 3_600_000;
-/// Samples that come sooner after the last are dropped, which bounds a series.
+/// Minimum interval between samples. More frequent ones are dropped, which bounds the size of a series.
 const MIN_STEP_MS: i64 = 4_000;
-/// Samples further apart have a gap between them: nobody looked, or nobody answered.
+/// Samples further apart than this are separated by a gap, during which no page was open or the brokers did not
+/// respond.
 pub const GAP_MS: i64 = 45_000;
 const MAX_SERIES: usize = 128;
 
-/// A time in ms since 1970, and the value then.
+/// A timestamp in Unix milliseconds and the value at that time.
 pub type Point = (i64, f64);
 
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -48,17 +49,17 @@ impl History {
     }
 }
 
-/// When each broker group last had so many members. Name servers forget a broker that dies, and a cluster
-/// that has lost a whole group would look complete.
+/// Tracks the recent member counts of each broker group. Name servers drop a broker that dies, so without this a
+/// cluster that lost a whole group would appear complete.
 #[derive(Default)]
 pub struct Roll {
     members: BTreeMap<(String, usize), i64>,
-    /// When each group was last seen to take messages. One that is removed on purpose is made read-only first.
+    /// When each group was last seen writable. A group that is removed deliberately is made read-only first.
     writable: BTreeMap<String, i64>,
 }
 
 impl Roll {
-    /// Takes the number of members by group, and says which groups had more within the last hour.
+    /// Records the member count of each group, and reports the groups that had more members within the last hour.
     pub fn missing(&mut self, members: &BTreeMap<&str, usize>, now_ms: i64) -> Vec<String> {
         self.members.retain(|_, seen_ms| now_ms - *seen_ms < KEPT_MS);
         self.members.extend(members.iter().map(|(group, count)| (((*group).to_owned(), *count), now_ms)));
@@ -73,8 +74,8 @@ impl Roll {
         most.into_iter().filter_map(fewer).collect()
     }
 
-    /// Takes the group of each broker and whether the broker takes messages, and reports the groups that took messages
-    /// within the last hour and are gone.
+    /// Records each broker's group and whether it accepts messages. Reports the groups that were writable within the
+    /// last hour and are not registered any more.
     pub fn vanished(&mut self, brokers: &[(&str, Option<bool>)], now_ms: i64) -> Vec<String> {
         self.writable.retain(|_, seen_ms| now_ms - *seen_ms < KEPT_MS);
         for (group, takes_messages) in brokers {
@@ -90,7 +91,7 @@ impl Roll {
     }
 }
 
-/// Returns how fast a counter grows per second. Across a gap, or where it falls, that is not known.
+/// Returns a counter's growth per second. Omits intervals that span a gap or in which the counter decreased.
 pub fn per_second(counter: &[Point]) -> Vec<Point> {
     let rate = |pair: &[Point]| {
         let (ms, more) = (pair[1].0 - pair[0].0, pair[1].1 - pair[0].1);

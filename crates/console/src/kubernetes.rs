@@ -1,34 +1,35 @@
-//! What the console needs of Kubernetes. It has no client for the API server: the command brings one.
+//! The console's interface to Kubernetes. The CLI provides the implementation, so this crate needs no API client.
 
 use futures::future::LocalBoxFuture;
 use manifest::cluster::ClusterStatus;
 use planner::explain::Explanation;
 use serde::Serialize;
 
-/// The API server's answer, or in words why there is none.
+/// A future that resolves to the API server's response or an error message.
 pub type Answer<'a, T> = LocalBoxFuture<'a, Result<T, String>>;
 
-/// One `RocketMQCluster`. Every call ends within a deadline.
+/// One `RocketMQCluster`. Every call has a timeout.
 pub trait Kubernetes {
-    /// Reads the resource and what belongs to it.
+    /// Reads the resource and its related objects.
     fn look(&self) -> Answer<'_, Resource>;
-    /// Asks the operator to restart all members.
+    /// Requests a rolling restart of the cluster's pods.
     fn restart(&self) -> Answer<'_, ()>;
-    /// Lets the masters of this rollout restart, and of no other.
+    /// Approves the restart of the masters for this rollout only.
     fn approve<'a>(&'a self, rollout: &'a str) -> Answer<'a, ()>;
 }
 
-/// A cluster as Kubernetes has it.
+/// The state of a cluster according to Kubernetes.
 #[derive(Serialize)]
 pub struct Resource {
     pub namespace: String,
+    /// Whether the cluster is ready and why not, as `gantry explain` reports it.
     pub explanation: Explanation,
     pub status: ClusterStatus,
     /// The newest first.
     pub events: Vec<Event>,
-    /// The rollout that waits for approval.
+    /// Id of the rollout that waits for approval.
     pub awaits_approval: Option<String>,
-    /// What a restart would wait for.
+    /// The reason why a restart would not begin immediately, if any.
     pub restart_waits: Option<String>,
 }
 

@@ -1,20 +1,20 @@
-//! The web console: a client of name servers and brokers that renders HTML and JSON. It stores nothing.
+//! The web console: a client of name servers and brokers that renders HTML and JSON. It has no persistent state.
 //!
-//! | File | Idea |
+//! | File | Purpose |
 //! |---|---|
-//! | `options.rs`, `run.rs` | what it is started with; connections and their bounds |
-//! | `router.rs`, `visit.rs` | from a request to its page; what a page gets and returns |
-//! | `origin.rs`, `login.rs`, `sessions.rs` | which site may ask; who may log in; who has |
-//! | `reading.rs`, `reading/` | what the cluster is asked, shared between viewers |
+//! | `options.rs`, `run.rs` | settings; the HTTP server and its limits |
+//! | `router.rs`, `context.rs` | request routing; the input and output of a page handler |
+//! | `origin.rs`, `login.rs`, `sessions.rs` | host and origin checks; authentication; sessions |
+//! | `reading.rs`, `reading/` | cluster queries, cached across viewers |
 //! | `history.rs` | the last hour of rates and lag |
-//! | `diagnosis.rs` | why a consumer group is behind |
+//! | `diagnosis.rs` | causes of consumer lag |
 //! | `pages/` | one file per page |
-//! | `changes.rs`, `changes/` | previews, and what is done when one is confirmed |
-//! | `view.rs`, `view/` | the frame, tables, charts and message bodies as HTML |
-//! | `kubernetes.rs` | what it needs of an API server |
-//! | `url.rs`, `problem.rs` | paths and forms; errors as the viewer gets them |
+//! | `changes.rs`, `changes/` | previewing and applying changes |
+//! | `view.rs`, `view/` | HTML for the layout, tables, charts and message bodies |
+//! | `kubernetes.rs` | the interface to the Kubernetes API server |
+//! | `url.rs`, `problem.rs` | paths and forms; user-facing errors |
 //!
-//! Everything runs on one thread. No text from a cluster reaches a page but through maud's escaping.
+//! Everything runs on one thread. All text from a cluster is escaped by maud before it reaches a page.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod changes;

@@ -1,4 +1,4 @@
-//! The three ways to log in: the key of a link, a password, a user of the cluster.
+//! Authentication of viewers: by the key in a link, by a password, or as a user of the cluster.
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -30,18 +30,18 @@ pub enum Login {
     Users,
 }
 
-/// Why a console does not start.
+/// An error that prevents the console from starting.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct StartError(pub(crate) String);
 
-/// Returns a key for a link that stands in for the password for ten minutes.
+/// Returns a key for a login link that can be used instead of the password for ten minutes.
 pub fn ticket(password: &str, now: SystemTime) -> String {
     ticket_until(password.trim(), seconds(now + TICKET_LASTS))
 }
 
 impl Login {
-    /// Checks that this login is enough for a console at this address.
+    /// Checks that this login method is secure enough for a console that listens on `address`.
     pub fn check(&self, address: IpAddr) -> std::result::Result<(), StartError> {
         match self {
             Login::Key(_) if !address.is_loopback() => Err(StartError(format!(
@@ -55,7 +55,7 @@ impl Login {
         }
     }
 
-    /// Checks what a viewer has sent. Returns the user, where viewers are users.
+    /// Verifies a login form. Returns the user's credentials for `Login::Users`.
     pub(crate) async fn verify(&self, form: &Fields, routes: &Routes) -> Result<Option<Credentials>> {
         let (key, password) = (form.verbatim("key"), form.verbatim("password"));
         match self {
@@ -82,7 +82,7 @@ async fn brokers_accept(routes: &Routes, user: &Credentials) -> Result<bool> {
     for broker in broker_groups(routes).await? {
         answer = authenticates(routes, &broker, user).await;
         if answer == Ok(true) {
-            // A broker that does not check signatures accepts everybody.
+            // A broker that does not check signatures accepts any user.
             let nobody = Credentials::new("gantry-console-probe", random_token());
             if authenticates(routes, &broker, &nobody).await? {
                 return Err(Problem::upstream(format!(
@@ -113,8 +113,9 @@ async fn authenticates(routes: &Routes, broker: &BrokerGroup, user: &Credentials
     Ok(broker.ask(signed.connections(), "check a login", ask).await?)
 }
 
-/// One code stands for a wrong signature and for a missing right. Remarks repeat the name, which the viewer chose, so a
-/// name must not be able to supply the words.
+/// Returns whether a NO_PERMISSION remark means a missing permission rather than a wrong signature, which has the same
+/// code. Remarks include the user name, which the viewer controls, so a name must not be able to imitate the expected
+/// text.
 fn lacks_only_the_right(remark: &str, user: &str) -> bool {
     !user.contains(char::is_whitespace)
         && remark.contains(&format!("User:{user} has no permission to access"))
@@ -152,7 +153,7 @@ fn wrong(text: &str) -> Problem {
     Problem::new(StatusCode::UNAUTHORIZED, text)
 }
 
-/// Keeps addresses and paths from someone who is not logged in.
+/// Logs the error and returns a generic one, which hides addresses and paths from unauthenticated clients.
 fn unavailable(problem: Problem) -> Problem {
     tracing::warn!("a login cannot be checked: {:?}", problem.text);
     Problem::upstream("logins cannot be checked now; the console's log says why")

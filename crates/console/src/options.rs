@@ -1,4 +1,4 @@
-//! What a console is started with.
+//! Console settings.
 
 use std::path::PathBuf;
 use std::rc::Rc;
@@ -10,24 +10,25 @@ use futures::future::LocalBoxFuture;
 use crate::Login;
 use crate::kubernetes::Kubernetes;
 
-/// Finds out what should exist of the cluster behind some routes, if anyone knows. Ends within a deadline.
+/// Looks up the expected members of the cluster that the routes point to, if they are known. Completes within a
+/// deadline.
 pub type FindExpected = for<'a> fn(&'a Routes) -> LocalBoxFuture<'a, Option<Expected>>;
 
 /// The settings of a console.
 pub struct Options {
-    /// The cluster. Where viewers log in as users, their requests take the same way with their own signatures.
+    /// Routes to the cluster. Viewers who log in as users share these routes but sign with their own credentials.
     pub routes: Routes,
-    /// Asks `gantry up`.
+    /// Queries `gantry up` for the expected members.
     pub expected: FindExpected,
     /// How viewers log in.
     pub login: Login,
-    /// Names under which it may be opened, besides `localhost` and IP addresses.
+    /// Allowed host names, besides `localhost` and IP addresses.
     pub hosts: Vec<String>,
-    /// Refuses all changes.
+    /// Rejects all changes.
     pub read_only: bool,
-    /// Samples the brokers' rates while nobody looks.
+    /// Samples the brokers' rates even while no page is open.
     pub sample: bool,
-    /// JSON that says which topics and users are owned by documents. The file may be missing.
+    /// A JSON file that lists the topics and users managed by documents. The file may be missing.
     pub owners_file: Option<PathBuf>,
     /// The cluster's resource, if it runs on Kubernetes.
     pub kubernetes: Option<Rc<dyn Kubernetes>>,

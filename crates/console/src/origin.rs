@@ -1,4 +1,4 @@
-//! Which site a request is for, and which it comes from. Pure.
+//! Validates the `Host` and `Origin` headers, to prevent DNS rebinding and cross-site request forgery.
 
 use std::net::IpAddr;
 
@@ -6,7 +6,7 @@ use hyper::http::uri::Authority;
 
 use crate::problem::{Problem, Result};
 
-/// Refuses a name that is not ours: another site can point its own at our address (DNS rebinding).
+/// Rejects unknown host names, because another site can point its own name at the console's address (DNS rebinding).
 pub fn check_host(host: &str, allowed: &[String]) -> Result<()> {
     let authority = host.parse::<Authority>().ok().filter(|_| !host.contains('@'));
     let name = authority.as_ref().map_or("", Authority::host);
@@ -21,8 +21,8 @@ pub fn check_host(host: &str, allowed: &[String]) -> Result<()> {
     )))
 }
 
-/// Refuses a form of another site. `SameSite` is not enough: to it, another port of the same host is the same site.
-/// Browsers send `Origin` with every POST, so a request without it is a script's.
+/// Rejects forms from another origin. `SameSite` is not enough, because it treats other ports of the same host as the
+/// same site. Browsers send `Origin` with every POST, so a request without it comes from a script.
 pub fn check_origin(host: &str, origin: Option<&str>) -> Result<()> {
     match origin {
         Some(origin) if origin.split_once("://").is_none_or(|(_, site)| !site.eq_ignore_ascii_case(host)) => {

@@ -1,6 +1,6 @@
-//! One file per page. Each asks the reader, and returns the same answers as JSON and as HTML.
+//! The console's pages, one per file. Each queries the reader and returns the same data as JSON and as HTML.
 //!
-//! A live page keeps its top-level elements in every state, so that an update leaves half-filled forms where they are.
+//! A live page keeps its top-level elements in every state, so that a refresh does not disturb partly filled forms.
 
 pub mod access;
 pub mod brokers;

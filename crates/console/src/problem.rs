@@ -1,4 +1,4 @@
-//! Why a page cannot be shown or a change not made, as the viewer gets it.
+//! The console's error type: an HTTP status and a message for the viewer.
 
 use std::error::Error;
 
@@ -12,7 +12,7 @@ pub type Result<T> = std::result::Result<T, Problem>;
 pub struct Problem {
     pub status: StatusCode,
     pub text: String,
-    /// The request went out and its answer was lost.
+    /// The request was sent but its response was lost, so it may have taken effect.
     pub may_be_done: bool,
 }
 

@@ -1,4 +1,5 @@
-//! What the cluster is asked. Pages ask a [`Reader`], never a broker, so the load does not grow with the number of viewers.
+//! Cached cluster queries. Pages query a [`Reader`] instead of the brokers, so the load does not grow with the number
+//! of viewers.
 
 use std::any::Any;
 use std::cell::RefCell;
@@ -24,29 +25,31 @@ pub mod messages;
 pub mod topics;
 pub mod users;
 
-/// How long an answer is shared.
+/// Cache lifetime of cheap queries.
 const VALUE_LASTS: Duration = Duration::from_secs(2);
-/// The same for those that take many requests, or large ones.
+/// Cache lifetime of queries that need many or large requests.
 const LIST_LASTS: Duration = Duration::from_secs(10);
-/// Questions that are worked on at once, for all viewers together.
+/// Maximum number of concurrent queries across all viewers.
 const MAX_QUESTIONS: usize = 4;
 
-/// Asks under one identity. Answers are never shared between identities: brokers may refuse the other.
+/// Queries the cluster as one identity. Results are never shared between identities, whose permissions may differ.
 pub struct Reader {
     pub routes: Routes,
     expected: FindExpected,
-    /// Whether pages also show the verdict of the operator.
+    /// Whether pages also show the operator's assessment of the cluster.
     has_operator: bool,
     cache: cache::Cache,
     turns: Rc<Semaphore>,
-    /// Held while consumers are asked. A Java client that is asked about several groups at once can stall.
+    /// Serializes queries that are relayed to consumers. A Java client can stall if it is queried about several groups
+    /// at once.
     relaying: Rc<Mutex<()>>,
-    /// Of all identities. A series is shown only beside the answer that feeds it.
+    /// Shared by all identities. A series is returned only with the query that feeds it, so that query's permission
+    /// check applies.
     history: Rc<RefCell<History>>,
     roll: Rc<RefCell<Roll>>,
 }
 
-/// What the name servers know of brokers.
+/// The brokers registered with the name servers.
 pub struct Cluster {
     pub info: ClusterInfo,
     /// At least one.
@@ -81,7 +84,7 @@ impl Reader {
         self.routes.connections()
     }
 
-    /// Drops the shared answers, so that the next page shows a change.
+    /// Clears the cache, so that the next page reflects a change.
     pub fn forget(&self) {
         self.cache.clear();
     }
@@ -103,7 +106,8 @@ impl Reader {
         found.ok_or_else(|| Problem::not_found(format!("broker group {name} is not registered")))
     }
 
-    /// `ask` holds a turn, so it must not ask the reader: four such would wait for each other.
+    /// Returns a cached result, or runs `fetch`. `fetch` holds a permit, so it must not query the reader itself: that
+    /// could deadlock once all permits are taken.
     fn shared<'a, T: 'static>(
         &'a self,
         question: &'static str,
@@ -125,7 +129,7 @@ impl Reader {
         }
     }
 
-    /// Adds the value of now, where it is known, and returns the series.
+    /// Records the current value and returns the series. Returns no points if the value is unknown.
     fn record(&self, series: Series, value: Option<f64>) -> Vec<Point> {
         let Some(value) = value else { return Vec::new() };
         let mut history = self.history.borrow_mut();

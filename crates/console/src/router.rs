@@ -1,4 +1,4 @@
-//! The front door: checks site and login, then matches the path to its page.
+//! HTTP request handling: checks the host, origin and login, then routes the path to its page.
 
 use std::net::IpAddr;
 use std::rc::Rc;
@@ -97,6 +97,7 @@ impl Exchange<'_> {
             }
             _ => return Err(Problem::new(StatusCode::METHOD_NOT_ALLOWED, "only GET and POST are served")),
         };
+        // A login link carries a secret in its `key` parameter. It cannot identify a user of the cluster.
         let takes_links = !matches!(self.console.options.login, Login::Users);
         match (self.is_post(), self.head.uri.path()) {
             (false, "/") if takes_links && fields.get("key").is_some() => {
@@ -160,7 +161,8 @@ impl Exchange<'_> {
 
     async fn log_in(&self, form: &Fields) -> Response {
         let Console { options, attempts, sessions, reader, .. } = &**self.console;
-        // A key cannot be guessed, and a limit would let any page in the browser lock its owner out.
+        // Logins by secret link (`Login::Key`) are not rate-limited: a key cannot be guessed, and a limit would let any
+        // web page lock the user out.
         if !matches!(options.login, Login::Key(_)) && !attempts.borrow_mut().admit(self.from, Instant::now())
         {
             let problem =
@@ -227,7 +229,8 @@ impl Exchange<'_> {
         cookies.find_map(|cookie| cookie.trim().strip_prefix(&self.cookie_prefix())).unwrap_or_default()
     }
 
-    /// Cookies know no ports, and two consoles on one host must not log each other out.
+    /// Includes the port in the cookie name. Cookies are not scoped by port, so two consoles on one host would
+    /// otherwise log each other out.
     fn cookie_prefix(&self) -> String {
         let port = self.header("host").and_then(|host| host.rsplit_once(':')?.1.parse::<u16>().ok());
         format!("gantry-{}=", port.unwrap_or(0))
@@ -243,7 +246,8 @@ async fn read_form(body: Incoming) -> Result<Fields> {
     }
 }
 
-/// Keeps a login from leading to another site. Browsers read `\` as `/` and skip tabs.
+/// Returns `next` if it is a local path and `/` otherwise, to prevent open redirects. Browsers treat `\` as `/` and
+/// ignore tabs.
 fn own_path(next: &str) -> &str {
     let is_plain = next.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
     if is_plain && next.starts_with('/') && !next.starts_with("//") { next } else { "/" }

@@ -1,4 +1,4 @@
-//! The server: accepts connections and bounds them.
+//! The console's HTTP server: accepts connections and enforces their limits.
 
 use std::cell::RefCell;
 use std::convert::Infallible;
@@ -25,28 +25,29 @@ const MAX_CONNECTIONS: usize = 256;
 const MAX_HEAD_BYTES: usize = 32 << 10;
 /// How long a connection may take to send the head of its next request.
 const HEAD_WITHIN: Duration = Duration::from_secs(15);
-/// After this a connection gets as long again to finish its answer: a peer that never reads does not stay.
+/// After this time a connection shuts down gracefully, with the same time again to finish its response. This removes
+/// peers that never read.
 const CONNECTION_AGE: Duration = Duration::from_secs(120);
 const SAMPLE_EVERY: Duration = Duration::from_secs(10);
-/// How long a stop waits for a change that is under way.
+/// How long shutdown waits for a change to the cluster that a user has confirmed.
 const STOP_WITHIN: Duration = Duration::from_secs(20);
 const ACCEPT_AGAIN: Duration = Duration::from_millis(100);
 
-/// What all requests share.
+/// State shared by all requests.
 pub struct Console {
     pub options: Options,
-    /// Asks with the console's own credentials.
+    /// Queries with the console's own credentials.
     pub reader: Rc<Reader>,
     pub sessions: RefCell<Sessions<Rc<Session>>>,
     pub attempts: RefCell<Attempts>,
-    /// Changes are made one at a time, so that each sees what the one before did.
+    /// Serializes changes to the cluster, so that each sees the result of the previous one.
     pub changing: Mutex<()>,
 }
 
-/// Serves until the signal to stop. The cluster need not be up.
+/// Serves the console until shutdown. The cluster does not need to be running.
 ///
 /// # Errors
-/// The login is not enough for the listener's address.
+/// Fails if the login method is not secure enough for the listener's address.
 pub async fn run(options: Options, listener: TcpListener, shutdown: Shutdown) -> Result<(), StartError> {
     let address =
         listener.local_addr().map_err(|error| StartError(format!("read the listener's address: {error}")))?;
@@ -88,7 +89,7 @@ async fn accept(console: &Rc<Console>, listener: TcpListener) {
     }
 }
 
-/// How a connection ends is of no interest: browsers drop them all the time.
+/// Serves one connection. Errors are ignored, because browsers drop connections routinely.
 async fn serve(console: &Rc<Console>, stream: TcpStream, from: IpAddr) {
     let _ = stream.set_nodelay(true);
     let service = service_fn(|request| {

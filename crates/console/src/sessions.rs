@@ -1,4 +1,4 @@
-//! Who is logged in, and who has tried too often. The time is passed in.
+//! Login sessions and rate limiting of failed logins. The caller supplies the current time.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -10,12 +10,12 @@ use ring::rand::{SecureRandom, SystemRandom};
 const MAX_AGE: Duration = Duration::from_secs(8 * 3_600);
 const MAX_IDLE: Duration = Duration::from_secs(30 * 60);
 const MAX_SESSIONS: usize = 256;
-/// Failed logins of one address in [`ATTEMPT_WINDOW`].
+/// Maximum number of failed logins per address within [`ATTEMPT_WINDOW`].
 const MAX_ATTEMPTS: u32 = 10;
 const ATTEMPT_WINDOW: Duration = Duration::from_secs(60);
 const MAX_ADDRESSES: usize = 4_096;
 
-/// Returns 144 random bits in characters that URLs and cookies take.
+/// Returns 144 random bits, encoded to be safe in URLs and cookies.
 pub fn random_token() -> String {
     let mut bytes = [0; 18];
     SystemRandom::new().fill(&mut bytes).expect("the kernel has random numbers");
@@ -36,7 +36,7 @@ impl<T: Clone> Sessions<T> {
         Sessions(HashMap::new())
     }
 
-    /// Returns the cookie. When there are too many, the session that was idle longest ends.
+    /// Opens a session and returns its cookie. At the limit, evicts the session that has been idle longest.
     pub fn open(&mut self, session: T, now: Instant) -> String {
         if self.0.len() >= MAX_SESSIONS
             && let Some((idlest, _)) = self.0.iter().min_by_key(|(_, entry)| entry.used)
@@ -68,12 +68,13 @@ impl<T: Clone> Sessions<T> {
     }
 }
 
-/// Logins that failed or are under way, by address.
+/// Failed and in-progress login attempts, by address.
 #[derive(Default)]
 pub struct Attempts(HashMap<IpAddr, (Instant, u32)>);
 
 impl Attempts {
-    /// Counts an attempt before it is checked, so that many at once gain nothing.
+    /// Counts an attempt and returns whether it is allowed. Counting before verification stops concurrent attempts from
+    /// exceeding the limit.
     pub fn admit(&mut self, from: IpAddr, now: Instant) -> bool {
         self.0.retain(|_, (first, _)| now - *first < ATTEMPT_WINDOW);
         if self.0.len() >= MAX_ADDRESSES {
@@ -84,7 +85,7 @@ impl Attempts {
         *count <= MAX_ATTEMPTS
     }
 
-    /// Takes back this attempt alone: a valid login must not buy guesses at another.
+    /// Uncounts only this attempt, so that a valid login does not allow more guesses for another account.
     pub fn succeeded(&mut self, from: IpAddr) {
         self.0.entry(from).and_modify(|(_, count)| *count = count.saturating_sub(1));
     }

@@ -1,4 +1,4 @@
-//! Paths, queries and forms. Pure.
+//! Encoding and parsing of URL paths, query strings and forms.
 
 use std::str::FromStr;
 
@@ -48,7 +48,7 @@ impl Fields {
         self.get(name).map(|text| number(name, text)).transpose()
     }
 
-    /// Returns a time in ms since 1970. Without a zone it is UTC.
+    /// Parses a field as a time in Unix milliseconds. Without a time zone it is UTC.
     pub fn time(&self, name: &str) -> Result<Option<i64>> {
         let Some(text) = self.get(name) else { return Ok(None) };
         match text.parse::<Timestamp>().or_else(|_| format!("{text}Z").parse()) {

@@ -1,4 +1,4 @@
-//! The parts that pages are made of.
+//! HTML components and value formatting shared by the pages.
 
 use client::words;
 use maud::{Markup, Render, html};
@@ -12,7 +12,7 @@ pub mod forms;
 pub mod frame;
 pub mod paging;
 
-/// The colour of a state. Words always say it too.
+/// The colour of a state. The state is always given as text, too.
 #[derive(Clone, Copy)]
 pub enum Tone {
     Good,
@@ -36,7 +36,7 @@ pub fn card(title: &str, content: Markup) -> Markup {
     html! { section.card { h2 { (title) } (content) } }
 }
 
-/// A column whose name begins with `#` holds numbers. `if_empty` says what to do next.
+/// Renders a table, or the hint `if_empty` if there are no rows. A column whose name begins with `#` is numeric.
 pub fn table(columns: &[&str], if_empty: &str, rows: Markup) -> Markup {
     html! {
         @if rows.0.is_empty() { p.empty { (if_empty) } } @else {
@@ -68,7 +68,7 @@ pub fn link(section: &str, name: &str) -> Markup {
     html! { a href=(url::path(&[section, name])) { (name) } }
 }
 
-/// What the cluster did not say is never shown as 0.
+/// Renders a value, or a placeholder if it is unknown, so that missing data never appears as 0.
 pub fn known(value: Option<impl Render>) -> Markup {
     html! { @if let Some(value) = value { (value) } @else { span.unknown { "not known here" } } }
 }
@@ -92,7 +92,7 @@ pub fn time(ms: i64) -> Markup {
     html! { time datetime=(utc) { (utc.replace('T', " ").trim_end_matches('Z')) } }
 }
 
-/// How long ago; a dash for never.
+/// Renders the time elapsed since `ms`, or a dash for `None`.
 pub fn age(ms: Option<i64>, suffix: &str) -> Markup {
     let Some(ms) = ms else { return html! { span.muted { "–" } } };
     let text = match (now_ms().saturating_sub(ms) / 1_000).max(0) {

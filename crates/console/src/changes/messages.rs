@@ -1,4 +1,4 @@
-//! Sending: a test message, a stored one again, dead letters.
+//! Changes that send messages: a test message, a copy of a stored message, or copies of dead letters.
 
 use client::again::{again, check, copy_id};
 use client::broker::Durability;
@@ -18,7 +18,7 @@ use crate::url::{self, Fields, number};
 use crate::view::counted;
 use crate::visit::Visit;
 
-/// Dead letters that one change looks at. `gantry dead-letters resend` has no such bound.
+/// Maximum number of dead letters that one change scans. `gantry dead-letters resend` has no such limit.
 const MAX_LETTERS: usize = 1_024;
 const PRODUCER_GROUP: &str = "gantry-console";
 
@@ -26,7 +26,7 @@ pub async fn send(visit: &Visit) -> Result<Change> {
     let (fields, reader) = (&visit.fields, visit.reader().clone());
     let (topic, tag, keys) = (fields.required("topic")?, fields.get("tag"), fields.verbatim("keys"));
     fields.required("body")?;
-    // They separate properties on the wire.
+    // Control characters separate properties on the wire.
     if [tag.unwrap_or_default(), keys].concat().contains(char::is_control) {
         return Err(Problem::invalid("tag or keys have control characters; leave them out"));
     }
@@ -34,7 +34,7 @@ pub async fn send(visit: &Visit) -> Result<Change> {
     let message = Message {
         tag: tag.map(str::to_owned),
         keys: keys.split_whitespace().map(str::to_owned).collect(),
-        // Browsers turn each line end of a form into two characters.
+        // Browsers submit line endings in forms as CRLF.
         ..Message::new(topic, fields.verbatim("body").replace("\r\n", "\n"))
     };
     let preview = Preview {
@@ -133,7 +133,7 @@ async fn send_again(visit: &Visit, mut preview: Preview, messages: Vec<Summary>)
                 true => Err(Problem::upstream("not tried, because a broker failed")),
                 false => send_copy(&reader, &search, message).await,
             };
-            // Each further one would wait for the same timeout.
+            // Stop after a broker error, because every further message would wait for the same timeout.
             is_stopped = result.as_ref().is_err_and(|problem| problem.status.is_server_error());
             outcomes.push(Outcome::of(&message.id, result));
         }
@@ -156,7 +156,7 @@ async fn send_copy(reader: &Reader, search: &Search, summary: &Summary) -> Resul
     deliver(reader, if is_letter { copy_id(&message) } else { unique_key() }, &again(&message, topic)).await
 }
 
-/// `place` is `LOG_OFFSET@BROKER`.
+/// Loads the message at `location`, which has the form `LOG_OFFSET@BROKER`.
 async fn stored(visit: &Visit, topic: &str, place: &str) -> Result<Received> {
     let (offset, broker) = place
         .split_once('@')
@@ -164,7 +164,7 @@ async fn stored(visit: &Visit, topic: &str, place: &str) -> Result<Received> {
     visit.reader().message(topic, broker, number("message", offset)?).await
 }
 
-/// A send would create a topic that does not exist.
+/// Rejects system topics, and missing topics, which a send would create automatically.
 async fn check_target(reader: &Reader, topic: &str) -> Result<()> {
     if is_system_topic(topic, &reader.cluster().await?.info) {
         return Err(Problem::invalid(format!("topic {topic} belongs to the brokers; choose another")));
@@ -175,7 +175,7 @@ async fn check_target(reader: &Reader, topic: &str) -> Result<()> {
     }
 }
 
-/// One attempt: after a second, "failed" could hide a first that was stored.
+/// Sends without retries, because a failed retry could hide that the first attempt was stored.
 async fn deliver(reader: &Reader, id: String, message: &Message) -> Result<String> {
     let options = ProducerOptions {
         group: PRODUCER_GROUP.to_owned(),

@@ -1,4 +1,4 @@
-//! Moving a consumer group: back, forward, or to where another one is.
+//! Changes to a consumer group's offsets: reset them, or copy them from another group.
 
 use client::broker::{Queue, commit_offset};
 use client::groups::Groups;
@@ -22,7 +22,7 @@ pub async fn reset(visit: &Visit) -> Result<Change> {
     let (goal, target, words) = match (visit.fields.required("to")?, visit.fields.time("time")?) {
         ("earliest", _) => (Goal::Earliest, Target::Time(0), "the oldest message".to_owned()),
         ("latest", _) => (Goal::Latest, Target::End, "the end".to_owned()),
-        // A local time east of UTC would skip everything.
+        // Reject future times: a local time east of UTC, entered by mistake, would skip all messages.
         ("time", Some(ms)) if ms > now_ms() => {
             return Err(Problem::invalid(format!(
                 "time is {}, which is in the future; give it in UTC",
@@ -98,7 +98,7 @@ async fn reset_topic(
 ) -> Result<std::collections::BTreeMap<i32, i64>> {
     let (topic, broker) = (&moves[0].from.topic, reader.broker(&moves[0].from.broker_name).await?);
     let reset = async |client| match requests::reset(&client, group, topic, target).await {
-        // RocketMQ 4 resets by telling the consumers.
+        // RocketMQ 4 resets offsets by notifying the consumers. If none is online, commit the offsets directly.
         Err(error) if error.refusal() == Some(ResponseCode::CONSUMER_NOT_ONLINE) => {
             for one in moves {
                 commit_offset(&client, group, Queue { topic, id: one.from.queue_id }, one.to).await?;

@@ -1,4 +1,4 @@
-//! What is asked of the operator: a restart, and the approval of a rollout.
+//! Changes carried out by the operator: restarting a cluster and approving a rollout.
 
 use std::rc::Rc;
 
@@ -31,7 +31,7 @@ fn ask(
     effect: String,
     request: impl Future<Output = std::result::Result<(), String>> + 'static,
 ) -> Result<Change> {
-    // The session owns the change, which must not keep it alive.
+    // The session owns the change, so a strong reference would create a cycle.
     let session = Rc::downgrade(&visit.session);
     let checked = async move {
         check_super(&*session.upgrade().ok_or_else(|| Problem::forbidden("the login has ended"))?).await?;
@@ -58,7 +58,8 @@ async fn look(visit: &Visit) -> Result<(Rc<dyn Kubernetes>, Rc<Resource>)> {
     Ok((kubernetes, resource))
 }
 
-/// Kubernetes sees the console's account, not the viewer. So brokers are asked who the viewer is.
+/// Requires the viewer to be a super user, according to the brokers. Kubernetes cannot check this, because it sees only
+/// the console's account.
 async fn check_super(session: &Session) -> Result<()> {
     let Some(viewer) = &session.user else { return Ok(()) };
     session.reader.forget();

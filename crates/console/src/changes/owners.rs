@@ -1,4 +1,5 @@
-//! What documents own. A change made here would be undone, so the viewer gets the lines to edit instead.
+//! Detects topics and users that are managed by a RocketMQTopic or RocketMQUser document. The operator would revert a
+//! direct change, so the console shows which lines of the document to edit instead.
 
 use std::io::ErrorKind;
 
@@ -7,7 +8,7 @@ use serde_json::Value;
 use crate::problem::{Problem, Result};
 use crate::visit::Visit;
 
-/// A table of the owners' file, and the kind of its documents.
+/// A table name in the owners file, and the kind of the documents that it lists.
 pub type Kind = (&'static str, &'static str);
 pub const TOPIC: Kind = ("topics", "RocketMQTopic");
 pub const USER: Kind = ("users", "RocketMQUser");
@@ -22,6 +23,7 @@ pub fn owner(visit: &Visit, (table, kind): Kind, name: &str) -> Result<Option<St
     }
 }
 
+/// Fails if a document manages `name`. The error includes `instead`, which explains what to edit.
 pub fn refuse_owned(visit: &Visit, kind: Kind, name: &str, instead: &str) -> Result<()> {
     match owner(visit, kind, name)? {
         Some(document) => {

@@ -17,7 +17,7 @@ pub const MAX_QUEUES: i32 = 1_024;
 pub const TYPE_ATTRIBUTE: &str = "message.type";
 pub const TYPES: [&str; 4] = ["NORMAL", "FIFO", "DELAY", "TRANSACTION"];
 const READ_WRITE: i32 = perm::READ | perm::WRITE;
-/// In the words of documents.
+/// Permission names as in a RocketMQTopic, with their bits.
 pub const PERMISSIONS: [(&str, i32); 3] =
     [("ReadWrite", READ_WRITE), ("Read", perm::READ), ("Write", perm::WRITE)];
 
@@ -33,7 +33,8 @@ pub async fn put(visit: &Visit, is_new: bool) -> Result<Change> {
         let before = broker.ask_master(reader.connections(), "look for the topic", find).await?;
         found.push((broker, before));
     }
-    // A topic may be on some broker groups only. Creating adds it to the others; changing does not spread it.
+    // A topic may exist on only some broker groups. Creating adds it to the others; changing affects only those that
+    // have it.
     found.retain(|(_, before)| before.is_none() == is_new);
     let mut steps = Vec::new();
     for (broker, before) in found {
@@ -134,7 +135,7 @@ pub async fn delete(visit: &Visit) -> Result<Change> {
                 broker.ask_master(reader.connections(), "delete the topic", delete).await,
             ));
         }
-        // While a broker has it, its consumers need the route.
+        // Keep the route while any broker still has the topic, because its consumers need it.
         if outcomes.iter().all(|outcome| outcome.state == State::Done) {
             for address in reader.routes.name_servers() {
                 let delete = async {
@@ -163,7 +164,7 @@ async fn user_topic(visit: &Visit) -> Result<String> {
     Ok(topic)
 }
 
-/// Returns the request for one broker. What the form leaves out stays as it is.
+/// Builds the topic config for one broker. Fields that the form omits keep their value.
 fn edited(visit: &Visit, topic: &str, before: Option<&TopicConfig>) -> Result<TopicConfig> {
     let new = || TopicConfig {
         topic_name: topic.to_owned(),
@@ -182,7 +183,7 @@ fn edited(visit: &Visit, topic: &str, before: Option<&TopicConfig>) -> Result<To
         let bits = PERMISSIONS.iter().find(|(known, _)| *known == word).map_or(0, |(_, bits)| *bits);
         config.perm = config.perm & !READ_WRITE | bits;
     }
-    // In a request, attributes are changes.
+    // In a request, `attributes` lists only the changes.
     let kind = visit.fields.choice("type", &TYPES)?.filter(|_| before.is_none());
     config.attributes = kind.map(|kind| (TYPE_ATTRIBUTE.to_owned(), kind.to_owned())).into_iter().collect();
     Ok(config)

@@ -1,4 +1,4 @@
-//! Users and their rights, on all masters. Brokers check the values and who may.
+//! Changes to users and ACLs, applied on all masters. The brokers validate the values and authorize the request.
 
 use client::broker::TIMEOUT;
 use client::{Client, RequestError, Secret, users};
@@ -100,7 +100,7 @@ pub async fn revoke(visit: &Visit) -> Result<Change> {
     refuse_owned(visit, USER, &name, &format!("remove {resource} from spec.policies there"))?;
     let title = format!("Remove the entry of {name} for {resource}");
     let delete = async move |client: Client| {
-        // A request to delete would leave the entry of a default policy.
+        // Rewrite the whole ACL, because a delete request would not remove an entry of the default policy.
         let Some(mut acl) = users::get_acl(&client, &name, TIMEOUT).await? else { return Ok(()) };
         acl.policies.iter_mut().for_each(|policy| policy.entries.retain(|entry| entry.resource != resource));
         acl.policies.retain(|policy| !policy.entries.is_empty());

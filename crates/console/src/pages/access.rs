@@ -1,4 +1,4 @@
-//! Users and their rights.
+//! The page for users and their ACLs.
 
 use maud::{Markup, html};
 use protocol::bodies::acl::{ALLOW, DENY, DISABLE, ENABLE, NORMAL, SUPER};

@@ -1,4 +1,4 @@
-//! All brokers, and one with its producers and settings.
+//! The broker list, and the page of one broker with its producers and settings.
 
 use client::health::Row;
 use client::words;

@@ -1,4 +1,4 @@
-//! A change: its preview, and later at the same address its result.
+//! The page of a change. It shows the preview and, after confirmation, the result.
 
 use maud::{Markup, html};
 use serde_json::json;

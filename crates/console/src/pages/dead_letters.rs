@@ -1,4 +1,4 @@
-//! The groups that have given up messages, and the letters of one.
+//! The list of consumer groups that have dead letters, and the dead letters of one group.
 
 use client::search::Search;
 use maud::html;
@@ -46,7 +46,7 @@ pub async fn show(visit: &Visit, group: &str) -> Result<Page> {
     visit.note_gaps(&found.gaps);
     let (search, mut letters, mut answers) = (Search::start(&reader.routes).await?, Vec::new(), true);
     for letter in &found.messages {
-        // A broker that is away is waited for once.
+        // Stop querying after the first failure, so that an unavailable broker causes only one timeout.
         let sent = if answers { visit.known(reader.was_sent_again(&search, letter).await) } else { None };
         answers = sent.is_some();
         letters.push((letter, sent));

@@ -1,4 +1,4 @@
-//! All consumer groups, and one: how far behind, and why.
+//! The consumer group list, and the page of one group with its lag and a diagnosis.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! What is shown without a login. It says nothing about the cluster.
+//! Pages for unauthenticated viewers. They reveal nothing about the cluster.
 
 use maud::{Markup, html};
 

@@ -1,4 +1,4 @@
-//! One message, and who has consumed it.
+//! The page of one message, with its consumption status in each group.
 
 use std::collections::BTreeMap;
 
@@ -66,7 +66,7 @@ pub async fn show(visit: &Visit, topic: &str, broker: &str, log_offset: &str) ->
     Ok(Page::still(&summary.id, json, html))
 }
 
-/// For scripts, as `gantry message consumers` has it, and for people.
+/// Returns the state's JSON value (as in `gantry message consumers`), its badge tone and its label.
 fn state(track: &Track) -> (&'static str, Tone, &'static str) {
     match track.state {
         State::Consumed => ("consumed", Tone::Good, "Consumed"),

@@ -1,4 +1,4 @@
-//! Search: messages by id, key, time, text or place, and topics and groups by name.
+//! The search page. Finds messages by id, key, time, text or queue position, and topics and groups by name.
 
 use client::words;
 use maud::{Markup, html};
@@ -11,9 +11,9 @@ use crate::view::forms::input;
 use crate::view::{card, link, table, time};
 use crate::visit::{Page, Visit};
 
-/// Topics that the form offers.
+/// Maximum number of topics that the form suggests.
 const MAX_SUGGESTED: usize = 500;
-/// Topics, and groups, that are listed because of their names.
+/// Maximum number of topics, and of groups, listed as name matches.
 const MAX_NAMED: usize = 10;
 
 pub async fn list(visit: &Visit) -> Result<Page> {

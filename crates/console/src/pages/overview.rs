@@ -1,4 +1,4 @@
-//! The first page: whether the cluster is well, and what needs somebody.
+//! The overview page: cluster health and anything that needs an administrator's attention.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -96,7 +96,8 @@ pub fn verdict(health: Result<&Health, &Problem>, resource: Option<&Resource>) -
     (healthy, html)
 }
 
-/// Says once what several broker groups report, with a link in place of a command that has a page.
+/// Renders warnings, merging those that several broker groups report. Replaces a CLI hint with a link if the console
+/// has a page for it.
 fn attention(found: &[String]) -> Markup {
     let mut brokers: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for line in found {

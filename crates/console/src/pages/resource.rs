@@ -1,4 +1,4 @@
-//! The part of pages that comes from Kubernetes.
+//! Page sections that show data from Kubernetes.
 
 use std::rc::Rc;
 
@@ -9,7 +9,7 @@ use crate::view::forms::change;
 use crate::view::{Tone, age, badge, card, notice, table};
 use crate::visit::Visit;
 
-/// A user sees the resource if a broker lets them see the cluster.
+/// Reads the `RocketMQCluster`. A logged-in user may see it only if a broker lets them read the cluster's state.
 pub async fn read(visit: &Visit) -> Option<Rc<Resource>> {
     let kubernetes = visit.console.options.kubernetes.as_deref()?;
     if visit.user().is_some() && visit.reader().health().await.ok()?.facts.is_empty() {

@@ -1,4 +1,4 @@
-//! All topics, and one with its queues and groups.
+//! The topic list, and the page of one topic with its queues and consumer groups.
 
 use client::admin::USUAL_QUEUES;
 use client::system_topics::is_system_topic;

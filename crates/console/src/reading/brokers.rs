@@ -1,4 +1,4 @@
-//! How the brokers are, by their own words and by those of Kubernetes.
+//! Queries for broker health, settings and producers, and for the cluster's Kubernetes resource.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -18,9 +18,9 @@ pub type Facts = BTreeMap<String, String>;
 
 pub struct Health {
     pub status: Status,
-    /// By address, of those that answered.
+    /// Runtime info of the brokers that responded, by address.
     pub facts: BTreeMap<String, Facts>,
-    /// Messages per second; empty while a master does not say.
+    /// Messages per second. Empty if any master does not report its rate.
     pub rate_in: Vec<Point>,
     pub rate_out: Vec<Point>,
 }
@@ -35,7 +35,7 @@ impl Reader {
                 Some((broker.address.clone(), broker.answer.as_ref().ok()?.facts.clone()))
             });
             let facts: BTreeMap<String, Facts> = answered.collect();
-            // That a viewer may not ask is no fault of the cluster.
+            // Missing permissions of the viewer are not a cluster health problem.
             let mut errors = observed.iter().filter_map(|broker| broker.answer.as_ref().err());
             if facts.is_empty()
                 && let Some(refusal) = errors.find(|error| error.contains(ResponseCode::NO_PERMISSION.name()))
@@ -61,7 +61,7 @@ impl Reader {
         .await
     }
 
-    /// `address` must be one that a name server gave.
+    /// Returns a broker's settings with secrets hidden. `address` must come from a name server.
     pub async fn settings(&self, address: &str) -> Result<Rc<Facts>> {
         self.shared("settings", address, LIST_LASTS, async {
             let mut settings = replica::settings(&self.connections().to(address).await?).await?;

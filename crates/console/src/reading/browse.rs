@@ -1,4 +1,4 @@
-//! A topic's messages from the newest back, merged over its queues, a page at a time.
+//! Pages through a topic's messages, newest first, merged across its queues.
 
 use std::ops::Range;
 
@@ -13,7 +13,7 @@ use crate::history::now_ms;
 use crate::problem::{Problem, Result};
 use crate::url::{Fields, number};
 
-/// A page ends after so many messages or bytes have been looked at, and offers to go on.
+/// A page ends with a continuation link after this many messages, or `MAX_SCANNED_BYTES`, have been scanned.
 const MAX_SCANNED: usize = 10_000;
 const MAX_SCANNED_BYTES: usize = 32 << 20;
 const MAX_BATCH: i64 = 32;
@@ -21,19 +21,19 @@ const MAX_PULL_BYTES: i32 = 1 << 20;
 /// A group that every broker has; nothing is committed for it.
 const GROUP: &str = "TOOLS_CONSUMER";
 
-/// Orders all messages of a cluster: store time, log offset, broker group.
+/// A sort key that orders all messages of a cluster: store time, physical offset, broker group.
 type Rank<'a> = (i64, i64, &'a str);
 
-/// Which messages are wanted.
+/// Criteria for the messages to list.
 #[derive(Default)]
 pub struct Filter<'a> {
     since_ms: Option<i64>,
     before: Option<Rank<'a>>,
-    /// In the body or a property.
+    /// Text to find in the body or a property.
     contains: Option<&'a str>,
     broker: Option<&'a str>,
     queue: Option<i32>,
-    /// The last queue offset.
+    /// The highest queue offset to include.
     offset: Option<i64>,
 }
 
@@ -69,9 +69,10 @@ struct Cursor<'a> {
     broker: &'a BrokerGroup,
     queue: Queue<'a>,
     unread: Range<i64>,
-    /// Doubles with each read: most queues of a wide topic give a page one message or none.
+    /// Batch size. It starts small and doubles with each read, because in a topic with many queues most contribute at
+    /// most one message to a page.
     batch: i64,
-    /// The oldest first, each with whether it matches.
+    /// Fetched messages, oldest first, each with whether it matches the filter.
     read: Vec<(Summary, bool)>,
 }
 
@@ -124,7 +125,7 @@ impl Reader {
         let ask = |client| async move {
             let mut end = broker::max_offset(&client, queue).await?;
             if let Some((time, ..)) = filter.before {
-                // One more: Apache's brokers may answer with the nearest message, not with the next.
+                // Add one, because Apache's brokers may return the nearest message instead of the next.
                 end = end.min(broker::search_offset(&client, queue, time.saturating_add(1)).await? + 1);
             }
             Ok(broker::min_offset(&client, queue).await?.max(0)
@@ -160,7 +161,7 @@ impl Reader {
                     cursor.read.push((summary, filter.matches(&message)));
                 }
             }
-            // Retention goes on meanwhile.
+            // Retention may have deleted messages in the meantime.
             cursor.unread.start = cursor.unread.start.max(pulled.min_offset);
             wanted.start = if pulled.next_offset > wanted.start { pulled.next_offset } else { wanted.end };
         }

@@ -1,4 +1,4 @@
-//! Answers that viewers share, failures too. Whoever asks while one is on its way waits for it.
+//! A cache of query results, including errors, shared between viewers. Concurrent callers wait for the same query.
 
 use std::any::Any;
 use std::cell::RefCell;
@@ -12,18 +12,18 @@ use tokio::time::Instant;
 
 use crate::problem::Result;
 
-/// Further answers are not shared.
+/// Maximum number of entries. Further results are not cached.
 const MAX_ANSWERS: usize = 1_024;
 
 type Answer = Result<Rc<dyn Any>>;
-/// An answer and when it expires.
+/// An expiry time and the cached result.
 type Slot = Rc<OnceCell<(Instant, Answer)>>;
 
 #[derive(Default)]
 pub struct Cache(RefCell<HashMap<(&'static str, String), Slot>>);
 
 impl Cache {
-    /// Returns the answer to a question about a name; `ask` runs only if there is none. Safe to cancel.
+    /// Returns the cached result for `kind` and `name`, running `fetch` only if there is none. Cancel-safe.
     pub async fn get(
         &self,
         question: &'static str,

@@ -1,4 +1,4 @@
-//! Which consumer groups there are, and how far behind.
+//! Queries for consumer groups, their members and their lag.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -16,7 +16,7 @@ use super::{LIST_LASTS, Reader, VALUE_LASTS};
 use crate::history::{Point, Series};
 use crate::problem::{Problem, Result};
 
-/// So many groups, the furthest behind, have a chart before their page is opened.
+/// Number of groups with the highest lag whose history is recorded even before their page is opened.
 const CHARTED: usize = 20;
 
 pub struct GroupList {
@@ -82,7 +82,8 @@ impl Reader {
         .await
     }
 
-    /// Returns the lag of each group of a topic; `None` where brokers do not say, or have no offsets of the group.
+    /// Returns the lag of each group of a topic. A lag is `None` if a broker fails to report it or the group has no
+    /// offsets.
     pub async fn lags_in(&self, name: &str) -> Result<Rc<BTreeMap<String, Option<i64>>>> {
         let (cluster, topic) = (self.cluster().await?, self.topic(name).await?);
         let lag = async |group: &str| {
@@ -121,7 +122,8 @@ impl Reader {
         .await
     }
 
-    /// Apache's broker creates a group that it is asked about, and a mistyped name must not do that.
+    /// Checks that a group exists. Apache's broker creates any group that it is queried about, which a mistyped name
+    /// must not trigger.
     pub async fn check_group(&self, name: &str) -> Result<()> {
         let cluster = self.cluster().await?;
         let names = self.shared("group names", "", LIST_LASTS, async {

@@ -1,4 +1,5 @@
-//! Single messages: by place, id or key, and what became of them. Lists keep summaries, never bodies.
+//! Queries for single messages, by position, id or key, and for their consumption status. Lists hold only summaries,
+//! never bodies.
 
 use std::cmp::Reverse;
 use std::ops::RangeInclusive;
@@ -41,7 +42,7 @@ pub struct Summary {
     pub excerpt: Option<String>,
     pub failed: i32,
     pub first_topic: Option<String>,
-    /// Its page.
+    /// Path of the message's page.
     pub path: String,
     #[serde(skip)]
     pub copy_id: String,
@@ -53,6 +54,7 @@ pub struct Found {
     pub messages: Vec<Summary>,
     /// The value of `before` that gives the next page.
     pub next: Option<String>,
+    /// Reasons why the result is incomplete.
     pub gaps: Vec<String>,
 }
 
@@ -108,7 +110,8 @@ impl Reader {
         Ok(tracks::tracks(&Search::start(&self.routes).await?, message, &[]).await?)
     }
 
-    /// Says whether the copy of a dead letter is there. While a broker group is away, "no" cannot be said.
+    /// Returns whether a dead letter's resent copy exists. Fails if no copy is found while a broker group is
+    /// unavailable.
     pub async fn was_sent_again(&self, search: &Search, letter: &Summary) -> Result<bool> {
         let _turn = self.turns.acquire().await;
         let topics = Vec::from_iter(letter.first_topic.clone());
@@ -132,7 +135,8 @@ impl Reader {
                 return Ok(Found { messages: vec![Summary::of(message)], ..found });
             }
         }
-        // Traces carry the keys of other messages, and not every name server lists the topic of delays.
+        // Skip the trace topic, which carries the keys of other messages. Always include the schedule topic, which not
+        // every name server lists.
         let all = known.of_users.iter().chain(&known.of_brokers).map(String::as_str);
         let all = all.filter(|topic| ![TRACE_TOPIC, SCHEDULE_TOPIC].contains(topic)).chain([SCHEDULE_TOPIC]);
         let topics = topic.map_or_else(|| all.collect(), |topic| vec![topic]);

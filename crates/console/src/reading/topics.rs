@@ -1,4 +1,4 @@
-//! Which topics there are, and what they hold.
+//! Queries for topic names, sizes, settings and queues.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -14,13 +14,13 @@ use super::{LIST_LASTS, Reader, VALUE_LASTS};
 use crate::history::{Point, Series, per_second};
 use crate::problem::{Problem, Result};
 
-/// Sorted.
+/// Sorted topic names, split into user topics and system topics.
 pub struct Names {
     pub of_users: Vec<String>,
     pub of_brokers: Vec<String>,
 }
 
-/// What a topic holds. Numbers are `None` when a broker group did not answer.
+/// The size of a topic. Counts are `None` if a broker group did not respond.
 #[derive(Clone, Serialize)]
 pub struct Size {
     pub topic: String,
@@ -31,6 +31,7 @@ pub struct Size {
 
 pub struct Sizes {
     pub topics: Vec<Size>,
+    /// Reasons why the result is incomplete.
     pub gaps: Vec<String>,
 }
 
@@ -41,6 +42,7 @@ pub struct Topic {
     pub queues: Vec<Queue>,
     pub groups: BTreeSet<String>,
     pub rate_in: Vec<Point>,
+    /// Reasons why the result is incomplete.
     pub gaps: Vec<String>,
 }
 
@@ -80,7 +82,7 @@ impl Reader {
                 for (topic, size) in topics.iter().zip(&mut sizes.topics) {
                     let ask = |client| async move { survey::queues(&client, topic).await };
                     let answer = match &failed {
-                        // A broker that is away is waited for once.
+                        // Reuse the error, so that an unavailable broker causes only one timeout.
                         Some(problem) if !problem.is_forbidden() => Err(problem.clone()),
                         _ => {
                             broker.ask(self.connections(), "count messages", ask).await.map_err(Problem::from)
@@ -114,7 +116,7 @@ impl Reader {
         Ok(Sizes { topics, gaps: all.gaps.clone() })
     }
 
-    /// Asks the brokers, which know of a new topic before the name servers do.
+    /// Reads a topic from the brokers, which know about a new topic before the name servers do.
     pub async fn topic(&self, name: &str) -> Result<Rc<Topic>> {
         let cluster = self.cluster().await?;
         self.shared("topic", name, VALUE_LASTS, async {
@@ -151,7 +153,7 @@ impl Reader {
             if topic.settings.is_empty() {
                 return Err(missing);
             }
-            // With another set of brokers the sum jumps, so that is another series.
+            // Use a separate series for each set of brokers, because the sum jumps when the set changes.
             let series = Series::Written(format!("{name} {:?}", topic.settings.keys()));
             let written =
                 topic.gaps.is_empty().then(|| topic.queues.iter().map(|queue| queue.max_offset as f64).sum());

@@ -1,4 +1,4 @@
-//! Users and their rights. Passwords end here.
+//! Queries for users and their ACLs. Passwords are dropped here and never reach a page.
 
 use std::rc::Rc;
 
@@ -20,9 +20,9 @@ pub struct User {
 
 #[derive(Default)]
 pub struct Users {
-    /// As the first broker group has them.
+    /// The users of the first broker group.
     pub users: Vec<User>,
-    /// Broker groups that have others.
+    /// Broker groups whose users or ACLs differ from the first group's.
     pub different_on: Vec<String>,
 }
 

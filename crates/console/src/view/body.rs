@@ -1,13 +1,13 @@
-//! The body of a message as text, as indented JSON or in hexadecimal. Pure.
+//! Renders a message body as text, indented JSON or a hex dump.
 
 use serde::de::IgnoredAny;
 
-/// A page shows so many bytes; the download has all.
+/// Maximum number of bytes shown on a page. The download contains the whole body.
 pub const MAX_SHOWN: usize = 64 << 10;
 /// Deeper levels are not indented further, which bounds the output.
 const MAX_INDENT: usize = 12;
 
-/// Returns the forms in which a body can be shown, the best first.
+/// Returns the formats in which a body can be shown, most suitable first.
 pub fn forms(body: &[u8]) -> &'static [&'static str] {
     match str::from_utf8(body) {
         Ok(text) if serde_json::from_str::<IgnoredAny>(text).is_ok() => &["JSON", "Text", "Hex"],
@@ -25,7 +25,7 @@ pub fn render(body: &[u8], form: &str) -> String {
     }
 }
 
-/// Changes white space only: parsing would round large numbers and reorder keys.
+/// Indents JSON by changing only white space, because parsing would round large numbers and reorder keys.
 fn indent(json: &str) -> String {
     let (mut out, mut depth, mut in_string, mut is_escaped) = (String::new(), 0_usize, false, false);
     let new_line = |depth: usize| format!("\n{}", "  ".repeat(depth.min(MAX_INDENT)));

@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use super::card;
 use crate::visit::Visit;
 
-/// A form that leads to the preview of a change; nothing where the console is read-only.
+/// Renders a form that leads to the preview of a change. Renders nothing if the console is read-only.
 pub fn change(visit: &Visit, action: &str, hidden: &[(&str, &str)], content: Markup) -> Markup {
     html! {
         @if visit.may_change() {
@@ -18,7 +18,7 @@ pub fn change(visit: &Visit, action: &str, hidden: &[(&str, &str)], content: Mar
     }
 }
 
-/// The same on a card of its own.
+/// Renders a change form inside a titled card. Renders nothing if the console is read-only.
 pub fn change_card(
     visit: &Visit,
     title: &str,
@@ -37,7 +37,7 @@ pub fn required(label: &str, name: &str) -> Markup {
     html! { label { (label) input name=(name) required autocomplete="off" spellcheck="false"; } }
 }
 
-/// `blank` names a first option that sends nothing.
+/// Renders a drop-down list. `blank` is the label of an optional first entry with an empty value.
 pub fn select(label: &str, name: &str, blank: Option<&str>, options: &[&str]) -> Markup {
     html! {
         label { (label) select name=(name) {

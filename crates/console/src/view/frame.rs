@@ -1,4 +1,4 @@
-//! What surrounds every page: navigation, search, and what could not be found out.
+//! The layout around every page: navigation, search, and warnings about missing data.
 
 use hyper::StatusCode;
 use maud::{DOCTYPE, Markup, html};
@@ -78,7 +78,7 @@ pub fn page(visit: &Visit, path: &[&str], is_post: bool, page: &Page) -> Markup 
     document(&page.title, body)
 }
 
-/// Lines after the first of a problem are YAML to copy.
+/// Renders an error page. Any lines after the error's first are shown as YAML to copy.
 pub fn problem(problem: &Problem) -> Page {
     let title = match problem.status {
         StatusCode::NOT_FOUND => "Not found",

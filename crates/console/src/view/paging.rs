@@ -1,4 +1,4 @@
-//! Long lists, filtered by name and a page at a time.
+//! Pagination and name filtering for long lists.
 
 use maud::{Markup, html};
 
@@ -10,7 +10,7 @@ const ROWS: usize = 50;
 
 pub struct Paged<'a, T> {
     pub rows: Vec<&'a T>,
-    /// Of all pages.
+    /// Number of matching rows across all pages.
     pub total: usize,
     pub links: Markup,
 }
