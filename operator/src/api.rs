@@ -1,5 +1,4 @@
-//! The API server's client: every request is counted, none waits for ever. Which path belongs to which kind is said
-//! here and nowhere else.
+//! The API server client, with request counting and timeouts, and the API resource of each kind that the operator uses.
 
 use std::time::Duration;
 
@@ -10,12 +9,12 @@ use planner::object::Kind;
 
 use crate::metrics::Counters;
 
-/// How long the API server may take to answer anything but a watch.
+/// Timeout for every API server request except watches.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a connection to it may take.
+/// Timeout for connecting to the API server.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The managers of fields, by what is written.
+/// Field managers, one for each type of write.
 pub const CLUSTER_MANAGER: &str = "gantry-operator/cluster";
 pub const CHILD_MANAGER: &str = "gantry-operator/role";
 pub const STATUS_MANAGER: &str = "gantry-operator/status";
@@ -23,7 +22,7 @@ pub const STATUS_MANAGER: &str = "gantry-operator/status";
 /// The kinds of the Prometheus operator.
 pub const MONITORS: [Kind; 2] = [Kind::PodMonitor, Kind::PrometheusRule];
 
-/// Makes a client that counts its requests.
+/// Creates a client that counts its requests.
 ///
 /// # Errors
 /// The configuration cannot be used.
@@ -36,13 +35,13 @@ pub fn client(mut config: Config, counters: Counters) -> Result<Client, kube::Er
     Ok(ClientBuilder::try_from(config)?.with_layer(&count).build())
 }
 
-/// Returns the kinds of children, those of the Prometheus operator and of cert-manager only where there are any.
+/// Returns the child resource kinds. Those of the Prometheus operator and cert-manager are included only if enabled.
 pub fn kinds(monitoring: bool, certificates: bool) -> impl Iterator<Item = Kind> {
     let kinds = Kind::ALL.into_iter().filter(move |kind| monitoring || !MONITORS.contains(kind));
     kinds.filter(move |kind| certificates || *kind != Kind::Certificate)
 }
 
-/// Returns where a kind of child is found.
+/// Returns the API resource of a child resource kind.
 pub fn resource(kind: Kind) -> ApiResource {
     named(kind.api_version(), kind.as_str(), kind.plural())
 }
@@ -80,7 +79,7 @@ fn named(api_version: &str, kind: &str, plural: &str) -> ApiResource {
     ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(group, version, kind), plural)
 }
 
-/// Returns the objects of a kind in a namespace, or in all.
+/// Returns the API for one kind, in one namespace or in all namespaces.
 pub fn objects(client: &Client, resource: &ApiResource, namespace: Option<&str>) -> Api<DynamicObject> {
     match namespace {
         Some(namespace) => Api::namespaced_with(client.clone(), namespace, resource),
@@ -88,17 +87,17 @@ pub fn objects(client: &Client, resource: &ApiResource, namespace: Option<&str>)
     }
 }
 
-/// Adds of which kind an object is: lists leave it out.
+/// Sets `apiVersion` and `kind`, which list responses omit from their items.
 pub fn typed(object: DynamicObject, resource: &ApiResource) -> DynamicObject {
     let types = TypeMeta { api_version: resource.api_version.clone(), kind: resource.kind.clone() };
     DynamicObject { types: Some(types), ..object }
 }
 
-/// Whether these kinds of another operator are served here and may be read in a namespace, or in all. Asked once, at
-/// the start.
+/// Returns whether these third-party kinds are installed and readable in `namespace` (`None` for all namespaces).
+/// Called once at startup.
 ///
 /// # Errors
-/// The API server did not answer.
+/// The API server request failed.
 pub async fn has_kinds(
     client: &Client,
     kinds: &[Kind],

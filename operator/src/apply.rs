@@ -1,5 +1,5 @@
-//! Carries out one step. What a step needs to be harmless it brings along: uids and versions are sent as preconditions,
-//! and who comes too late is told so.
+//! Executes one plan step. Each step carries the UIDs and resource versions it was planned with. They are sent as
+//! preconditions, so a stale step fails with a conflict.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,42 +24,42 @@ use crate::members::issue::fill;
 use crate::observe::View;
 use crate::whole;
 
-/// How often a child is read and written again while someone else writes it, too.
+/// Maximum read-and-patch attempts for a child resource that is modified concurrently.
 const MOST_TRIES: usize = 5;
-/// How often a service asks for its former address, and the time between: the API server gives it back only a moment
-/// after the service is gone.
+/// Number of attempts to create a Service with its previous cluster IP, and the delay between them. The API server
+/// releases the IP shortly after the old Service is deleted.
 const ADDRESS_TRIES: usize = 10;
 const ADDRESS_PAUSE: Duration = Duration::from_millis(200);
-/// Children that may be missing for a moment.
+/// Child resource kinds that are safe to delete and recreate.
 const REMADE: [Kind; 4] =
     [Kind::PodDisruptionBudget, Kind::NetworkPolicy, Kind::PodMonitor, Kind::PrometheusRule];
-/// Random bytes of a token.
+/// Number of random bytes in a generated token.
 const TOKEN_BYTES: usize = 32;
 
-/// Carries steps out.
+/// Executes plan steps against the API server and the members.
 pub struct Executor {
     pub client: Client,
     pub caches: Arc<Caches>,
     pub members: Arc<dyn Members>,
-    /// Whoever does not lead writes nothing.
+    /// Checked before each write, because only the leader may write.
     pub leads: Leads,
 }
 
-/// What came of a step.
+/// The result of executing a step.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Taken {
     Done,
-    /// What was to be made is there: someone else's, or ours and the caches do not know yet.
+    /// The object to create already exists. It belongs to another owner, or the cache is stale.
     Exists(ObjectRef),
-    /// Not now; trying again is all there is to do.
+    /// The step cannot run yet, for the given reason, and must be retried.
     NotYet(String),
 }
 
 impl Executor {
-    /// Carries a step out for the cluster that was looked at.
+    /// Executes one step for the cluster in `view`.
     ///
     /// # Errors
-    /// What the API server or a member said; nothing was done, or at most this step.
+    /// The API server or a member returned an error. The step may or may not have taken effect.
     pub async fn take(&self, view: &View, action: &Action) -> Result<Taken, Failure> {
         self.may_write()?;
         match action {
@@ -127,7 +127,7 @@ impl Executor {
                 let what = format!("delete volume claim {claim}");
                 let answer = Failure::within(REQUEST_TIMEOUT, &what, claims.delete(claim, &params)).await?;
                 let cluster = &view.addresses.cluster;
-                // One that pods run with stays until they have gone.
+                // A PVC that is in use stays until its pods are deleted.
                 match answer.left() {
                     Some(object) if object.metadata.deletion_timestamp.is_some() => {
                         let key = ClusterKey::new(&cluster.namespace, &cluster.name);
@@ -140,7 +140,7 @@ impl Executor {
         }
     }
 
-    /// Returns the objects of a kind in the cluster's namespace.
+    /// Returns the API for one kind in the cluster's namespace.
     fn objects(&self, view: &View, resource: &ApiResource) -> Api<DynamicObject> {
         api::objects(&self.client, resource, Some(&view.addresses.cluster.namespace))
     }
@@ -317,7 +317,7 @@ impl Executor {
         });
         let what = format!("evict {pod}");
         let params = PostParams::default();
-        // The client's own call sends no preconditions.
+        // `Api::evict` does not send preconditions.
         let request = pods.create_subresource::<_, Value>("eviction", pod, &params, &eviction);
         match Failure::in_time(REQUEST_TIMEOUT, &what, request).await? {
             Ok(_) => Ok(Taken::Done),
@@ -348,7 +348,7 @@ impl Executor {
         Ok(Taken::Done)
     }
 
-    /// What was written is known at once: the next look need not wait for the watch.
+    /// Caches a written child resource, so that the next reconcile sees it before the watch event arrives.
     fn keep_child(&self, view: &View, reference: &ObjectRef, object: DynamicObject) {
         let object = api::typed(object, &api::resource(reference.kind));
         let key = ClusterKey::new(&view.addresses.cluster.namespace, &view.addresses.cluster.name);
@@ -372,7 +372,7 @@ fn keep<F: crate::caches::Facts>(
     name: &str,
     object: DynamicObject,
 ) {
-    // One that cannot be read comes by the watch, which says so.
+    // Ignore a parse error here. The watch receives the same object and logs the error.
     if let Ok(entry) = Entry::read(object) {
         shelf.put(key, name, entry);
     }
@@ -405,7 +405,8 @@ fn is_invalid<T>(created: &Result<T, kube::Error>) -> bool {
     matches!(created, Err(kube::Error::Api(status)) if status.code == 422)
 }
 
-/// Returns a service without the address that it is to have, if it is to have one: somebody else may have it by now.
+/// Returns the Service without its requested cluster IP, as a fallback in case the IP has been reallocated. Returns
+/// `None` if it requests no IP.
 fn without_former_address(json: &Value) -> Option<Value> {
     json.pointer("/spec/clusterIP").filter(|address| *address != "None")?;
     let mut without = json.clone();
@@ -413,7 +414,7 @@ fn without_former_address(json: &Value) -> Option<Value> {
     Some(without)
 }
 
-/// Returns a secret with a random text under each key.
+/// Returns the Secret with a random token under each key.
 fn with_tokens(object: &Object, keys: &[&'static str]) -> Value {
     let mut json = object.json.clone();
     for key in keys {

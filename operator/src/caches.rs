@@ -1,8 +1,7 @@
-//! What was last seen of everything that is watched, as small as planning allows. Nothing here knows where it comes
-//! from.
+//! In-memory caches of the watched objects, reduced to the input of the `planner` crate.
 //!
-//! Objects are kept as the text of their JSON without managed fields: reading it again costs less than keeping it as a
-//! tree. Pods, volume claims, nodes and storage classes are kept as facts.
+//! Objects are stored as serialized JSON without managed fields, because parsing them again is cheaper than retaining
+//! the parsed tree. For pods, PVCs, nodes and storage classes, only the extracted fields are stored.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::net::IpAddr;
@@ -21,11 +20,11 @@ use serde_json::Value;
 
 use crate::whole;
 
-/// How many objects that were deleted are remembered of each kind: an answer to a write may come later than the news
-/// that the object is gone.
+/// Number of tombstones retained per kind. They are needed because the response to a write can arrive after the
+/// object's delete event.
 const REMEMBERED_GONE: usize = 512;
 
-/// Names a cluster.
+/// The namespace and name of a cluster.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct ClusterKey {
     pub namespace: String,
@@ -37,7 +36,7 @@ impl ClusterKey {
         ClusterKey { namespace: namespace.into(), name: name.into() }
     }
 
-    /// Returns the key of what belongs to no cluster.
+    /// Returns the key for objects that belong to no cluster.
     pub fn nobody() -> ClusterKey {
         ClusterKey::default()
     }
@@ -49,7 +48,7 @@ impl std::fmt::Display for ClusterKey {
     }
 }
 
-/// What is kept of one object.
+/// A cached object.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Entry<F> {
     pub uid: String,
@@ -59,26 +58,26 @@ pub struct Entry<F> {
 
 /// What planning needs of a kind of object.
 pub trait Facts: Send + Sync + Sized + 'static {
-    /// Reads it.
+    /// Converts an API object to its cached representation.
     ///
     /// # Errors
-    /// What cannot be read.
+    /// The object cannot be parsed.
     fn read(object: DynamicObject) -> Result<Self, String>;
 
     /// Whether planning could come to something else.
     fn differs(&self, other: &Self) -> bool;
 
-    /// Whether it asks for something else: whoever writes its status does not.
+    /// Returns whether the desired state differs. Status updates do not count.
     fn asks_otherwise(&self, other: &Self) -> bool {
         self.differs(other)
     }
 }
 
 impl<F: Facts> Entry<F> {
-    /// Reads an object.
+    /// Converts an API object to a cache entry.
     ///
     /// # Errors
-    /// What cannot be read.
+    /// The object cannot be parsed.
     pub fn read(object: DynamicObject) -> Result<Entry<F>, String> {
         let uid = object.metadata.uid.clone().unwrap_or_default();
         let resource_version = object.metadata.resource_version.clone().unwrap_or_default();
@@ -86,15 +85,14 @@ impl<F: Facts> Entry<F> {
     }
 }
 
-/// Objects by name.
 type Named<F> = BTreeMap<String, Arc<Entry<F>>>;
 
-/// All objects of one kind, by cluster and name.
+/// Cached objects of one kind, indexed by cluster and name.
 #[derive(Debug)]
 pub struct Shelf<F> {
     entries: RwLock<HashMap<ClusterKey, Named<F>>>,
-    /// Uids of objects that went, and the version at which they did. One that was deleted never comes again; one that only
-    /// lost its label has a later version when it gets it back.
+    /// The UID of each removed object and its resource version at removal. A deleted object never returns. An object
+    /// that only lost its label returns with a later version when the label is restored.
     gone: Mutex<VecDeque<(String, String)>>,
 }
 
@@ -105,8 +103,8 @@ impl<F> Default for Shelf<F> {
 }
 
 impl<F: Facts> Shelf<F> {
-    /// Keeps what was seen, unless something newer is there or it is gone by now, and returns whether planning could come
-    /// to something else.
+    /// Stores an object, unless a newer version is cached or the object has been removed. Returns whether the change
+    /// could affect the plan.
     pub fn put(&self, key: &ClusterKey, name: &str, entry: Entry<F>) -> bool {
         let mut entries = self.entries.write();
         let is_gone = |(uid, version): &(String, String)| {
@@ -115,7 +113,7 @@ impl<F: Facts> Shelf<F> {
         if self.gone.lock().iter().any(is_gone) {
             return false;
         }
-        // Its label may have been changed: it belongs to one cluster at a time.
+        // The cluster label may have changed, and an object belongs to only one cluster.
         for (other, named) in entries.iter_mut() {
             if other.namespace == key.namespace
                 && other != key
@@ -134,8 +132,8 @@ impl<F: Facts> Shelf<F> {
         changed
     }
 
-    /// Forgets the object of that uid and returns the cluster that it was of. `version` is that of its going; without one
-    /// it never comes again.
+    /// Removes the object with this UID and returns its cluster. `version` is the resource version at removal. With
+    /// `None`, the UID is treated as permanently deleted.
     pub fn remove(
         &self,
         namespace: &str,
@@ -162,8 +160,8 @@ impl<F: Facts> Shelf<F> {
         Some(key)
     }
 
-    /// Forgets everything in a namespace, or everywhere, that is not in a new list, and returns the clusters that lost
-    /// something.
+    /// After a relist of `namespace` (`None` for all namespaces), removes the objects that were not listed. Returns the
+    /// affected clusters.
     pub fn retain(&self, namespace: Option<&str>, listed: &dyn Fn(&str, &str) -> bool) -> Vec<ClusterKey> {
         let mut lost = Vec::new();
         self.entries.write().retain(|key, named| {
@@ -180,7 +178,6 @@ impl<F: Facts> Shelf<F> {
         lost
     }
 
-    /// Returns one object.
     pub fn get(&self, key: &ClusterKey, name: &str) -> Option<Arc<Entry<F>>> {
         self.entries.read().get(key)?.get(name).cloned()
     }
@@ -190,22 +187,22 @@ impl<F: Facts> Shelf<F> {
         self.entries.read().get(key).cloned().unwrap_or_default()
     }
 
-    /// Returns all clusters that have such an object.
+    /// Returns the clusters that have objects in this cache.
     pub fn keys(&self) -> Vec<ClusterKey> {
         self.entries.read().keys().cloned().collect()
     }
 }
 
-/// Versions of one object are numbers that grow; should they ever not be, everything is new.
+/// Compares two resource versions of one object. Versions that are not numeric are never considered older.
 fn is_older(version: &str, than: &str) -> bool {
     matches!((version.parse::<u64>(), than.parse::<u64>()), (Ok(version), Ok(than)) if version < than)
 }
 
-/// Everything that is watched.
+/// The caches of all watched kinds, except topic, consumer group and user resources (see `documents/caches.rs`).
 #[derive(Debug, Default)]
 pub struct Caches {
     pub clusters: Arc<Shelf<Json>>,
-    /// By the place of the kind in [`Kind::ALL`].
+    /// Indexed by the kind's position in [`Kind::ALL`].
     pub children: [Arc<Shelf<Json>>; Kind::ALL.len()],
     pub pods: Arc<Shelf<PodEntry>>,
     pub claims: Arc<Shelf<ClaimFacts>>,
@@ -214,27 +211,27 @@ pub struct Caches {
 }
 
 impl Caches {
-    /// Returns the children of a kind.
+    /// Returns the cache of a child resource kind.
     pub fn children_of(&self, kind: Kind) -> &Arc<Shelf<Json>> {
         let place = Kind::ALL.iter().position(|known| *known == kind);
-        // Every kind is in the list of all kinds; a test of the planner says so.
+        // A planner test checks that `Kind::ALL` is complete.
         &self.children[place.unwrap_or_default()]
     }
 }
 
-/// An object as the text of its JSON.
+/// An object stored as serialized JSON.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Json(Box<[u8]>);
 
 impl Json {
-    /// Whether its text contains this; far cheaper than [`Json::tree`].
+    /// Returns whether the serialized JSON contains `text`. Much cheaper than [`Json::to_value`].
     pub fn mentions(&self, text: &str) -> bool {
         std::str::from_utf8(&self.0).is_ok_and(|json| json.contains(text))
     }
 
-    /// Returns it as a tree.
+    /// Parses the stored JSON.
     pub fn tree(&self) -> Value {
-        // It was written from one.
+        // Cannot fail: `serde_json` produced these bytes.
         serde_json::from_slice(&self.0).unwrap_or_default()
     }
 }
@@ -244,9 +241,11 @@ impl Facts for Json {
         let is_meddled_with = whole::is_meddled_with(&object);
         object.metadata.managed_fields = None;
         if let Some(annotations) = &mut object.metadata.annotations {
-            // It is as large as the object, and of use only for the keys that kubectl has dropped.
+            // The last-applied annotation is as large as the object, and is needed only to detect manifest keys
+            // with a null value, which `kubectl apply` omits from the object itself.
             annotations.retain(|name, text| name != LAST_APPLIED || manifest::has_null(text));
-            // It is not what was meant any more, whatever it says.
+            // Another writer changed the object, so the hash does not describe it. Without the hash, the planner
+            // applies the object again.
             if is_meddled_with {
                 annotations.remove(INTENT_HASH);
             }
@@ -270,12 +269,12 @@ impl Facts for Json {
     }
 }
 
-/// A pod, and where it is reached.
+/// A pod's observed state and network address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PodEntry {
     pub facts: PodFacts,
     pub ip: Option<IpAddr>,
-    /// Ports of its containers by name.
+    /// Container ports by name.
     pub ports: BTreeMap<String, u16>,
 }
 
@@ -291,7 +290,7 @@ impl Facts for PodEntry {
         Ok(PodEntry { facts: PodFacts::read(&pod), ip, ports })
     }
 
-    /// Its version changes with every word of the kubelet.
+    /// Ignores the resource version, which changes with every kubelet status update.
     fn differs(&self, other: &PodEntry) -> bool {
         let stripped = |pod: &PodEntry| PodFacts { resource_version: String::new(), ..pod.facts.clone() };
         (self.ip, &self.ports) != (other.ip, &other.ports) || stripped(self) != stripped(other)
@@ -303,7 +302,7 @@ impl Facts for ClaimFacts {
         Ok(ClaimFacts::read(&typed::<PersistentVolumeClaim>(object)?))
     }
 
-    /// Its version changes with every word of its storage.
+    /// Ignores the resource version, which changes with every update from the storage driver.
     fn differs(&self, other: &ClaimFacts) -> bool {
         let stripped = |claim: &ClaimFacts| ClaimFacts { resource_version: String::new(), ..claim.clone() };
         stripped(self) != stripped(other)
@@ -364,13 +363,13 @@ mod tests {
         assert!(!shelf.put(&key, "child", entry("1", "9", "old")));
         assert!(!shelf.put(&key, "child", entry("1", "10", "new")));
         assert_eq!(shelf.get(&key, "child").unwrap().facts.tree()["data"]["key"], "new");
-        // Made again: versions of the one before say nothing.
+        // The object is recreated, so the versions of its predecessor are irrelevant.
         assert_eq!(shelf.remove("ns", "child", "0", None), None);
         assert!(shelf.put(&key, "child", entry("2", "8", "again")));
         assert_eq!(shelf.remove("ns", "child", "1", None), None);
         assert_eq!(shelf.remove("ns", "child", "2", None), Some(key.clone()));
         assert!(shelf.keys().is_empty());
-        // An answer that comes after the news of its end.
+        // A write response arrives after the delete event.
         assert!(!shelf.put(&key, "child", entry("2", "9", "gone")));
         assert!(shelf.keys().is_empty());
     }
@@ -379,7 +378,7 @@ mod tests {
     fn a_child_that_gets_its_label_back_is_seen_again() {
         let (shelf, key) = (Shelf::<Json>::default(), ClusterKey::new("ns", "c"));
         shelf.put(&key, "child", entry("1", "7", ""));
-        // For a watch of a label it goes when it loses the label.
+        // A watch with a label selector reports a removed label as a deletion.
         assert_eq!(shelf.remove("ns", "child", "1", Some("9")), Some(key.clone()));
         assert!(!shelf.put(&key, "child", entry("1", "8", "a late answer")));
         assert!(shelf.put(&key, "child", entry("1", "10", "")));

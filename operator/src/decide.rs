@@ -1,4 +1,4 @@
-//! Which manifest is planned with: the cluster's own, or the last one that was accepted while that cannot be applied.
+//! Selects the manifest to plan with: the current one, or the last accepted one while the current one is rejected.
 
 use k8s_openapi::jiff::Timestamp;
 use manifest::cluster::ClusterStatus;
@@ -6,13 +6,13 @@ use planner::facts::Facts;
 use planner::step::{Plan, Waiting};
 use serde_json::{Value, json};
 
-/// The conditions that are about the manifest as it stands, whatever is done meanwhile.
+/// Conditions that always describe the current manifest, even when planning uses the last accepted one.
 const OF_THE_EDIT: [&str; 2] = ["SpecAccepted", "Ready"];
 
-/// What was decided.
+/// A plan, and which manifest it is based on.
 pub struct Decided {
     pub plan: Plan,
-    /// Whether the cluster's own manifest was planned with: it is the one to go on with from now on.
+    /// Whether the plan is based on the current manifest, which then becomes the last accepted one.
     pub accepted: bool,
 }
 
@@ -23,7 +23,7 @@ pub fn decide(cluster: &Value, kept: Option<&Value>, facts: &Facts, now: Timesta
     let is_complete = dropped.0.is_empty();
     let read =
         match manifest::read(cluster).and_then(|read| if is_complete { Ok(read) } else { Err(dropped) }) {
-            // No mistake can keep it: only what its end needs is read.
+            // An invalid spec must not block deletion, so parse only the fields that deletion needs.
             Err(_) if ends => manifest::read_for_deletion(cluster),
             read => read,
         };
@@ -37,7 +37,7 @@ pub fn decide(cluster: &Value, kept: Option<&Value>, facts: &Facts, now: Timesta
         }
         Err(problems) => Plan { status: planner::refused(&problems, facts, now), ..Plan::default() },
     };
-    // Whoever says pause means that, and what goes needs nothing to heal.
+    // Do not fall back if the rejected spec pauses the cluster, or if the cluster is being deleted.
     let is_paused = cluster["spec"]["paused"] == true;
     // A dropped key leaves the spec as it was accepted, and the cluster is still reconciled by that.
     let kept = kept.filter(|kept| !is_paused && !ends && (**kept != cluster["spec"] || !is_complete));
@@ -83,7 +83,7 @@ fn with_conditions_of(refusal: &ClusterStatus, mut status: ClusterStatus) -> Clu
             *condition = said.clone();
         }
     }
-    // The edit was looked at; what is left to do is of the manifest before it.
+    // The current generation has been processed, although the remaining work comes from the last accepted spec.
     status.observed_generation = refusal.observed_generation;
     status
 }
@@ -106,7 +106,7 @@ mod tests {
         json!({ "version": "0.1.0", "brokers": { "groups": 1, "replicasPerGroup": 1, "storage": { "size": "1Gi" } } })
     }
 
-    /// A cluster that has run with version 0.1.0; its children are gone.
+    /// A cluster that has run version 0.1.0 and whose child resources are missing.
     fn facts() -> Facts {
         let status = json!({
             "version": "0.1.0",
@@ -165,7 +165,8 @@ mod tests {
             spec["brokers"]["groups"] = json!("many");
             spec["paused"] = json!(true);
         });
-        // What is asked for, what was accepted before; whether it is accepted, children come back, and why not.
+        // Columns: name, current manifest, last accepted spec, is accepted, children are recreated, `SpecAccepted`
+        // reason.
         let cases = [
             ("good", cluster(good()), None, true, true, "Accepted"),
             ("unreadable", unreadable.clone(), Some(&kept), false, true, "InvalidSpec"),
@@ -213,7 +214,7 @@ mod tests {
         let mut bad = cluster(good());
         bad["spec"]["brokers"]["groups"] = json!("many");
         bad["spec"]["deletion"]["protection"] = json!(true);
-        // That one was not protected.
+        // The last accepted spec has no deletion protection.
         let decided = decide(&bad, Some(&kept), &facts, now);
         assert!(makes_children(&decided.plan), "{:?}", decided.plan.steps);
         assert_eq!(decide(&bad, None, &facts, now).plan.steps, []);

@@ -1,11 +1,12 @@
-//! Topics, groups and users: one look for all documents of a cluster, apart from the looks at the cluster itself, so that
-//! neither waits for the other. A cluster without documents and `allowedNamespaces` is never looked at.
+//! Reconciles documents (topics, consumer groups and users). One reconcile covers all documents of a cluster. The loop
+//! is separate from the cluster's, so neither blocks the other. A cluster with no documents and no `allowedNamespaces`
+//! is skipped.
 //!
-//! | File | Idea |
+//! | File | Purpose |
 //! |---|---|
-//! | `shelves.rs` | what is kept of documents |
-//! | `triggers.rs` | what else calls for a look: other masters, an edited Secret |
-//! | `objects.rs` | reads and writes at the API server |
+//! | `caches.rs` | caches of the documents |
+//! | `triggers.rs` | other reconcile triggers, such as a new master or an edited Secret |
+//! | `objects.rs` | API server reads and writes |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -36,26 +37,26 @@ mod objects;
 mod shelves;
 mod triggers;
 
-/// How many clusters are looked at at a time, and how many requests each has under way at the API server.
+/// Number of clusters reconciled concurrently, and of concurrent API server requests for each.
 const WORKERS: usize = 4;
 const REQUESTS_AT_ONCE: usize = 8;
-/// How long a look waits for the rest of a `kubectl apply`.
+/// Delay before a reconcile, so that it sees all documents of one `kubectl apply`.
 const GATHER: Duration = Duration::from_millis(500);
 
-/// Looks after documents.
+/// The reconciler for documents.
 pub struct Documents {
     pub clusters: Arc<Reconciler>,
     pub shelves: Shelves,
     pub queue: Arc<Queue>,
-    /// The namespaces that are watched; all when empty.
+    /// The watched namespaces. Empty means all namespaces.
     pub namespaces: Vec<String>,
 }
 
-/// All of a cluster that its documents depend on.
+/// The parts of a cluster's state that its documents depend on.
 #[derive(PartialEq)]
 struct Setting {
     uid: String,
-    /// Whether it is paused, being deleted, or not this operator's.
+    /// Whether the cluster is paused, being deleted, or managed by another operator.
     is_left_alone: bool,
     target: Target,
     allowed_namespaces: Value,
@@ -63,9 +64,9 @@ struct Setting {
 }
 
 impl Documents {
-    /// Works until the shutdown. A look may be cut short anywhere.
+    /// Runs until shutdown. A reconcile is safe to cancel at any point.
     pub async fn run(self, listed: Arc<Synced>, shutdown: Shutdown) {
-        // With half of the documents, the wrong one of two could win.
+        // Wait for the initial list. With only some of the documents, a conflict between two could be resolved wrongly.
         tokio::select! {
             () = shutdown.wait() => return,
             () = listed.wait() => {}
@@ -153,7 +154,7 @@ impl Documents {
         Objects { client: &executor.client, leads: &executor.leads, shelves: &self.shelves }
     }
 
-    /// Returns what the caches say of a cluster, if it exists.
+    /// Returns the cached state of a cluster, or `None` if it does not exist.
     fn setting(&self, key: &ClusterKey) -> Result<Option<(Addresses, Setting)>, Failure> {
         let observer = &self.clusters.observer;
         let (Some(addresses), Some(entry)) =
@@ -178,7 +179,7 @@ impl Documents {
         Ok(Some((addresses, setting)))
     }
 
-    /// Returns the other namespaces with documents or claims that the cluster allows.
+    /// Returns the other namespaces that have documents or claims and that `allowedNamespaces` selects.
     async fn allowed(
         &self,
         key: &ClusterKey,
@@ -187,7 +188,8 @@ impl Documents {
     ) -> Result<BTreeSet<String>, Failure> {
         let mut selector = Selector::read(given);
         if selector.is_err() && !given.is_null() {
-            // A typing mistake must not take the rights of every other namespace away.
+            // Fall back to the last accepted selector, so that a typo does not revoke the access of all other
+            // namespaces.
             let accepted = self.clusters.observer.cached(key)?.and_then(|view| view.accepted());
             selector = Selector::read(&accepted.unwrap_or_default()["allowedNamespaces"]);
         }
@@ -215,7 +217,7 @@ impl Documents {
             return Ok(selects);
         }
         match self.objects().labels(namespace).await {
-            // The right is optional; the status of the namespace's documents names it.
+            // Permission to read namespaces is optional. The status of the affected documents mentions it.
             Err(Failure::Forbidden { .. }) => Ok(false),
             labels => Ok(labels?.is_some_and(|labels| selector.selects(&labels))),
         }
@@ -269,7 +271,7 @@ impl Documents {
     }
 }
 
-/// Makes all requests, whether or not some fail, and returns their answers or the first failure.
+/// Runs all requests to completion, even if some fail. Returns their responses or the first error.
 async fn together<T>(requests: Vec<BoxFuture<'_, Result<T, Failure>>>) -> Result<Vec<T>, Failure> {
     stream::iter(requests).buffered(REQUESTS_AT_ONCE).collect::<Vec<_>>().await.into_iter().collect()
 }

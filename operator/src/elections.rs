@@ -1,5 +1,5 @@
-//! One held request to the leader of each cluster's controllers: its answer wakes the reconciler, so that addresses turn as
-//! soon as a master is replaced. Kubernetes takes most of a minute to notice a lost node.
+//! Long-polls the leader of each cluster's controllers and triggers a reconcile when its state changes. Services are
+//! then redirected as soon as a master is replaced, whereas Kubernetes needs almost a minute to detect a lost node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,20 +11,20 @@ use crate::caches::ClusterKey;
 use crate::members::{AdminPort, Answers, Members, Questions};
 use crate::queue::Queue;
 
-/// A request that fails, or that is not held, is not made again sooner.
+/// Minimum time between polls, in case a request fails or returns immediately.
 const SHORTEST_HOLD: Duration = Duration::from_secs(1);
 
-/// The controllers' leader, and the revision of what it has said.
+/// The controller leader's admin port, and the last revision that it reported.
 pub type Heard = (AdminPort, u64);
 
-/// Waits for news from one cluster's controllers, until it is dropped.
+/// Watches one cluster's controllers for state changes. Stops when dropped.
 #[derive(Debug)]
 pub struct Listener {
     heard: Heard,
     task: JoinHandle<()>,
 }
 
-/// Returns the controller that says that it leads.
+/// Returns the controller that reports itself as the leader.
 pub fn leader(questions: &Questions, answers: &Answers) -> Option<Heard> {
     questions.controllers.iter().find_map(|(pod, at)| {
         let answer = answers.controllers.get(pod)?.known().filter(|answer| answer.leads)?;
@@ -53,7 +53,7 @@ impl Listener {
         Listener { heard, task }
     }
 
-    /// Whether it still waits for what follows this.
+    /// Returns whether the task is still running for this leader and revision.
     pub fn waits_after(&self, heard: &Heard) -> bool {
         self.heard == *heard && !self.task.is_finished()
     }

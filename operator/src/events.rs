@@ -1,5 +1,5 @@
-//! Tells people in `kubectl describe` what was done and what waits for them: one event for each, beside the cluster and
-//! the pod that it is about. Nothing depends on one that is lost.
+//! Publishes Kubernetes events on a cluster and its pods, for completed steps and for situations that need an
+//! administrator. Best effort: nothing depends on an event being delivered.
 
 use std::time::Duration;
 
@@ -12,31 +12,31 @@ use kube::{Api, Client};
 use planner::facts::ClusterFacts;
 use planner::step::{Action, Step};
 
-/// How long an event may take: nobody waits for it gladly.
+/// Timeout for creating an event. Short, because it delays the reconcile.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// Kubernetes' own bound, in bytes.
+/// The Kubernetes limit on an event's note.
 const LONGEST_NOTE: usize = 1_024;
 const CONTROLLER: &str = "gantry.rs/operator";
 
-/// Makes events.
+/// Publishes Kubernetes events.
 #[derive(Clone)]
 pub struct Events {
     pub client: Client,
-    /// The operator's pod.
+    /// The name of the operator's pod.
     pub instance: String,
 }
 
-/// What an event says.
+/// The content of an event.
 pub struct Said<'a> {
     pub warning: bool,
     pub reason: &'a str,
     pub note: &'a str,
-    /// What was done or is waited for, in one word.
+    /// One word for the action that was taken or is pending.
     pub action: &'a str,
 }
 
 impl Events {
-    /// Says it of the cluster.
+    /// Publishes an event on the cluster.
     pub async fn say(&self, cluster: &ClusterFacts, said: &Said<'_>) {
         self.make(&of_cluster(cluster), None, said).await;
     }
@@ -81,7 +81,7 @@ impl Events {
     }
 }
 
-/// A letter may take several bytes, and a note that is too long is refused, not cut.
+/// Truncates a note at a character boundary. The API server rejects a note that is too long.
 fn shortened(note: &str) -> &str {
     &note[..note.floor_char_boundary(LONGEST_NOTE)]
 }
@@ -97,7 +97,7 @@ fn of_cluster(cluster: &ClusterFacts) -> ObjectReference {
     }
 }
 
-/// Returns the pod that a step is about.
+/// Returns the pod that a step acts on.
 pub fn pod_of(step: &Step) -> Option<&str> {
     match &step.action {
         Action::PushConfig { pod, .. }

@@ -1,44 +1,44 @@
-//! Why a look at a cluster or one of its steps failed. The variants are labels of `reconcile_errors_total`.
+//! The error type of a reconcile and its steps.
 
 use std::future::Future;
 use std::time::Duration;
 
 use crate::members::TellError;
 
-/// What went wrong. All of it may work the next time.
+/// A reconcile error. Every variant is retryable.
 #[derive(Debug, thiserror::Error)]
 pub enum Failure {
-    /// Someone else was faster; the next look sees what they did.
+    /// Another writer changed the object first. The next reconcile sees the change.
     #[error("{what}: {why}")]
     Conflict { what: String, why: String },
-    /// The API server refuses it as it is.
+    /// The API server rejected the request as invalid.
     #[error("{what}: refused by the API server: {why}")]
     Refused { what: String, why: String },
-    /// The operator lacks a right.
+    /// The operator lacks an RBAC permission.
     #[error("{what}: not allowed: {why}; compare the operator's role with the chart's")]
     Forbidden { what: String, why: String },
-    /// Its namespace goes, and the cluster with it.
+    /// The cluster's namespace is being deleted.
     #[error("{what}: its namespace is being terminated")]
     Ending { what: String },
-    /// The API server did not answer, or with an error of its own.
+    /// The API server did not respond, or returned a server error.
     #[error("{what}: {why}")]
     Unanswered { what: String, why: String },
-    /// A member was not told something.
+    /// A request to update a member failed.
     #[error(transparent)]
     Member(#[from] TellError),
-    /// Something that Kubernetes has cannot be read.
+    /// A Kubernetes object cannot be parsed.
     #[error("{0}")]
     Unreadable(String),
-    /// Another operator acts now.
+    /// This pod has lost the leader lease.
     #[error("this operator does not lead any more")]
     NotLeading,
-    /// The same steps were taken again and again.
+    /// The same steps were executed repeatedly without changing anything.
     #[error("taken {times} times without effect: {steps}")]
     NoEffect { times: u32, steps: String },
 }
 
 impl Failure {
-    /// Returns the variant's name.
+    /// Returns the value of the `reason` label of `reconcile_errors_total`.
     pub fn reason(&self) -> &'static str {
         match self {
             Failure::Conflict { .. } => "Conflict",

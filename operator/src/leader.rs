@@ -1,9 +1,9 @@
-//! Which of several operators acts: one that holds a Lease. A holder that cannot renew it stops acting before anyone else
-//! may begin, provided that clocks run equally fast; they need not agree, because a lease ends by how long a candidate has
-//! seen it unchanged and not by the times written in it. Steps carry preconditions all the same: whoever is stopped
-//! and woken again writes once more before it notices.
+//! Leader election among the operator's pods, using a Kubernetes Lease.
 //!
-//! Above are decisions, below are the requests.
+//! A leader that cannot renew the lease stops before another pod can acquire it, provided that their clocks run at the
+//! same rate. The clocks need not be synchronized: expiry is measured by how long a candidate has seen the lease
+//! unchanged, not by its timestamps. Steps still carry preconditions, because a process that is paused and resumed may
+//! write once more before it notices the loss.
 
 use std::fmt;
 use std::time::Duration;
@@ -18,34 +18,34 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use tracing::{debug, info};
 
-/// How long one look and what follows from it may take.
+/// Timeout for one attempt to acquire, renew or release the lease.
 const ATTEMPT: Duration = Duration::from_secs(5);
-/// The longest that a lease of someone else is believed.
+/// Upper bound on the lease duration accepted from another holder.
 const LONGEST_LEASE: Duration = Duration::from_secs(60);
 
-/// Who wants which lease.
+/// A participant in the leader election.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Candidate {
     /// The lease's name.
     pub lease: String,
-    /// Another one for each process.
+    /// Unique for each process.
     pub identity: String,
     pub times: Times,
 }
 
-/// How long things take; the settings say which values go together.
+/// Lease timing. `RunArguments::validate` checks that the values are consistent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Times {
-    /// For how long the lease holds after its last renewal.
+    /// How long the lease is valid after its last renewal.
     pub lease: Duration,
-    /// After how long without a renewal the holder stops; less than `lease`, so that it does before another begins. It
-    /// renews the lease twice as often.
+    /// How long the holder keeps acting without a renewal. Less than `lease`, so that it stops before another pod
+    /// starts. The holder renews at half this interval.
     pub renew_deadline: Duration,
-    /// How long a candidate waits, and a holder after a renewal that failed.
+    /// Delay between a candidate's attempts, and after a failed renewal.
     pub retry: Duration,
 }
 
-/// The lease was held and is no more: the process has to end.
+/// The lease was lost, and the process must exit.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("lease {lease} is lost: {why}")]
 pub struct Lost {
@@ -53,17 +53,17 @@ pub struct Lost {
     pub why: String,
 }
 
-/// Says whether this process leads; cheap to clone.
+/// Reports whether this process is the leader. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Leads(watch::Receiver<Option<Instant>>);
 
 impl Leads {
-    /// Whether it leads now. Ask before each write.
+    /// Returns whether this process is the leader. Check before each write.
     pub fn now(&self) -> bool {
         self.0.borrow().is_some_and(|until| Instant::now() < until)
     }
 
-    /// Waits until it leads; for ever when [`run`] has ended.
+    /// Waits until this process is the leader. Never completes once [`run`] has returned.
     pub async fn elected(&self) {
         if self.0.clone().wait_for(Option::is_some).await.is_err() {
             std::future::pending::<()>().await;
@@ -71,7 +71,7 @@ impl Leads {
     }
 }
 
-/// Returns what [`run`] reports to, and the handle for everyone who asks.
+/// Returns the sender to pass to [`run`], and the handle that reports leadership.
 pub fn channel() -> (watch::Sender<Option<Instant>>, Leads) {
     let (sender, receiver) = watch::channel(None);
     (sender, Leads(receiver))
@@ -81,30 +81,30 @@ pub fn channel() -> (watch::Sender<Option<Instant>>, Leads) {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 struct Observed {
     resource_version: String,
-    /// Empty when it is free.
+    /// Empty if the lease is free.
     holder: String,
     length: Duration,
     acquired: Option<MicroTime>,
     transitions: i32,
 }
 
-/// What is remembered from one look to the next.
+/// State retained between attempts.
 #[derive(Debug, Default)]
 struct Memory {
-    /// The version seen last and when it was seen first.
+    /// The latest resource version, and when it was first seen.
     seen: Option<(String, Instant)>,
-    /// When the last renewal that succeeded was sent.
+    /// When the last successful renewal was sent.
     renewed: Option<Instant>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Decision {
     Create,
-    /// Take it, or keep it, against the version that was read.
+    /// Acquire or renew the lease, with the resource version that was read as a precondition.
     Replace,
-    /// Someone else holds it.
+    /// Another process holds the lease.
     Wait,
-    /// Someone else holds it, and this process did.
+    /// This process was the leader, but is not the holder any more.
     Lost,
 }
 
@@ -126,7 +126,7 @@ fn decide(memory: &mut Memory, identity: &str, lease: Option<&Observed>, now: In
     if lease.holder.is_empty() || is_over { Decision::Replace } else { Decision::Wait }
 }
 
-/// Returns the lease as this candidate takes or keeps it.
+/// Builds the lease that this candidate writes to acquire or renew it.
 fn taken(old: Option<&Observed>, candidate: &Candidate, now: Timestamp) -> Lease {
     let keeps = old.is_some_and(|old| old.holder == candidate.identity);
     let acquired = old.filter(|_| keeps).and_then(|old| old.acquired.clone()).unwrap_or(MicroTime(now));
@@ -146,7 +146,7 @@ fn taken(old: Option<&Observed>, candidate: &Candidate, now: Timestamp) -> Lease
     )
 }
 
-/// Returns the lease as it is given back: the next candidate that looks takes it.
+/// Builds a lease without a holder, which the next candidate can acquire immediately.
 fn released(old: &Observed, candidate: &Candidate, now: Timestamp) -> Lease {
     lease(
         candidate,
@@ -177,7 +177,7 @@ impl From<Lease> for Observed {
         Observed {
             resource_version: lease.metadata.resource_version.unwrap_or_default(),
             holder: spec.holder_identity.unwrap_or_default(),
-            // Without a length, by no tool of ours, it is believed for as long as any.
+            // A lease without a duration was written by another tool. Assume the maximum.
             length: seconds.map_or(LONGEST_LEASE, Duration::from_secs),
             acquired: spec.acquire_time,
             transitions: spec.lease_transitions.unwrap_or(0),
@@ -185,11 +185,11 @@ impl From<Lease> for Observed {
     }
 }
 
-/// Tries to get the lease and keeps it, until `stop`: that is when everything that needs it has ended. Then it is given
-/// back.
+/// Acquires the lease and renews it until `stop` completes, then releases it. `stop` must complete only after all work
+/// that needs the lease has ended.
 ///
 /// # Errors
-/// [`Lost`]: nothing of this process may act any more; end it.
+/// [`LeaseLost`]: the process must stop acting and exit.
 pub async fn run(
     leases: Api<Lease>,
     candidate: Candidate,
@@ -246,7 +246,7 @@ impl fmt::Display for NotNow {
 }
 
 impl Election {
-    /// Looks, decides, and does it; a holder has no longer than it may act.
+    /// Makes one attempt to acquire or renew the lease. A holder's attempt times out no later than its renew deadline.
     async fn attempt(&mut self) -> Result<Decision, NotNow> {
         let sent = Instant::now();
         let until = self.leads_until().map_or(sent + ATTEMPT, |until| until.min(sent + ATTEMPT));
@@ -275,7 +275,7 @@ impl Election {
         Ok(decision)
     }
 
-    /// Gives the lease back; when that fails, it ends by itself.
+    /// Releases the lease. If that fails, the lease expires.
     async fn release(&mut self) {
         let Some(held) = &self.held else { return };
         let free = released(held, &self.candidate, Timestamp::now());
@@ -288,7 +288,7 @@ impl Election {
         }
     }
 
-    /// Until when this process leads by its last renewal.
+    /// Returns when leadership ends unless the lease is renewed.
     fn leads_until(&self) -> Option<Instant> {
         self.memory.renewed.map(|sent| sent + self.candidate.times.renew_deadline)
     }
@@ -334,7 +334,7 @@ mod tests {
         let eternal = Observed { length: Duration::from_secs(1_000_000), ..theirs.clone() };
         let brief = Observed { length: Duration::from_secs(1), ..theirs.clone() };
         let changed = observed("2", "b");
-        // What was seen before and how long ago, whether this process leads, what is seen now.
+        // Columns: name, previously seen version and its age in seconds, is leader, current lease, expected decision.
         type Case<'a> = (&'a str, Option<(&'a str, u64)>, bool, Option<&'a Observed>, Decision);
         let cases: [Case; 12] = [
             ("there is none", None, false, None, Decision::Create),
@@ -356,7 +356,7 @@ mod tests {
             let mut memory = Memory { seen, renewed: leads.then_some(start) };
             assert_eq!(decide(&mut memory, "a", lease, now), expected, "{name}");
         }
-        // A process that was started again in its pod goes on with its own lease.
+        // A process that restarted in its pod resumes its own lease.
         let decision = decide(&mut Memory::default(), "a", Some(&observed("1", "a")), start);
         assert_eq!(decision, Decision::Replace);
     }
@@ -390,7 +390,7 @@ mod tests {
         assert_eq!(words(released(&old("a"), &me, now)), (version, None, None, Some(4)));
     }
 
-    /// One lease behind an API server.
+    /// A fake API server that stores one lease.
     #[derive(Default)]
     struct Server {
         lease: Option<Value>,
@@ -423,7 +423,7 @@ mod tests {
         }
     }
 
-    /// A candidate on a line to the server that can be cut.
+    /// A candidate whose connection to the server can be partitioned.
     struct Operator {
         leads: Leads,
         line_is_cut: Arc<Mutex<bool>>,

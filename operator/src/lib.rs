@@ -1,22 +1,22 @@
-//! The Kubernetes operator: observes a `RocketMQCluster` and its members, and carries out what `planner` decides. Nothing
-//! is decided here but when to look and what is done first.
+//! The Kubernetes operator. Observes each `RocketMQCluster` and its members, and executes the steps that the `planner`
+//! crate returns. This crate decides only when to reconcile and in which order.
 //!
-//! | File | Idea |
+//! | File | Purpose |
 //! |---|---|
-//! | `reconcile.rs` | one look at one cluster, a straight line: observe, validate, plan, take the steps, report |
-//! | `observe.rs` | from caches or from the API server, and from members, to facts |
-//! | `decide.rs` | plans with the manifest, or with the last one that could be applied (`planner::accepted`) |
-//! | `apply.rs`, `whole.rs` | carries out one step; how a child is written so that nothing is left of what it was |
-//! | `documents/` | topics, groups and users: a loop of their own |
-//! | `owner.rs` | which of several operators that watch a cluster acts for it |
-//! | `watch.rs`, `caches.rs` | what is watched, and what is kept of it |
-//! | `elections.rs` | the held request by which controllers wake the reconciler |
-//! | `queue.rs`, `slots.rs`, `memory.rs` | who is looked at next; how many restart at a time; what is remembered of each |
-//! | `events.rs`, `metrics.rs` | what people and machines are told |
-//! | `leader.rs` | which of an operator's pods acts |
-//! | `members` | the crate that asks and tells members |
-//! | `api.rs`, `failure.rs` | the API server's client; why something failed |
-//! | `settings.rs`, `run.rs` | the flags; how all of it is put together |
+//! | `reconcile.rs` | one reconcile of one cluster: observe, validate, plan, execute, report |
+//! | `observe.rs` | builds the observed state from the caches or the API server, and from members |
+//! | `decide.rs` | plans with the current manifest, or with the last accepted one |
+//! | `apply.rs`, `patch.rs` | executes one step; builds patches that also remove stale fields |
+//! | `documents/` | the separate reconcile loop for topics, consumer groups and users |
+//! | `owner.rs` | decides which operator installation manages a cluster |
+//! | `watch.rs`, `caches.rs` | watches, and the caches that they fill |
+//! | `elections.rs` | long polls to the controllers, which trigger a reconcile after an election |
+//! | `queue.rs`, `rollout_limit.rs`, `state.rs` | work queue; limit on concurrent rolling restarts; per-cluster state |
+//! | `events.rs`, `metrics.rs` | Kubernetes events and Prometheus metrics |
+//! | `leader.rs` | leader election among the operator's pods |
+//! | `members` | the crate that queries and configures members |
+//! | `api.rs`, `failure.rs` | API server client; error type |
+//! | `settings.rs`, `run.rs` | command-line flags; startup |
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod api;

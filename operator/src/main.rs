@@ -1,4 +1,4 @@
-//! The program `gantry-operator`: runs the operator, or prints the definition of its kind.
+//! The `gantry-operator` binary. Runs the operator or prints its CustomResourceDefinition.
 
 use std::io::Write;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use operator::metrics::Counters;
 use operator::run::{Surroundings, run};
 use operator::settings::RunArguments;
 
-/// What waits is not in a thread: two are enough for the planning of hundreds of clusters.
+/// The work is mostly asynchronous I/O, so two threads are enough for hundreds of clusters.
 const THREADS: usize = 2;
 
 /// Kubernetes operator of Gantry.
@@ -39,7 +39,8 @@ fn main() -> anyhow::Result<()> {
         }
         Command::Run(arguments) => {
             arguments.validate().map_err(anyhow::Error::msg)?;
-            // The client calls each request that fails an ERROR, hundreds while the API server is away; those who asked say it.
+            // `kube_client` logs every failed request as an error, hundreds during an API server outage. The callers
+            // log them instead.
             let level = format!("kube_client=off,{}", arguments.log_level);
             daemon::logs::init(arguments.log_format.into(), &level)?;
             daemon::open_files::raise_limit();

@@ -1,4 +1,4 @@
-//! What the operator counts, under `gantry_operator_`. The process's own metrics are the daemon's.
+//! The operator's Prometheus metrics, prefixed with `gantry_operator_`. Process metrics come from the `daemon` crate.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::caches::ClusterKey;
 /// Upper bounds in seconds: a look at the caches takes milliseconds, one that waits for members seconds.
 const BOUNDS: [f64; 11] = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1.0, 5.0, 30.0];
 
-/// All counters; clones share them.
+/// The operator's metrics. Clones share the same values.
 #[derive(Clone)]
 pub struct Counters {
     reconciles: Family<Reconciled, Histogram, fn() -> Histogram>,
@@ -29,7 +29,7 @@ pub struct Counters {
     shown: Arc<Mutex<BTreeMap<ClusterKey, Shown>>>,
 }
 
-/// What of a cluster's status is shown as metrics.
+/// The parts of a cluster's status that are exported as gauges.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 struct Shown {
     conditions: Vec<(String, String)>,
@@ -138,7 +138,7 @@ impl Counters {
         self.requests.get_or_create(&Request { verb, kind: kind.to_owned() }).inc();
     }
 
-    /// Shows what was found of a cluster.
+    /// Updates the gauges from a cluster's status.
     pub fn show(&self, key: &ClusterKey, status: &ClusterStatus) {
         let conditions = status.conditions.iter();
         let groups = status.brokers.group_statuses.iter();
@@ -154,13 +154,13 @@ impl Counters {
         }
     }
 
-    /// A cluster is gone.
+    /// Removes a cluster from the gauges.
     pub fn forget(&self, key: &ClusterKey) {
         self.shown.lock().remove(key);
     }
 }
 
-/// Returns a step's name, as metrics and logs have it.
+/// Returns the name of a step for metrics and logs.
 pub fn name(action: &Action) -> &'static str {
     match action {
         Action::AddFinalizer => "AddFinalizer",
@@ -184,7 +184,7 @@ pub fn name(action: &Action) -> &'static str {
     }
 }
 
-/// Reads a request's path: `/api/v1/...` or `/apis/GROUP/VERSION/...`, then perhaps `namespaces/NAME`, then
+/// Parses a request path: `/api/v1/...` or `/apis/GROUP/VERSION/...`, optionally `namespaces/NAME`, then
 /// `PLURAL[/NAME[/SUBRESOURCE]]`.
 fn verb_and_kind<'a>(method: &str, path: &'a str, query: &str) -> (&'static str, &'a str) {
     let mut parts: Vec<&str> = path.split('/').filter(|part| !part.is_empty()).collect();

@@ -1,5 +1,5 @@
-//! From caches, or from the API server where caches could be old, and from the members themselves, to the facts that
-//! plans are made from. Nothing is decided here.
+//! Builds the observed state that the planner works on, from the caches (or the API server, where stale data is unsafe)
+//! and from the members' responses.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -23,13 +23,13 @@ use crate::caches::{self, Caches, ClusterKey, Entry, Json, PodEntry};
 use crate::failure::Failure;
 use crate::members::{AdminPort, Answers, Caller, Groups, Members, Questions, Secret, Token};
 
-/// Names of ports in pods.
+/// Container port names.
 const ADMIN: &str = "admin";
 const HEALTH: &str = "health";
 const REMOTING: &str = "remoting";
 const NAME_SERVER: &str = "mq-internal";
 
-/// Looks at clusters.
+/// Reads the state of clusters.
 pub struct Observer {
     pub client: Client,
     pub caches: Arc<Caches>,
@@ -39,12 +39,11 @@ pub struct Observer {
     pub storage: bool,
 }
 
-/// Who a cluster's members are and where they are reached.
 pub struct Addresses {
     pub cluster: ClusterFacts,
     token: Option<Token>,
     caller: Caller,
-    /// Whether a revision of the Secret that members mount is on its way to them.
+    /// Whether a new revision of the mounted access Secret is still propagating to the members.
     delivers: bool,
     /// Whether new groups start without topics.
     only_users: bool,
@@ -53,16 +52,16 @@ pub struct Addresses {
 
 /// Everything the API server says of a cluster.
 pub struct View {
-    /// Its object as it is.
+    /// The `RocketMQCluster` object.
     pub json: Value,
     pub addresses: Addresses,
-    /// Moved out by [`Observer::facts`].
+    /// Moved out by [`Observer::observed_state`].
     pub objects: BTreeMap<ObjectRef, Observed>,
-    /// Where the last manifest is kept that was accepted.
+    /// The ConfigMap that stores the last accepted manifest.
     pub kept: Option<Observed>,
-    /// What is in the cluster's Secrets, and in those that its manifest refers to.
+    /// The contents of the cluster's own Secrets and of those that its manifest references.
     pub secrets: BTreeMap<String, Secret>,
-    /// The names of the latter, found or not.
+    /// The names of the referenced Secrets, including missing ones.
     sources: BTreeSet<String>,
     claims: Vec<ClaimFacts>,
     nodes: Answer<BTreeMap<String, NodeFacts>>,
@@ -70,11 +69,11 @@ pub struct View {
 }
 
 impl Observer {
-    /// Returns who can be asked by the caches, if they know the cluster: little beside [`Observer::cached`], for members
-    /// may take their time.
+    /// Returns the members' addresses from the caches, or `None` if the cluster is not cached. Much smaller than the
+    /// result of [`Observer::cached`], so it can be held while members are slow to respond.
     ///
     /// # Errors
-    /// Its status cannot be read.
+    /// The cluster's status cannot be parsed.
     pub fn addresses(&self, key: &ClusterKey) -> Result<Option<Addresses>, Failure> {
         let Some(entry) = self.caches.clusters.get(key, &key.name) else { return Ok(None) };
         let mut addresses =
@@ -87,10 +86,10 @@ impl Observer {
         Ok(Some(addresses))
     }
 
-    /// Returns what the caches say, if they know the cluster.
+    /// Returns the cluster's state from the caches, or `None` if it is not cached.
     ///
     /// # Errors
-    /// Its status cannot be read, or a later operator has kept it.
+    /// The cluster's status cannot be parsed, or a newer operator version has managed the cluster.
     pub fn cached(&self, key: &ClusterKey) -> Result<Option<View>, Failure> {
         let Some(entry) = self.caches.clusters.get(key, &key.name) else { return Ok(None) };
         let mut view = self.view(entry.facts.tree())?;
@@ -104,10 +103,10 @@ impl Observer {
         view.known().map(Some)
     }
 
-    /// Returns what the API server says now.
+    /// Reads the cluster's state from the API server, bypassing the caches.
     ///
     /// # Errors
-    /// It did not answer, the cluster's status cannot be read, or a later operator has kept it.
+    /// A request failed, the cluster's status cannot be parsed, or a newer operator version has managed the cluster.
     pub async fn live(&self, key: &ClusterKey) -> Result<Option<View>, Failure> {
         let clusters = api::objects(&self.client, &api::clusters(), Some(&key.namespace));
         let found = Failure::within(REQUEST_TIMEOUT, "read the cluster", clusters.get_opt(&key.name)).await?;
@@ -140,10 +139,10 @@ impl Observer {
         Ok(Failure::within(REQUEST_TIMEOUT, &what, objects.list(&params)).await?.items)
     }
 
-    /// Returns one child as it is now, whoever it is of.
+    /// Reads an object by name from the API server, regardless of its owner.
     ///
     /// # Errors
-    /// The API server did not answer.
+    /// The request failed.
     pub async fn child(&self, namespace: &str, reference: &ObjectRef) -> Result<Option<Value>, Failure> {
         let resource = api::resource(reference.kind);
         let objects = api::objects(&self.client, &resource, Some(namespace));
@@ -154,16 +153,16 @@ impl Observer {
         Ok(Some(read.facts.tree()))
     }
 
-    /// Adds the Secrets that the manifest refers to, and those of the last one that was accepted. They are asked for by
-    /// name at each look: they have no label of ours, and a watch would bring every Secret of the namespace.
+    /// Adds the Secrets that the current and the last accepted manifest reference. Each reconcile fetches them by name,
+    /// because they have no operator label and a watch would return every Secret in the namespace.
     ///
     /// # Errors
-    /// The API server did not answer.
+    /// A request failed.
     pub async fn add_sources(&self, view: &mut View) -> Result<(), Failure> {
         let (names, accepted) = (view.addresses.names(), view.accepted().unwrap_or_default());
         view.sources =
             [&view.json["spec"], &accepted].into_iter().flat_map(|spec| sources(&names, spec)).collect();
-        // The name becomes part of a path.
+        // Validate the name, because it becomes part of a URL path.
         let is_name = |name: &str| {
             name.starts_with(|first: char| first.is_ascii_alphanumeric())
                 && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.".contains(&byte))
@@ -232,7 +231,7 @@ impl View {
         }
     }
 
-    /// Adds a child under its name.
+    /// Adds a child resource to the view.
     pub fn add_child(&mut self, kind: Kind, name: String, json: Value) {
         let observed = Observed::read(json, &self.addresses.cluster.uid);
         let reference = ObjectRef { kind, name };
@@ -247,13 +246,13 @@ impl View {
         self.objects.insert(reference, observed);
     }
 
-    /// Whether a child is known.
+    /// Returns whether the view contains this child resource.
     pub fn has(&self, reference: &ObjectRef) -> bool {
         self.objects.contains_key(reference)
             || (self.kept.is_some() && *reference == accepted::reference(&self.addresses.cluster.name))
     }
 
-    /// Returns the last manifest that was accepted, if it is known.
+    /// Returns the last accepted spec, if there is one.
     pub fn accepted(&self) -> Option<Value> {
         accepted::spec(&self.kept.as_ref().filter(|kept| !kept.foreign)?.json)
     }
@@ -280,7 +279,7 @@ impl Addresses {
         }
     }
 
-    /// Returns what there is to ask.
+    /// Returns the queries to send to the members.
     pub fn questions(&self) -> Questions {
         let ports = |part| self.pods_of(part).map(|pod| (pod.clone(), self.admin_port(pod))).collect();
         let servers = self.pods.iter().filter(|(_, pod)| self.delivers && is_server(&pod.facts.facts));
@@ -291,7 +290,7 @@ impl Addresses {
         }
     }
 
-    /// Returns where groups are reached.
+    /// Returns the addresses of the broker groups.
     pub fn groups(&self) -> Groups {
         let names = self.names();
         let master = |group: u32| {
@@ -307,12 +306,12 @@ impl Addresses {
         }
     }
 
-    /// Returns a pod's uid, if it is there.
+    /// Returns a pod's UID, if the pod exists.
     pub fn pod_uid(&self, pod: &str) -> Option<String> {
         Some(self.pods.get(pod)?.uid.clone())
     }
 
-    /// Returns where a broker or a controller is asked and told, as far as known.
+    /// Returns the admin port of a broker or controller, if its address and the token are known.
     pub fn admin_port(&self, pod: &str) -> Option<AdminPort> {
         Some(AdminPort {
             address: self.address(pod, ADMIN)?,
@@ -325,7 +324,7 @@ impl Addresses {
         Names {
             cluster: self.cluster.name.clone(),
             namespace: self.cluster.namespace.clone(),
-            // Addresses are those of pods: no name is looked up.
+            // Members are reached by pod IP, so no DNS name is resolved.
             domain: String::new(),
         }
     }

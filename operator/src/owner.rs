@@ -1,8 +1,10 @@
-//! Whose a cluster is. Of several operators that watch it one acts, or they would undo each other's work: what is made of
-//! a manifest also depends on how its operator was installed, such as where images come from.
+//! Decides which operator installation manages a cluster. If several watch a cluster, only one may act. Otherwise they
+//! would undo each other's changes, because the generated objects depend on installation settings such as the image
+//! registry.
 //!
-//! The cluster names its operator in an annotation, which the operator's pods share. Whoever finds none takes the cluster,
-//! and whoever finds one that is gone: its lease was not renewed for long. A person may write another one there.
+//! An annotation on the cluster names its operator, and all pods of an installation share that name. An operator claims
+//! a cluster if the annotation is missing, or if the named operator's lease has long been expired. An administrator can
+//! edit the annotation to transfer the cluster.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,12 +18,12 @@ use tokio::time::Instant;
 use crate::api::REQUEST_TIMEOUT;
 use crate::failure::Failure;
 
-/// An operator is gone when its lease was not renewed for so long. One that is upgraded is away for less.
+/// An operator is considered uninstalled if its lease has not been renewed for this long. An upgrade takes less.
 const GONE: Duration = Duration::from_secs(300);
-/// How often a cluster of another operator is looked at.
+/// Interval for checking a cluster that another operator manages.
 pub const RESTS: Duration = Duration::from_secs(60);
 
-/// Whose a cluster is.
+/// Which operator manages a cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Whose {
     Ours,
@@ -29,23 +31,23 @@ pub enum Whose {
     Others(String),
 }
 
-/// Finds out whose clusters are.
+/// Determines cluster ownership for this operator.
 pub struct Owner {
     pub client: Client,
-    /// This operator: the namespace and the name of its lease.
+    /// This operator's identity: the `namespace/name` of its lease.
     pub me: String,
 }
 
-/// What is remembered of a cluster of another operator.
+/// State for a cluster that another operator manages.
 #[derive(Debug, Default)]
 pub struct Rest {
-    /// Who was told of it already.
+    /// The owner that has already been reported in an event.
     said: Option<String>,
     looked: Option<Instant>,
 }
 
 impl Owner {
-    /// Returns whose a cluster is by its annotations.
+    /// Returns a cluster's ownership according to its annotations.
     pub fn by(&self, annotations: &BTreeMap<String, String>) -> Whose {
         match annotations.get(OPERATED_BY).filter(|owner| !owner.is_empty()) {
             None => Whose::Nobodys,
@@ -54,13 +56,15 @@ impl Owner {
         }
     }
 
-    /// Whether another operator is gone for good. Asked once in a while; who may not look takes it for there.
+    /// Returns whether another operator has been uninstalled. Checks at most once per interval, and returns `false` if
+    /// its lease cannot be read.
     pub async fn is_gone(&self, owner: &str, rest: &mut Rest) -> bool {
         if rest.looked.is_some_and(|looked| looked.elapsed() < RESTS) {
             return false;
         }
         rest.looked = Some(Instant::now());
-        // A text of a person that names no lease is meant to keep every operator away.
+        // A value that does not name a lease was set by an administrator to keep all operators from managing the
+        // cluster.
         let Some((namespace, lease)) = owner.split_once('/') else { return false };
         let leases: Api<Lease> = Api::namespaced(self.client.clone(), namespace);
         let what = format!("read the lease of operator {owner}");
@@ -75,7 +79,7 @@ impl Owner {
 }
 
 impl Rest {
-    /// Returns what a person is to know when a cluster turns out to be of another operator, once.
+    /// Returns the message that another operator manages the cluster, once per owner.
     pub fn news(&mut self, owner: &str, me: &str) -> Option<String> {
         if self.said.as_deref() == Some(owner) {
             return None;
@@ -113,7 +117,7 @@ mod tests {
         assert!(!is_abandoned(Some(&lease(299)), now));
         assert!(is_abandoned(Some(&lease(300)), now));
         assert!(is_abandoned(None, now));
-        // Nobody knows when; it is left to a person.
+        // Without a renew time, the decision is left to an administrator.
         assert!(!is_abandoned(Some(&Lease::default()), now));
     }
 }

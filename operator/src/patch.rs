@@ -1,8 +1,9 @@
-//! How a child is written whole: what the manifest says no more goes, and so does what others added where it takes effect;
-//! everything else of theirs stays, such as labels. Nothing here talks to an API server.
+//! Builds the merge patch that updates a child resource. The patch removes fields that the manifest has dropped, and
+//! fields that other writers added in sections exclusive to the operator. Their other fields, such as labels, are
+//! preserved.
 //!
-//! An apply would leave that to the API server, which takes away only what it knows to have been applied. What it has lost
-//! track of stays for good: a container in a pod template, until the pod's next start.
+//! Server-side apply is not used, because it removes only fields that it has recorded as applied. A field that it has
+//! lost track of, such as a container in a pod template, would never be removed.
 
 use kube::api::DynamicObject;
 use planner::object::{Kind, Object};
@@ -15,14 +16,14 @@ const SHARED: [&[&str]; 3] = [&["metadata", "labels"], &["metadata", "annotation
 /// What the API server gives a service: it has no say in it who made the service.
 const GIVEN: [&str; 5] = ["clusterIP", "clusterIPs", "healthCheckNodePort", "ipFamilies", "ipFamilyPolicy"];
 
-/// Returns the places of a child that nobody else has a say in: they decide which pods run, what runs in them, and who
-/// reaches them.
+/// Returns the paths that only the operator may write. They determine which pods run, what runs in them, and what can
+/// reach them.
 fn own_places(kind: Kind) -> &'static [&'static [&'static str]] {
     match kind {
         Kind::StatefulSet => &[&["spec", "template"]],
-        // Not the annotations: taking out that of `kubectl rollout restart` would undo the restart.
+        // Excludes the annotations, because removing the one from `kubectl rollout restart` would undo the restart.
         Kind::Deployment => &[&["spec", "template", "spec"]],
-        // Its `behavior` is left to whoever wants to tune it.
+        // Excludes `behavior`, which administrators may tune.
         Kind::HorizontalPodAutoscaler => &[&["spec", "scaleTargetRef"]],
         Kind::Service => &[&["spec", "selector"], &["spec", "ports"]],
         Kind::PodDisruptionBudget | Kind::NetworkPolicy | Kind::PodMonitor | Kind::PrometheusRule => {
@@ -32,7 +33,7 @@ fn own_places(kind: Kind) -> &'static [&'static [&'static str]] {
     }
 }
 
-/// Whether someone else has written into a place of a child that is ours alone.
+/// Returns whether another field manager has written to a path that is exclusive to the operator.
 pub fn is_meddled_with(object: &DynamicObject) -> bool {
     let name = object.types.as_ref().map(|types| types.kind.as_str());
     let Some(kind) = Kind::ALL.into_iter().find(|kind| Some(kind.as_str()) == name) else { return false };
@@ -43,7 +44,7 @@ pub fn is_meddled_with(object: &DynamicObject) -> bool {
     })
 }
 
-/// Returns the merge patch that makes a child what it should be, for just the version that was read.
+/// Returns the merge patch that turns `live` into `object`. It applies only to the resource version of `live`.
 pub fn patch(object: &Object, live: &DynamicObject) -> Value {
     let managers = json!(live.metadata.managed_fields);
     let entries = || managers.as_array().into_iter().flatten();
@@ -56,7 +57,7 @@ pub fn patch(object: &Object, live: &DynamicObject) -> Value {
     let mut patch = write.over(&object.json, &json!(live), &mut Vec::new());
     patch["metadata"]["uid"] = json!(live.metadata.uid);
     patch["metadata"]["resourceVersion"] = json!(live.metadata.resource_version);
-    // Or whoever once had a say in what is ours would seem to have one for ever.
+    // Remove other managers' claims on exclusive paths, or the object would be reported as modified forever.
     let kept: Vec<Value> =
         entries().filter_map(|entry| without_own_places(object.reference.kind, entry)).collect();
     if Some(&kept) != managers.as_array() && !kept.is_empty() {
@@ -72,7 +73,7 @@ struct Write<'a> {
 }
 
 impl Write<'_> {
-    /// Lists are written as a whole, maps key by key.
+    /// Builds the patch for the value at `path`. Lists are replaced, and maps are patched key by key.
     fn over(&self, wanted: &Value, live: &Value, path: &mut Vec<String>) -> Value {
         let (Value::Object(wanted), Value::Object(live)) = (wanted, live) else { return wanted.clone() };
         let mut patch = Map::new();
@@ -101,7 +102,7 @@ impl Write<'_> {
         let names: Vec<&str> = path.iter().map(String::as_str).collect();
         let is_of = |fields: &[&Value]| fields.iter().any(|fields| owned(fields, &names).is_some());
         let last = names.last().copied().unwrap_or_default();
-        // No write brings what is in a secret.
+        // The desired object never includes a Secret's data, so the data must be preserved.
         let stays = match self.kind {
             Kind::Secret => names[0] == "data",
             Kind::Service => GIVEN.contains(&last),
@@ -113,12 +114,13 @@ impl Write<'_> {
     }
 }
 
-/// Returns what stands in managed fields at a place.
+/// Returns the part of a `fieldsV1` tree at the given path.
 fn owned<'a>(fields: &'a Value, place: &[&str]) -> Option<&'a Value> {
     place.iter().try_fold(fields, |fields, name| fields.get(format!("f:{name}")))
 }
 
-/// Returns an entry of the managed fields of someone else without what is ours alone; `None` when nothing is left.
+/// Removes the operator's exclusive paths from another manager's `managedFields` entry. Returns `None` if nothing
+/// remains.
 fn without_own_places(kind: Kind, entry: &Value) -> Option<Value> {
     let mut entry = entry.clone();
     if entry["manager"] != CHILD_MANAGER && entry["subresource"].is_null() {
@@ -167,7 +169,7 @@ mod tests {
         serde_json::from_value(json).unwrap()
     }
 
-    /// What becomes of a child, as a merge patch does it.
+    /// Returns the object that results from applying the patch.
     fn written(kind: Kind, wanted: Value, live: &DynamicObject) -> Value {
         let object = Object { reference: ObjectRef::new(kind, "x"), json: wanted };
         let mut result = json!(live);
@@ -225,7 +227,7 @@ mod tests {
         let spec = json!({ "selector": { "pod": "x" }, "type": "LoadBalancer", "clusterIP": "10.0.0.1",
                            "sessionAffinity": "None" });
         assert_eq!(result["spec"], spec);
-        // Nobody meddles any more, and the label is still theirs.
+        // The conflict is resolved, and the other manager still owns its label.
         let theirs = entry("kubectl-patch", None, json!({ "f:metadata": { "f:labels": { "f:mine": {} } } }));
         let mut managers = vec![ours, theirs];
         managers.iter_mut().for_each(|entry| drop(entry.as_object_mut().unwrap().remove("subresource")));

@@ -1,5 +1,5 @@
-//! Which cluster is looked at next, and when: one at a time for each, several at once, failures further and further
-//! apart. Time is passed in; `run.rs` waits.
+//! The work queue of clusters to reconcile. Different clusters are reconciled concurrently, but each by only one worker
+//! at a time. Failures are retried with exponential backoff.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
@@ -11,13 +11,13 @@ use tokio::time::Instant;
 
 use crate::caches::ClusterKey;
 
-/// Between two looks at one cluster at least this long, so that a burst of news is looked at once.
+/// Minimum time between two reconciles of a cluster, so that a burst of events causes one reconcile.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(100);
-/// After failures, doubled each time.
+/// Delay after the first failure. Doubles with each further failure.
 const FIRST_BACKOFF: Duration = Duration::from_millis(500);
 const LONGEST_BACKOFF: Duration = Duration::from_secs(30);
 
-/// Clusters waiting for a look. Each stands in it once.
+/// Clusters waiting to be reconciled. Each cluster is queued at most once.
 #[derive(Debug, Default)]
 pub struct Queue {
     state: Mutex<State>,
@@ -31,31 +31,31 @@ struct State {
     pauses: HashMap<ClusterKey, Pause>,
 }
 
-/// Not before then, and after how many failures.
+/// The earliest time of the next reconcile, and the number of consecutive failures.
 #[derive(Debug, Clone, Copy)]
 struct Pause {
     until: Instant,
     failures: u32,
 }
 
-/// How a look ended.
+/// The result of a reconcile, which determines when the next one runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ended {
-    /// Look again after this time, or earlier when there is news.
+    /// Reconcile again after this delay, or earlier if an event arrives.
     Again(Duration),
-    /// Look again after a pause that grows; news does not shorten it, unless it is urgent.
+    /// Retry with exponential backoff. Only [`Queue::enqueue_urgent`] shortens the delay.
     Failed,
-    /// The cluster is gone.
+    /// The cluster has been deleted, so do not requeue it.
     Gone,
 }
 
 impl Queue {
-    /// There is news of a cluster.
+    /// Queues a cluster, respecting its backoff.
     pub fn news(&self, key: &ClusterKey) {
         self.put(key, Instant::now());
     }
 
-    /// The user changed a cluster, or its controllers have news: what failed before must not hold that up.
+    /// Queues a cluster and resets its backoff. Used for changes by a user and for controller state changes.
     pub fn urgent(&self, key: &ClusterKey) {
         self.state.lock().pauses.remove(key);
         self.put(key, Instant::now());
@@ -66,14 +66,14 @@ impl Queue {
         self.changed.notify_one();
     }
 
-    /// Waits for the next cluster that is due and not being looked at. Hand it back with [`Queue::ended`]. Safe to
-    /// cancel.
+    /// Waits for the next cluster that is due and not being reconciled. The caller must call [`Queue::finish`]
+    /// afterwards. Cancel safe.
     pub async fn next(&self) -> ClusterKey {
         loop {
             let next = self.state.lock().next(Instant::now());
             match next {
                 Ok(key) => {
-                    // There may be more for others.
+                    // Wake another worker, because more clusters may be due.
                     self.changed.notify_one();
                     return key;
                 }
@@ -85,14 +85,14 @@ impl Queue {
         }
     }
 
-    /// Says how the look at a cluster ended.
+    /// Records the result of a reconcile and schedules the next one.
     pub fn ended(&self, key: &ClusterKey, ended: Ended) {
         let jitter = rand::rng().random_range(0.0..1.0);
         self.state.lock().ended(key, ended, Instant::now(), jitter);
         self.changed.notify_one();
     }
 
-    /// Returns how many clusters are due now and not being looked at.
+    /// Returns the number of clusters that are due and not being reconciled.
     pub fn depth(&self) -> usize {
         let (state, now) = (self.state.lock(), Instant::now());
         state.due.iter().filter(|(key, at)| **at <= now && !state.running.contains(*key)).count()
@@ -106,7 +106,7 @@ impl State {
         *due = (*due).min(at);
     }
 
-    /// Returns what is due, or when something will be.
+    /// Takes a cluster that is due. Otherwise returns when the next one is due, if any is queued.
     fn next(&mut self, now: Instant) -> Result<ClusterKey, Option<Instant>> {
         let waiting = self.due.iter().filter(|(key, _)| !self.running.contains(*key));
         let Some((key, at)) = waiting.min_by_key(|(_, at)| **at) else { return Err(None) };
@@ -125,7 +125,7 @@ impl State {
         let failures = self.pauses.get(key).map_or(0, |pause| pause.failures);
         let (pause, failures, again) = match ended {
             Ended::Gone => {
-                // News that came meanwhile is of a new one of the same name.
+                // An event that arrived in the meantime is for a new cluster with the same name, so it stays queued.
                 self.pauses.remove(key);
                 return;
             }

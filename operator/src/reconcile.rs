@@ -1,5 +1,5 @@
-//! One look at one cluster, a straight line: observe, validate, plan, take the steps, report. What is to be done is
-//! decided by `planner`; here is only in which order it is carried out and when the next look is due.
+//! Reconciles one cluster: observe, validate, plan, execute the steps, report. The `planner` crate decides what to do.
+//! This module controls the order of execution and the time of the next reconcile.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -27,13 +27,13 @@ use crate::owner::{Owner, RESTS, Rest, Whose};
 use crate::queue::{Ended, Queue};
 use crate::slots::{self, Slots};
 
-/// Until the next look, when nothing happens before: a cluster that is as it should be, one that is on its way there,
-/// one whose members take something over.
+/// Requeue intervals: for a cluster that is ready, one that is progressing, and one whose members are applying an
+/// update.
 const SETTLED: Duration = Duration::from_secs(10);
 const PROGRESSING: Duration = Duration::from_secs(2);
 const TELLING: Duration = Duration::from_secs(1);
 
-/// Everything one look needs.
+/// Reconciles `RocketMQCluster` objects.
 pub struct Reconciler {
     pub observer: Observer,
     pub executor: Executor,
@@ -43,24 +43,26 @@ pub struct Reconciler {
     pub queue: Arc<Queue>,
     pub counters: Counters,
     pub memories: Mutex<HashMap<ClusterKey, Memory>>,
-    /// How many looks go on at a time beyond asking members: they hold everything that is known of their cluster.
+    /// Limits how many reconciles plan and execute concurrently, because each holds its cluster's whole state in
+    /// memory.
     pub turns: Semaphore,
 }
 
-/// What came of a plan's steps.
+/// The result of executing a plan's steps.
 #[derive(Default)]
 struct Outcome {
     done: Vec<Step>,
-    /// Whether the cluster's own object was written: its status is planned anew first.
+    /// Whether the `RocketMQCluster` object was modified. If so, its status must be planned again before it is written.
     cluster_was_written: bool,
     not_yet: bool,
     failure: Option<Failure>,
-    /// What a member did not take: it holds up only what waits for the member's answer, and a restart may mend it.
+    /// The first failed request to a member. It does not block disruptive steps, because a restart may fix the member.
     untold: Option<Failure>,
 }
 
 impl Reconciler {
-    /// Looks at a cluster and says when to look again. One look at a time for each cluster.
+    /// Reconciles a cluster, records metrics, and returns when to reconcile it again. Must not run concurrently for the
+    /// same cluster.
     pub async fn look(&self, key: &ClusterKey) -> Ended {
         let begun = Instant::now();
         let mut memory = self.memories.lock().remove(key).unwrap_or_default();
@@ -145,7 +147,8 @@ impl Reconciler {
         })
     }
 
-    /// Returns when to look again at a cluster that is not this operator's, and takes it if it is nobody's.
+    /// Returns `None` if this operator manages the cluster, and otherwise the delay until the next check. Claims a
+    /// cluster that has no operator or whose operator was uninstalled.
     async fn leave(
         &self,
         key: &ClusterKey,
@@ -209,7 +212,7 @@ impl Reconciler {
         decided
     }
 
-    /// Keeps the manifest for the time when an edit of it cannot be applied.
+    /// Stores the accepted manifest, as the fallback for when a later edit is rejected.
     async fn keep_accepted(&self, view: &View) -> Result<(), Failure> {
         let spec = &view.json["spec"];
         if view.addresses.cluster.deleting || spec["paused"] == true {
@@ -236,7 +239,7 @@ impl Reconciler {
         now: Timestamp,
     ) -> Outcome {
         let mut outcome = Outcome::default();
-        // What was found past the caches, as long as only steps were taken that disturb nobody.
+        // The view and plan from a direct API server read. Reused only for non-disruptive steps.
         let mut live = None;
         for step in &plan.steps {
             if step.class != Class::None && outcome.failure.is_some() {
@@ -300,7 +303,7 @@ impl Reconciler {
         }
     }
 
-    /// Looks past the caches and plans anew, with the same time.
+    /// Reads the state directly from the API server and plans again with the same timestamp.
     async fn look_again(
         &self,
         key: &ClusterKey,
@@ -319,7 +322,7 @@ impl Reconciler {
         Ok(Some((view, plan)))
     }
 
-    /// Says what was done, each kind of thing once of the cluster, and what disturbed a pod also of the pod.
+    /// Publishes events: one per reason on the cluster, one on each disrupted pod, and one for each entry of `waiting`.
     async fn tell(&self, view: &View, done: &[Step], waiting: &[&Waiting]) {
         let mut notes: BTreeMap<&str, (&Step, Vec<&str>)> = BTreeMap::new();
         for step in done {
@@ -345,7 +348,7 @@ impl Reconciler {
         }
     }
 
-    /// Writes the status if it says something new and may be written now.
+    /// Writes the status if it has changed and the rate limit allows it. Returns the delay until the next reconcile.
     async fn report(
         &self,
         key: &ClusterKey,

@@ -1,5 +1,5 @@
-//! How many clusters restart pods at a time: after an upgrade of the operator all would at once. One that stands still
-//! gives up its place, or the troubles of one team would be those of all.
+//! Limits how many clusters do a rolling restart at the same time. Without it, an operator upgrade would restart them
+//! all at once. A stalled cluster loses its slot, so that it cannot block the others.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -10,10 +10,10 @@ use tokio::time::Instant;
 
 use crate::caches::ClusterKey;
 
-/// How long a cluster keeps its place while a member is away and nothing comes of its restarts.
+/// How long a cluster keeps its slot while a member is not ready and the rollout makes no progress.
 const PATIENCE: Duration = Duration::from_secs(300);
 
-/// Places for clusters that restart pods.
+/// The slots that clusters must hold to restart pods.
 #[derive(Debug)]
 pub struct Slots {
     most: usize,
@@ -22,7 +22,7 @@ pub struct Slots {
 
 #[derive(Debug)]
 struct Place {
-    /// How many pods were up to date when it last went on.
+    /// The number of updated pods when progress was last recorded.
     done: Option<i32>,
     since: Instant,
 }
@@ -38,15 +38,15 @@ impl Slots {
         Slots { most: usize::try_from(most).unwrap_or(usize::MAX), taken: Mutex::default() }
     }
 
-    /// Returns the clusters that have all places, as namespace and name; none when this one may begin.
+    /// Returns the clusters (`namespace/name`) that occupy all slots. Empty if this cluster may proceed.
     pub fn others_first(&self, key: &ClusterKey) -> Vec<String> {
         self.others(&self.taken.lock(), key)
     }
 
-    /// Takes a place.
+    /// Acquires a slot for the cluster.
     ///
     /// # Errors
-    /// Who has them all: others were faster.
+    /// All slots are occupied, by the returned clusters.
     pub fn take(&self, key: &ClusterKey) -> Result<(), Vec<String>> {
         let mut taken = self.taken.lock();
         let others = self.others(&taken, key);
@@ -62,18 +62,19 @@ impl Slots {
         Ok(())
     }
 
-    /// Notes whether a cluster that has a place goes on.
+    /// Resets the stall timer of a cluster that holds a slot, if it is making progress.
     pub fn look_at(&self, key: &ClusterKey, plan: &Plan) {
         let mut taken = self.taken.lock();
         let Some(place) = taken.get_mut(key) else { return };
         let done = plan.status.rollout.as_ref().map(|rollout| rollout.done);
-        // Who waits for a window or for producers with all members there is in order.
+        // A cluster whose members are all ready is not stalled. It may be waiting for a maintenance window or for
+        // producers.
         if place.done != done || all_are_ready(plan) {
             *place = Place { done, since: Instant::now() };
         }
     }
 
-    /// Gives the place back, if there is one.
+    /// Releases the cluster's slot, if it has one.
     pub fn free(&self, key: &ClusterKey) {
         self.taken.lock().remove(key);
     }
@@ -89,8 +90,8 @@ impl Slots {
     }
 }
 
-/// Whether a cluster needs a place: its rollout has begun, and does not wait for a person or a window while all members
-/// are ready.
+/// Returns whether a cluster needs a slot: its rollout has started, and it is not waiting for approval or a maintenance
+/// window with all members ready.
 pub fn is_needed(plan: &Plan) -> bool {
     let waits_long = || {
         let long =
@@ -103,8 +104,9 @@ pub fn is_needed(plan: &Plan) -> bool {
         .is_some_and(|rollout| rollout.current.is_some() || (rollout.done > 0 && !waits_long()))
 }
 
-/// Whether a cluster that has no rollout any more gives its place back. One that waits for a member keeps it, the last one
-/// that restarted most of all: what broke it might break the next cluster. Unless a person took the cluster out.
+/// Returns whether a cluster that does not need a slot may release it. The slot is retained until all members are
+/// ready, because whatever broke the last restarted member could also break the next cluster. A paused, stopped or
+/// deleted cluster always releases it.
 pub fn is_over(plan: &Plan) -> bool {
     let taken_out = plan.status.conditions.iter().any(|said| match said.kind.as_str() {
         "Paused" | "Stopped" => said.status == "True",
@@ -201,7 +203,7 @@ mod tests {
             plan
         };
         slots.take(&stuck).unwrap();
-        // It waits for hours between two groups, then a pod is away for a while, and then one for good.
+        // The cluster waits for hours between two groups. Then one pod is down briefly, and another permanently.
         for (done, ready, minutes) in [(1, 1, 60), (1, 1, 60), (1, 0, 4), (2, 0, 4), (2, 0, 0)] {
             slots.look_at(&stuck, &plan(done, ready));
             tokio::time::advance(Duration::from_secs(60 * minutes)).await;
@@ -211,7 +213,7 @@ mod tests {
         tokio::time::advance(Duration::from_secs(60)).await;
         slots.look_at(&stuck, &plan(2, 0));
         assert_eq!(slots.take(&other), Ok(()));
-        // When it is mended it waits like all others.
+        // After it recovers, it must wait for a slot again.
         assert_eq!(slots.take(&stuck), Err(vec!["ns/b".to_owned()]));
     }
 }

@@ -1,4 +1,4 @@
-//! Puts the operator together and runs it until it is stopped or may not act any more.
+//! Assembles the operator and runs it until shutdown or loss of the leader lease.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -31,14 +31,14 @@ use crate::settings::RunArguments;
 use crate::slots::Slots;
 use crate::{api, watch};
 
-/// How many clusters are looked at at a time. A look mostly waits for its members' answers.
+/// Number of concurrent reconciles. They mostly wait for responses from members.
 const WORKERS: usize = 16;
-/// How many of these looks plan and take steps: each has all of its cluster in memory then.
+/// Number of reconciles that may plan and execute concurrently. Each holds its cluster's whole state in memory.
 const AT_WORK: usize = 4;
-/// How often the API server is asked until it answers for the first time.
+/// Retry interval at startup, until the API server responds.
 const FIRST_TRY: Duration = Duration::from_secs(2);
 
-/// What is shared with the process around it.
+/// Dependencies provided by the enclosing process.
 pub struct Surroundings {
     pub client: Client,
     pub members: Arc<dyn Members>,
@@ -47,10 +47,10 @@ pub struct Surroundings {
     pub counters: Counters,
 }
 
-/// Runs until the shutdown, and gives the lease back then.
+/// Runs the operator until shutdown, then releases the lease.
 ///
 /// # Errors
-/// The lease was lost to another operator or could not be renewed: the process has to end.
+/// The lease was lost to another operator or could not be renewed. The process must exit.
 pub async fn run(
     arguments: RunArguments,
     around: Surroundings,
@@ -145,7 +145,7 @@ pub async fn run(
     leader::run(leases, candidate, sender, work).await
 }
 
-/// Looks at one cluster after the other; what has begun is brought to its end.
+/// Reconciles queued clusters one at a time. A reconcile in progress is completed before shutdown.
 async fn worker(reconciler: Arc<Reconciler>, queue: Arc<Queue>, shutdown: Shutdown) {
     loop {
         let key = tokio::select! {
@@ -157,7 +157,7 @@ async fn worker(reconciler: Arc<Reconciler>, queue: Arc<Queue>, shutdown: Shutdo
     }
 }
 
-/// Asks until the API server answers; `None` at the shutdown.
+/// Checks whether `kinds` are available, retrying until the API server responds. Returns `None` on shutdown.
 async fn has_kinds(
     client: &Client,
     kinds: &[Kind],

@@ -1,4 +1,4 @@
-//! What the operator is started with. The chart's deployment passes exactly these flags; a test compares them.
+//! The operator's command-line flags. A test checks that the Helm chart's Deployment passes exactly these flags.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -10,50 +10,50 @@ use planner::facts::OperatorSettings;
 /// Runs the operator until SIGTERM or SIGINT.
 #[derive(Debug, Clone, Args)]
 pub struct RunArguments {
-    /// Namespaces whose clusters are looked after, separated by commas; all when none is given.
+    /// Comma-separated namespaces to watch. Defaults to all namespaces.
     #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
     pub watch_namespaces: Vec<String>,
-    /// Put before gantry-broker and gantry-namesrv where a manifest does not say: a registry and a path with a slash at
-    /// the end.
+    /// Prefix for the gantry-broker and gantry-namesrv images, unless a manifest sets its own: a registry and path,
+    /// ending with a slash.
     #[arg(long, value_name = "PREFIX", default_value = "")]
     pub image_prefix: String,
-    /// A secret for that registry, in the namespace of each cluster; may be given several times.
+    /// Image pull Secret for that registry, in each cluster's namespace. Can be repeated.
     #[arg(long, value_name = "NAME")]
     pub image_pull_secret: Vec<String>,
-    /// Whether nodes may be read: for NodePort addresses.
+    /// Whether to read nodes, which NodePort addresses require.
     #[arg(long, value_name = "BOOL", default_value_t = true, action = clap::ArgAction::Set)]
     pub observe_nodes: bool,
-    /// Whether storage classes may be read: to say beforehand whether a volume can grow.
+    /// Whether to read storage classes, to check in advance that a volume can be expanded.
     #[arg(long, value_name = "BOOL", default_value_t = true, action = clap::ArgAction::Set)]
     pub observe_storage: bool,
-    /// How many clusters may be restarting pods at a time.
+    /// Maximum number of clusters in a rolling restart at the same time.
     #[arg(long, value_name = "COUNT", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     pub max_rolling_clusters: u32,
-    /// The lease that says who of several operators works.
+    /// Name of the Lease used for leader election.
     #[arg(long, value_name = "NAME", default_value = "gantry-operator")]
     pub lease_name: String,
-    /// How long the lease holds after it was last renewed.
+    /// How long the lease is valid after its last renewal.
     #[arg(long, value_name = "DURATION", default_value = "15s", value_parser = duration)]
     pub lease_duration: Duration,
-    /// How long its holder tries to renew it before it ends.
+    /// How long the leader tries to renew the lease before it exits.
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = duration)]
     pub renew_deadline: Duration,
-    /// How often it is renewed or tried for.
+    /// Delay between attempts to acquire the lease, and after a failed renewal.
     #[arg(long, value_name = "DURATION", default_value = "2s", value_parser = duration)]
     pub retry_period: Duration,
     /// error, warn, info, debug, trace or off; also per crate, as in info,operator=debug.
     #[arg(long, value_name = "LEVEL", default_value = "info")]
     pub log_level: String,
-    /// How a log line looks.
+    /// Log format.
     #[arg(long, value_enum, ignore_case = true, default_value_t = Format::Text)]
     pub log_format: Format,
-    /// Where metrics are served.
+    /// Address of the metrics endpoint.
     #[arg(long, value_name = "IP:PORT", default_value = "127.0.0.1:8080")]
     pub metrics_address: SocketAddr,
-    /// Where /livez and /readyz are served.
+    /// Address of the /livez and /readyz endpoints.
     #[arg(long, value_name = "IP:PORT", default_value = "127.0.0.1:8081")]
     pub health_address: SocketAddr,
-    /// The operator's own pod: who holds the lease.
+    /// Name of the operator's own pod, used to identify the lease holder.
     #[arg(long, env = "POD_NAME", value_name = "NAME", default_value = "gantry-operator", hide = true)]
     pub pod_name: String,
     /// The namespace of the operator's own pod and of the lease.
@@ -61,7 +61,7 @@ pub struct RunArguments {
     pub pod_namespace: String,
 }
 
-/// The forms of a log line.
+/// Log output formats.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Format {
     Text,
@@ -78,7 +78,7 @@ impl From<Format> for LogFormat {
 }
 
 impl RunArguments {
-    /// Returns what plans are made with, but for what is found out about this Kubernetes.
+    /// Returns the planner settings. The caller fills in those that are discovered from the API server.
     pub fn settings(&self) -> OperatorSettings {
         OperatorSettings {
             version: daemon::build::VERSION.to_owned(),
@@ -89,10 +89,10 @@ impl RunArguments {
         }
     }
 
-    /// Checks what flags must be together.
+    /// Checks that the lease flags are consistent.
     ///
     /// # Errors
-    /// Which flags clash, with their values.
+    /// A message with the conflicting flags and their values.
     pub fn validate(&self) -> Result<(), String> {
         let (lease, renew, retry) = (self.lease_duration, self.renew_deadline, self.retry_period);
         if retry.is_zero() || renew < 2 * retry || lease <= renew {

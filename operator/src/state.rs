@@ -1,5 +1,4 @@
-//! What is remembered of a cluster from one look to the next. All of it may be forgotten: another operator begins with
-//! nothing.
+//! Per-cluster state that is retained between reconciles. It is safe to lose, because a new leader starts without it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -16,32 +15,33 @@ use tokio::time::Instant;
 use crate::elections::Listener;
 use crate::owner::Rest;
 
-/// A status is written once in this time, unless a condition changes.
+/// Minimum time between status writes, unless a condition changes.
 const STATUS_PAUSE: Duration = Duration::from_secs(1);
-/// Members may be silent for so long before conditions say that nothing is known of them.
+/// How long members may be unresponsive before conditions become `Unknown`.
 const SILENCE: Duration = Duration::from_secs(30);
-/// The same steps, taken so often in a row, have no effect.
+/// Number of consecutive repeats after which the same steps are considered to have no effect.
 const MOST_REPEATS: u32 = 5;
 
-/// What is remembered of one cluster.
+/// The retained state of one cluster.
 #[derive(Debug, Default)]
 pub struct Memory {
-    /// Objects with names of ours that the caches do not have: someone else's, or ours without their label.
+    /// Objects that have the name of a child resource but are not cached: they belong to another owner or have lost
+    /// their label.
     pub strays: BTreeMap<ObjectRef, Option<Value>>,
-    /// While the cluster is another operator's.
+    /// Used while another operator manages the cluster.
     pub rest: Rest,
-    /// While its controllers have a leader.
+    /// Set while the cluster's controllers have a leader.
     pub listener: Option<Listener>,
     status_written: Option<Instant>,
     silent_since: Option<Instant>,
     announced: BTreeSet<String>,
-    /// A digest of what was done last: the steps themselves hold whole objects.
+    /// A hash of the last executed steps. The steps themselves are too large to retain.
     last: u64,
     repeats: u32,
 }
 
 impl Memory {
-    /// Returns what people are to know and were not told yet, each once.
+    /// Returns the entries of `waiting` that need an event and have not been reported yet, without duplicates.
     pub fn news<'a>(&mut self, waiting: &'a [Waiting]) -> Vec<&'a Waiting> {
         let mut known = std::mem::take(&mut self.announced);
         let all = || waiting.iter().filter(|waiting| waiting.is_news());
@@ -49,7 +49,7 @@ impl Memory {
         all().filter(|waiting| known.insert(gist(waiting))).collect()
     }
 
-    /// Returns how long to wait before this status is written, `None` when it says nothing new.
+    /// Returns how long to wait before writing `status`, or `None` if it is unchanged.
     pub fn status_is_due(
         &mut self,
         before: &ClusterStatus,
@@ -59,7 +59,7 @@ impl Memory {
         let epochs = |status: &ClusterStatus| -> Vec<i64> {
             status.brokers.group_statuses.iter().filter_map(|group| group.epoch).collect()
         };
-        // Others go by the master that the status names: a new one waits for nobody who is silent.
+        // Other components rely on the master named in the status, so a new epoch is written without the grace period.
         if becomes_unknown(before, status) && epochs(before) == epochs(status) {
             let since = *self.silent_since.get_or_insert(now);
             let rest = SILENCE.saturating_sub(now.duration_since(since));
@@ -83,12 +83,12 @@ impl Memory {
         }
     }
 
-    /// The status was written.
+    /// Records the time of a status write.
     pub fn status_was_written(&mut self, now: Instant) {
         self.status_written = Some(now);
     }
 
-    /// Remembers what was done and returns how often in a row just this was, once that is too often.
+    /// Records the executed steps. Returns how many times in a row they have run, once that exceeds the limit.
     pub fn repeated(&mut self, done: Vec<Action>) -> Option<u32> {
         let done: Vec<Action> = done.into_iter().map(without_version).collect();
         let digest = digest(&done);
@@ -99,7 +99,7 @@ impl Memory {
     }
 }
 
-/// Returns the same number for the same steps.
+/// Hashes a list of steps.
 fn digest(done: &[Action]) -> u64 {
     struct Digest(DefaultHasher);
     impl fmt::Write for Digest {
@@ -109,12 +109,12 @@ fn digest(done: &[Action]) -> u64 {
         }
     }
     let mut digest = Digest(DefaultHasher::new());
-    // A hasher takes everything.
+    // Writing to a hasher cannot fail.
     let _ = fmt::Write::write_fmt(&mut digest, format_args!("{done:?}"));
     digest.0.finish()
 }
 
-/// Each write makes another version, also one without effect.
+/// Clears the resource version, which differs after every write, even one without effect.
 fn without_version(mut action: Action) -> Action {
     if let Action::Apply { resource_version, .. } = &mut action {
         *resource_version = None;
@@ -122,7 +122,7 @@ fn without_version(mut action: Action) -> Action {
     action
 }
 
-/// Whether a condition says that nothing is known any more which said something before.
+/// Returns whether any existing condition changes to `Unknown`.
 fn becomes_unknown(before: &ClusterStatus, status: &ClusterStatus) -> bool {
     let is_unknown = |status: &ClusterStatus, kind: &str| {
         status.conditions.iter().any(|condition| condition.kind == kind && condition.status == "Unknown")
@@ -134,7 +134,7 @@ fn becomes_unknown(before: &ClusterStatus, status: &ClusterStatus) -> bool {
     })
 }
 
-/// What a message says without its numbers: those change while it waits.
+/// Returns the reason and message without digits, because the numbers change during the wait.
 fn gist(waiting: &Waiting) -> String {
     let words: String = waiting.message.chars().filter(|letter| !letter.is_ascii_digit()).collect();
     format!("{} {words}", waiting.reason)
@@ -198,7 +198,7 @@ mod tests {
         assert_eq!(memory.news(&[]).len(), 0);
         assert_eq!(memory.news(&first).len(), 1);
         assert_eq!(memory.news(&[Waiting { blocked: false, ..blocked("other") }]).len(), 0);
-        // Of three groups with one cause.
+        // Three groups, two of them blocked with the same message.
         let three = ["a", "b", "b"].map(blocked);
         assert_eq!(memory.news(&three).len(), 2);
     }
@@ -210,7 +210,7 @@ mod tests {
         assert_eq!(taken, [None, None, None, None, None, Some(6), Some(7)]);
         assert_eq!(memory.repeated(Vec::new()), None);
         assert_eq!(memory.repeated(vec![Action::AddFinalizer]), None);
-        // A set whose change somebody takes back at once has another version each time.
+        // A StatefulSet whose change is reverted immediately has a new resource version each time.
         let set = |version: u32| Action::Apply {
             object: planner::object::Object {
                 reference: ObjectRef::new(planner::object::Kind::StatefulSet, "s"),

@@ -1,5 +1,5 @@
-//! Watches that keep the caches: list once, then follow. What is seen is put on its shelf, and the cluster that it is
-//! of is queued if planning could come to something else.
+//! Watches that keep the caches up to date. Each lists its objects, then follows changes, and queues a cluster when a
+//! change could affect its plan.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -20,20 +20,22 @@ use crate::caches::{Caches, ClusterKey, Entry, Facts, Shelf};
 use crate::documents::{self, Shelves};
 use crate::queue::Queue;
 
-/// How long one request for changes lasts. A connection that went without a word is noticed then.
+/// Timeout of one watch request. It bounds how long a dead connection goes unnoticed.
 const WATCH_TIMEOUT: Duration = Duration::from_secs(120);
-/// The same for documents and their Secrets, which are less urgent; the client gives a silent connection up after 295 s.
+/// Watch timeout for documents and their Secrets, which are less urgent. Must be below the client's read timeout of 295
+/// s.
 pub const LONG_WATCH: Duration = Duration::from_secs(280);
-/// Until a kind of document that is not installed, or may not be read, is asked for again.
+/// Retry interval for a document kind that is not installed or not readable.
 const ABSENT: Duration = Duration::from_secs(60);
-/// How many objects are listed at a time: a start needs no more memory than work.
+/// Page size for lists, so that startup needs no more memory than normal operation.
 const PAGE: u32 = 50;
-/// After a failed list or watch; short, since deleted children are to be back soon.
+/// Delay after a failed list or watch. Short, so that deleted child resources are recreated quickly.
 const RETRY: Duration = Duration::from_secs(3);
-/// How long a watch is refused before that is an error. An API server that starts refuses all until it has read the roles.
+/// How long a watch must be denied before an error is logged. A starting API server denies all requests until it has
+/// loaded the RBAC roles.
 const REFUSED_FOR: Duration = Duration::from_secs(10);
 
-/// How many watches have not listed everything yet.
+/// Counts the watches that have not completed their initial list.
 #[derive(Debug, Default)]
 pub struct Synced {
     missing: AtomicUsize,
@@ -51,7 +53,7 @@ impl Synced {
         }
     }
 
-    /// Waits until every watch has listed everything once. For one waiter.
+    /// Waits until every watch has completed its initial list. Supports only one waiter.
     pub async fn wait(&self) {
         while self.missing.load(Ordering::Acquire) > 0 {
             self.done.notified().await;
@@ -59,9 +61,9 @@ impl Synced {
     }
 }
 
-/// What may be watched.
+/// The namespaces and optional kinds to watch.
 pub struct Scope {
-    /// All when empty.
+    /// Empty means all namespaces.
     pub namespaces: Vec<String>,
     pub nodes: bool,
     pub storage: bool,
@@ -96,7 +98,7 @@ pub fn start_documents(
     synced
 }
 
-/// Starts all watches of clusters and their parts; they end with the shutdown.
+/// Starts the watches for clusters and their related objects. They run until shutdown.
 pub fn start(
     client: &Client,
     caches: &Arc<Caches>,
@@ -123,16 +125,16 @@ pub fn start(
     synced
 }
 
-/// Which cluster an object is of.
+/// How to find the cluster that an object belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Of {
-    /// It is the cluster.
+    /// The object is the cluster.
     Itself,
-    /// The one that its label names.
+    /// The cluster label names it.
     Label,
-    /// The one that its `spec.clusterRef` names.
+    /// `spec.clusterRef` names it.
     Reference,
-    /// None; all are concerned.
+    /// The object belongs to no cluster and affects all of them.
     Nobody,
 }
 
@@ -191,9 +193,9 @@ struct Watch<F> {
     shelf: Arc<Shelf<F>>,
     caches: Arc<Caches>,
     queue: Arc<Queue>,
-    /// Until everything was listed once.
+    /// Set until the initial list is complete.
     synced: Option<Arc<Synced>>,
-    /// Namespaces and names, while a list goes on.
+    /// The namespaces and names seen so far in a list that is in progress.
     listed: Option<HashSet<(String, String)>>,
 }
 
@@ -220,7 +222,7 @@ impl<F: Facts> Watch<F> {
                     tokio::time::sleep(ABSENT).await;
                 }
                 Err(error) => {
-                    // An API server that is down for a minute is nobody's mistake; that nothing is seen shows elsewhere.
+                    // Log at debug level, because a short API server outage needs no action and is reported elsewhere.
                     tracing::debug!("watch {}: {error}", self.resource.plural);
                     if matches!(code(&error), Some(401 | 403)) && refusals.on_refusal(Instant::now()) {
                         let what = &self.resource.plural;
@@ -276,7 +278,7 @@ impl<F: Facts> Watch<F> {
                     }
                 }
             }
-            // One that cannot be read must not keep others from being seen.
+            // One unparsable object must not stop the watch.
             Err(error) => {
                 tracing::warn!("{} {name} of cluster {key} cannot be read: {error}", self.resource.kind)
             }
@@ -304,8 +306,8 @@ impl<F: Facts> Watch<F> {
     }
 }
 
-/// The first and the last of a series of refusals. Only a pause ends it, because events say nothing about it: each list that is
-/// refused begins with one, and a watch that is permitted again may have none.
+/// The first and last time in a series of denied requests. Only a gap ends a series, because events do not indicate
+/// success: every denied list starts with an event, and a watch that is permitted again may have none.
 #[derive(Default)]
 struct Refusals(Option<(Instant, Instant)>);
 
@@ -318,7 +320,7 @@ impl Refusals {
     }
 }
 
-/// Returns the HTTP status that the API server answered with.
+/// Returns the HTTP status code of a watch error.
 fn code(error: &watcher::Error) -> Option<u16> {
     use watcher::Error::{InitialListFailed, WatchFailed, WatchStartFailed};
     match error {

@@ -1,5 +1,7 @@
-//! What is kept of documents. A shelf finds objects by their own namespace, and a document's cluster may be in another,
-//! so the name in a key here is the cluster's `namespace/name`.
+//! Caches of the documents: the topic, consumer group and user custom resources.
+//!
+//! A cache key holds the object's own namespace, but a document's cluster may be in another
+//! namespace. The `name` of a key is therefore the cluster's `namespace/name`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,7 +13,7 @@ use serde_json::json;
 
 use crate::caches::{ClusterKey, Entry, Facts, Shelf};
 
-/// Holds a document until what it declares is deleted.
+/// Blocks deletion of a document until the topic, group or user that it declares is deleted.
 pub(super) const FINALIZER: &str = "gantry.rs/reclaim";
 
 /// A document as it was last seen.
@@ -38,7 +40,7 @@ impl Facts for Seen {
         Ok(Seen { document, finalizers: object.metadata.finalizers.unwrap_or_default() })
     }
 
-    /// Status and finalizer are our own writes.
+    /// Ignores the status and finalizers, which the operator writes itself.
     fn differs(&self, other: &Seen) -> bool {
         let (one, other) = (&self.document, &other.document);
         (one.generation, one.deleting, &one.rotate, &one.problem)
@@ -46,20 +48,20 @@ impl Facts for Seen {
     }
 }
 
-/// Returns where a document is kept.
+/// Returns the cache key of a document.
 pub fn shelf_key(object: &DynamicObject) -> Option<ClusterKey> {
     let (own, cluster) = (object.metadata.namespace.as_deref()?, &object.data["spec"]["clusterRef"]);
     let cluster = ClusterKey::new(cluster["namespace"].as_str().unwrap_or(own), cluster["name"].as_str()?);
     Some(ClusterKey::new(own, cluster.to_string()))
 }
 
-/// Returns the cluster of the documents that are kept under a key.
+/// Returns the cluster that a document cache key refers to.
 pub fn cluster_of(key: &ClusterKey) -> ClusterKey {
     let (namespace, name) = key.name.split_once('/').unwrap_or_default();
     ClusterKey::new(namespace, name)
 }
 
-/// All documents; clones share them.
+/// One cache per document kind. Clones share the caches.
 #[derive(Debug, Default, Clone)]
 pub struct Shelves([Arc<Shelf<Seen>>; Kind::ALL.len()]);
 
@@ -68,7 +70,7 @@ impl Shelves {
         &self.0[kind as usize]
     }
 
-    /// Returns the documents of a cluster, but not those that are deleted and wait only for others' finalizers.
+    /// Returns the documents of a cluster, except deleted ones that wait only for other controllers' finalizers.
     pub(super) fn of(&self, cluster: &ClusterKey) -> Vec<Cached> {
         let mut all = Vec::new();
         for shelf in &self.0 {
@@ -89,7 +91,7 @@ impl Shelves {
         self.0.iter().flat_map(|shelf| shelf.keys()).map(|key| cluster_of(&key)).collect()
     }
 
-    /// Adds the gauge that counts them.
+    /// Registers the gauge that counts documents by kind and reason.
     pub fn register(&self, metrics: &Metrics) {
         let shelves = self.clone();
         let help = "Documents by kind and by the reason of their condition Ready.";

@@ -1,5 +1,5 @@
-//! What a look at documents reads and writes at the API server. Nothing here has the cluster's label: the planner would
-//! take it for a child that is no longer wanted.
+//! API server reads and writes of the document reconciler. Objects created here must not have the cluster's label, or
+//! the planner would delete them as obsolete child resources.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,8 @@ use crate::failure::Failure;
 use crate::leader::Leads;
 
 const CLAIMS: &str = "claims";
-/// A ConfigMap holds 1 MiB. Owners are only shown to people, so they give way to claims.
+/// A ConfigMap is limited to 1 MiB. Above this size the owners, which are only informational, are dropped in favor of
+/// the claims.
 const LARGEST_RECORD: usize = 1_000_000;
 
 pub(super) struct Objects<'a> {
@@ -28,7 +29,7 @@ pub(super) struct Objects<'a> {
     pub shelves: &'a Shelves,
 }
 
-/// A cluster's ConfigMap of claims and owners; null if there is none.
+/// A cluster's ConfigMap of claims and owners, or JSON null if it does not exist.
 pub(super) struct Record(Value);
 
 impl Record {
@@ -37,12 +38,12 @@ impl Record {
     }
 }
 
-/// Where one object is.
+/// The API and name of one object.
 struct Place {
     api: Api<DynamicObject>,
     resource: ApiResource,
     name: String,
-    /// For errors.
+    /// Identifies the object in error messages.
     title: String,
 }
 
@@ -66,7 +67,7 @@ impl Objects<'_> {
         Ok(Record(json!(self.get(self.record_place(&cluster.namespace, &cluster.name)).await?)))
     }
 
-    /// Stores claims and owners, unless somebody has edited them since they were read.
+    /// Stores the claims and owners. Fails if the ConfigMap has changed since it was read.
     pub async fn keep_record(
         &self,
         cluster: &ClusterFacts,
@@ -92,7 +93,8 @@ impl Objects<'_> {
             .map(drop)
     }
 
-    /// The Secret has no owner: with `reclaimPolicy: Retain` the user outlives its document, and so do its applications.
+    /// Writes or deletes a user's credentials Secret. The Secret has no owner reference, because with
+    /// `reclaimPolicy: Retain` the user and its applications outlive the document.
     pub async fn change_secret(
         &self,
         user: &Document,
@@ -116,7 +118,7 @@ impl Objects<'_> {
         }
     }
 
-    /// Adds or removes the finalizer, and returns the version that the document has then.
+    /// Adds or removes the finalizer, and returns the document's resulting resource version.
     pub async fn hold(&self, cached: &Cached, holds: bool) -> Result<String, Failure> {
         let (seen, version) = (&cached.facts, &cached.resource_version);
         if seen.is_held() == holds {
@@ -149,7 +151,7 @@ impl Objects<'_> {
         Ok(())
     }
 
-    /// The next look may come before the watch tells of our own write.
+    /// Caches a written document, because the next reconcile may start before the watch event arrives.
     fn remember(&self, document: &Document, written: DynamicObject) {
         if let (Some(key), Ok(entry)) = (shelf_key(&written), Entry::read(written)) {
             self.shelves.of_kind(document.entity().kind).put(&key, &document.name, entry);
@@ -183,7 +185,8 @@ impl Objects<'_> {
         self.write(place, place.api.patch(&place.name, &PatchParams::default(), &Patch::Merge(patch))).await
     }
 
-    /// Boxed, because a look holds a future for each of thousands of documents, and few of them write.
+    /// Sends a write if this pod is the leader. The future is boxed because a reconcile holds one for each of thousands
+    /// of documents, and few of them write.
     fn write<T>(
         &self,
         place: &Place,

@@ -1,4 +1,4 @@
-//! What calls for a look at documents that have not changed themselves.
+//! Triggers a reconcile of topic, consumer group and user resources (documents) when a cluster or a Secret changes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,11 +16,11 @@ use super::{Documents, cluster_of};
 use crate::caches::ClusterKey;
 use crate::watch::LONG_WATCH;
 
-/// Between two looks into the caches; they cost no request.
+/// Interval for polling the caches. A poll sends no requests.
 const TICK: Duration = Duration::from_secs(2);
 
 impl Documents {
-    /// Queues each cluster that has come, gone, or changed in what its documents depend on. Never returns.
+    /// Queues each cluster that was created, deleted, or changed in a way that affects its documents. Never returns.
     pub(super) async fn follow_clusters(&self) {
         let mut known = BTreeMap::new();
         loop {
@@ -45,8 +45,8 @@ impl Documents {
         cluster.is_some_and(|cluster| cluster.facts.mentions("\"allowedNamespaces\":"))
     }
 
-    /// Queues the cluster of each user whose Secret has changed. Only metadata is watched, only once there is a user, and
-    /// nothing of it is kept. Never returns.
+    /// Queues the cluster of each user whose Secret has changed. The watch covers only metadata, starts when the first
+    /// user exists, and caches nothing. Never returns.
     pub(super) async fn follow_secrets(&self) {
         while self.shelves.of_kind(Kind::User).keys().is_empty() {
             sleep(TICK).await;

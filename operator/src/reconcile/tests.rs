@@ -1,4 +1,4 @@
-//! Whole looks at clusters, before an API server in memory.
+//! Tests of full reconciles against an in-memory API server.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::testing::{self, Shared};
 
 const CLUSTERS: &str = "/apis/gantry.rs/v1alpha1/namespaces/ns/rocketmqclusters";
 
-/// An operator that leads, and its API server.
+/// An operator that holds the leader lease, and its API server.
 struct Trial {
     server: Shared,
     reconciler: Reconciler,
@@ -53,7 +53,7 @@ fn trial() -> Trial {
 }
 
 impl Trial {
-    /// Makes a cluster, as a user does.
+    /// Creates a cluster, as a user would.
     fn make(&self, name: &str, spec: Value) -> ClusterKey {
         let cluster = json!({
             "apiVersion": manifest::API_VERSION, "kind": manifest::KIND,
@@ -65,7 +65,7 @@ impl Trial {
         ClusterKey::new("ns", name)
     }
 
-    /// Brings the caches up to date, as the watches do.
+    /// Updates the caches, as the watches would.
     fn watch(&self) {
         for (path, object) in &self.server.lock().objects {
             let object: DynamicObject = serde_json::from_value(object.clone()).unwrap();
@@ -88,7 +88,7 @@ impl Trial {
         }
     }
 
-    /// Looks until nothing is written any more.
+    /// Reconciles until there are no more writes.
     async fn settle(&self, key: &ClusterKey) {
         for _ in 0..20 {
             let before = self.writes();
@@ -101,7 +101,7 @@ impl Trial {
         panic!("still writing: {:?}", &self.writes()[self.writes().len() - 5..]);
     }
 
-    /// All writes but events.
+    /// Returns all writes except events.
     fn writes(&self) -> Vec<String> {
         let server = self.server.lock();
         server.writes.iter().filter(|write| !write.contains("/events")).cloned().collect()
@@ -151,7 +151,7 @@ async fn a_new_cluster_gets_its_children_and_then_nothing_is_written() {
         assert!(made.contains(child), "no {child} in {made:?}");
     }
     assert_eq!(trial.said("c", "Ready").0, "Creating");
-    // What the watches say of it changes nothing, nor what others add to it.
+    // Neither watch events nor labels added by others cause a write.
     let kept = path_of(&ObjectRef::new(Kind::ConfigMap, "c-accepted"));
     let mut labelled = trial.server.lock().objects[&kept].clone();
     labelled["metadata"]["labels"]["theirs"] = json!("stays");
@@ -209,7 +209,7 @@ async fn an_object_of_someone_else_with_our_name_is_reported_and_left_alone() {
     let (reason, message) = trial.said("c", "SpecAccepted");
     assert_eq!(reason, "NameCollision");
     assert!(message.contains("Service c-namesrv exists and belongs to someone else"), "{message}");
-    // It goes, and ours comes.
+    // Once the other object is deleted, the operator creates its own.
     trial.server.lock().objects.remove(&path);
     trial.settle(&key).await;
     assert_eq!(trial.said("c", "SpecAccepted").0, "Accepted");
@@ -297,7 +297,7 @@ async fn a_second_operator_says_whose_a_cluster_is_and_writes_nothing() {
     };
     assert_eq!(said.len(), 1, "{said:?}");
     assert!(said[0].contains("operated by team-a/other"), "{said:?}");
-    // Uninstalled: nobody renews its lease.
+    // The other operator is uninstalled, so its lease is not renewed.
     trial.server.lock().put(lease, renewed(600));
     trial.settle(&key).await;
     let owner = trial.server.lock().objects[&path]["metadata"]["annotations"].clone();
@@ -305,7 +305,7 @@ async fn a_second_operator_says_whose_a_cluster_is_and_writes_nothing() {
     assert_eq!(trial.said("c", "SpecAccepted").0, "Accepted");
 }
 
-/// The API server gives an address back a moment after the service is gone.
+/// The API server releases a cluster IP shortly after the Service is deleted.
 #[tokio::test(start_paused = true)]
 async fn a_service_waits_a_moment_for_its_former_address_and_then_goes_without() {
     let trial = trial();
@@ -323,7 +323,7 @@ async fn a_service_waits_a_moment_for_its_former_address_and_then_goes_without()
     }
 }
 
-/// Returns a view of a cluster that has nothing but its own object.
+/// Returns the view of a cluster that has no child resources.
 fn bare_view(trial: &Trial, key: &ClusterKey) -> View {
     trial.reconciler.observer.cached(key).unwrap().unwrap()
 }
@@ -363,7 +363,7 @@ async fn a_manifest_that_cannot_be_read_says_so_and_stops_nobody_else() {
     }
     assert_eq!(trial.said("bad", "SpecAccepted").0, "InvalidSpec");
     assert_eq!(trial.said("good", "SpecAccepted").0, "Accepted");
-    // Its status is no better: that one is tried again later.
+    // If its status is also invalid, the reconcile fails and is retried.
     let path = format!("{CLUSTERS}/bad");
     let mut worse = trial.server.lock().objects[&path].clone();
     worse["status"]["brokers"] = json!("none");
@@ -426,7 +426,7 @@ async fn an_edit_that_cannot_be_applied_is_one_event_each_time_it_appears() {
     assert_eq!(said().len(), 1);
     assert!(said()[0].contains("brokerId"), "{:?}", said());
     edit(json!({ "config": {} })).await;
-    // One that needs a look at the cluster.
+    // An edit that can be validated only against the observed state.
     edit(json!({ "remove": [7] })).await;
     assert_eq!(said().len(), 2);
     assert!(said()[1].contains("there is no group 7"), "{:?}", said());
@@ -441,7 +441,7 @@ async fn a_status_that_someone_else_changed_is_not_overwritten() {
     let mut newer = trial.server.lock().objects[&path].clone();
     newer["status"]["brokers"]["nextGroupIndex"] = json!(7);
     newer["metadata"]["generation"] = json!(2);
-    // The caches know of the new generation and not yet of the new status.
+    // The cache has the new generation, but not the new status.
     let mut old = trial.server.lock().objects[&path].clone();
     old["metadata"]["generation"] = json!(2);
     trial.server.lock().put(&path, old);
@@ -488,7 +488,8 @@ async fn who_does_not_lead_any_more_writes_nothing() {
 async fn an_old_view_does_not_bring_back_a_group_that_is_gone() {
     let trial = trial();
     let key = trial.make("c", small());
-    // The cluster is taken, its status recorded, children are made; the broker's StatefulSet waits for an address.
+    // The cluster is claimed, its status recorded and its child resources created. The broker's StatefulSet waits for
+    // an address.
     for _ in 0..3 {
         trial.reconciler.look(&key).await;
     }

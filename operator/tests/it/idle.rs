@@ -1,5 +1,5 @@
-//! What the operator costs that has nothing to do: a hundred clusters of three groups with three members each, first
-//! made by it before an API server in this process, then left alone.
+//! Measures the cost of an idle operator. It first creates 100 clusters, each with three groups of three members,
+//! against an in-process API server.
 
 mod api_server;
 mod documents;
@@ -20,26 +20,28 @@ use crate::idle::api_server::Shared;
 
 const CLUSTERS: usize = 100;
 const NAMESPACE: &str = "idle";
-/// How long making all of them may take.
+/// Timeout for creating all clusters.
 const MAKING: Duration = Duration::from_secs(400);
-/// Everything is made when nothing was written for so long: a settled cluster is looked at every ten seconds.
+/// Creation is complete after this long without a write. Longer than the 10 s reconcile interval of a ready cluster.
 const QUIET: Duration = Duration::from_secs(15);
-/// How long it is watched then.
+/// Duration of the measurement.
 const WINDOW: Duration = Duration::from_secs(30);
-/// Requests of that time: fewer than one a second.
+/// Limit on API requests during the measurement: fewer than one per second.
 const MOST_REQUESTS: u64 = WINDOW.as_secs() - 1;
 
-/// Names another program to measure, such as the one of an image: `GANTRY_OPERATOR=... make test ONLY='test(/^idle::/)'`.
+/// Selects another binary to measure, such as one from an image:
+/// `GANTRY_OPERATOR=... make test ONLY='test(/^idle::/)'`.
 const PROGRAM: &str = "GANTRY_OPERATOR";
 
-/// What an operator may take: in seconds, what ninety-nine of a hundred looks take at most, and resident memory in MiB.
+/// Limits on the p99 reconcile duration (seconds) and resident memory (MiB). A non-zero `code` replaces the measured
+/// code size (MiB).
 struct Limits {
     p99: f64,
     memory: u64,
     code: u64,
 }
 
-/// A build that is not optimised is slower, and more of it is code: an optimised one has 16 MiB.
+/// A debug build is slower and has more code, so it is charged the 16 MiB of an optimized build.
 fn limits() -> Limits {
     match cfg!(debug_assertions) && std::env::var_os(PROGRAM).is_none() {
         true => Limits { p99: 0.25, memory: 50, code: 16 },
@@ -112,7 +114,7 @@ fn declare(store: &Shared) {
     }
 }
 
-/// Waits until all clusters are ready and nothing is written any more; returns when the last write was seen.
+/// Waits until all clusters are ready and writes have stopped. Returns the time of the last write.
 async fn settle(store: &Shared, operator: &Operator) -> Instant {
     let begun = Instant::now();
     let (mut writes, mut since) = (0, begun);
@@ -160,7 +162,7 @@ fn difference(after: &Requests, before: &Requests) -> Requests {
     after.iter().filter_map(more).collect()
 }
 
-/// The operator as a process of its own.
+/// The operator, running as a child process.
 struct Operator {
     process: Child,
     slot: Slot,
@@ -202,7 +204,7 @@ impl Operator {
         fs::read_to_string(&self.log).unwrap()
     }
 
-    /// Whoever reads logs is not called for nothing.
+    /// Asserts that the log has no warnings or errors.
     fn assert_quiet(&self) {
         let log = self.log();
         assert!(log.contains("INFO"), "this is not the log: {log:?}");
@@ -211,7 +213,7 @@ impl Operator {
         assert_eq!(complaints, Vec::<&str>::new());
     }
 
-    /// Returns a line of the process's status in MiB.
+    /// Returns a memory field of `/proc/PID/status` in MiB.
     fn memory(&self, line: &str) -> u64 {
         let status = fs::read_to_string(format!("/proc/{}/status", self.process.id())).unwrap();
         let value = status.lines().find_map(|text| text.strip_prefix(line)?.strip_prefix(':')).unwrap();
@@ -238,7 +240,7 @@ impl Drop for Operator {
     }
 }
 
-/// How many looks took at most how long.
+/// The cumulative histogram of reconcile durations.
 struct Looks {
     buckets: Vec<(f64, u64)>,
 }

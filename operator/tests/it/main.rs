@@ -1,4 +1,4 @@
-//! Integration tests of `operator`. They share one binary, because each binary costs a link.
+//! Integration tests of `operator`. They share one binary to save link time.
 #![allow(clippy::unwrap_used)]
 
 mod idle;

@@ -1,5 +1,5 @@
-//! The rights that the chart gives the operator, and what it does with them: neither has more than the other. The kinds
-//! are read off the code; what is done with each is said here.
+//! Checks that the Helm chart grants exactly the RBAC permissions that the operator uses. The kinds come from the code,
+//! and the verbs are listed here.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use planner::object::Kind;
 /// The chart with its default values, as `make generate` renders it.
 const RENDERED: &str = include_str!("../../../deploy/kubernetes/operator.yaml");
 
-/// By API group and resource: the verbs.
+/// Verbs by API group and resource.
 type Rights = BTreeMap<(String, String), BTreeSet<String>>;
 
 #[test]
@@ -22,7 +22,7 @@ fn the_chart_grants_what_the_operator_uses_and_nothing_else() {
     }
     add(&mut used, &api::clusters(), "", &format!("get {watched} patch"));
     add(&mut used, &api::clusters(), "/status", "update");
-    // Children name the cluster as an owner that waits for them; some API servers ask for this right then.
+    // Owner references set `blockOwnerDeletion`, for which some API servers require this permission.
     add(&mut used, &api::clusters(), "/finalizers", "update");
     for kind in manifest::documents::Kind::ALL {
         add(&mut used, &api::documents(kind), "", &format!("{watched} patch"));
@@ -44,7 +44,7 @@ fn add(rights: &mut Rights, resource: &ApiResource, below: &str, verbs: &str) {
     rights.entry(place).or_default().extend(verbs.split_whitespace().map(str::to_owned));
 }
 
-/// Reads the rules of all roles; each has its lists on one line each.
+/// Parses the rules of all roles. Each list must be on a single line.
 fn granted() -> Rights {
     let mut rights = Rights::new();
     let (mut groups, mut resources) = (Vec::new(), Vec::new());

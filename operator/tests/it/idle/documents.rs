@@ -1,4 +1,4 @@
-//! An operator that finds only one of the three kinds of documents installed.
+//! Tests an operator for which only one of the three document kinds is available.
 
 use serde_json::{Value, json};
 use tokio::net::TcpListener;

@@ -1,5 +1,5 @@
-//! What runs in the clusters: pods and volume claims as a StatefulSet would have them, ready at once, and members that
-//! answer as processes would that do what their live settings say.
+//! Simulates the workloads. Creates a StatefulSet's pods and PVCs, immediately ready, and serves member status
+//! according to the live settings.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv4Addr};
@@ -127,7 +127,7 @@ async fn answer(mut stream: TcpStream, store: Shared) {
     }
 }
 
-/// Returns the length of the first request, if it is all there.
+/// Returns the length of the first request, if it is complete.
 fn whole(bytes: &[u8]) -> Option<usize> {
     let text = String::from_utf8_lossy(bytes);
     let head = text.find("\r\n\r\n")?;
