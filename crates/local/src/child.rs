@@ -1,7 +1,7 @@
-//! One process of a member: spawn it, ask it to end, end it; its last words.
+//! Spawns, signals and waits for a member's process, and reads the end of its log.
 //!
-//! A child holds one end of a socket pair as its standard input. When this process ends, however it
-//! does, the other end closes and the child stops by itself (see `member.rs`).
+//! A child has one end of a socket pair as its standard input. When the runner exits for any reason, the other end
+//! closes and the child stops by itself (see `member.rs`).
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom};
@@ -16,7 +16,7 @@ use tokio::process::Command;
 use crate::kept_ports;
 use crate::placement::Placement;
 
-/// From this size on, a log is put aside as `log.1` before the next start.
+/// A log of at least this size is rotated to `log.1` before the next start.
 const LARGEST_LOG: u64 = 64 << 20;
 /// How much of a log's end is read to find its last line.
 const LAST_WORDS: u64 = 4_096;
@@ -57,37 +57,38 @@ impl Child {
         self.pid
     }
 
-    /// Waits for the end of the process. Safe to cancel.
+    /// Waits for the process to exit. Cancel-safe.
     pub(crate) async fn wait(&mut self) -> io::Result<ExitStatus> {
         self.process.wait().await
     }
 
-    /// Returns the listening sockets that the process has left with us.
+    /// Returns the listening sockets that the process has passed to the runner.
     pub(crate) fn take_ports(&self) -> Vec<OwnedFd> {
         kept_ports::receive(&self.stdin).unwrap_or_default()
     }
 
-    /// Asks the process to end cleanly; its ports close when it closes them.
+    /// Sends SIGTERM. Drops the runner's copies of the listening sockets first, so that the ports close when the
+    /// process closes them.
     pub(crate) fn terminate(&self) {
         drop(self.take_ports());
         self.signal(Signal::TERM);
     }
 
-    /// Ends the process at once.
+    /// Sends SIGKILL.
     pub(crate) fn kill(&self) {
         self.signal(Signal::KILL);
     }
 
     fn signal(&self, signal: Signal) {
-        // Only while it is not waited for: until then the id is ours and nobody else's.
+        // `id()` is `None` once the child has been reaped, so a reused pid is never signalled.
         if let Some(pid) = self.process.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw) {
-            // The only failure left is that it has just ended, which is what was wanted.
+            // This can only fail if the process has just exited.
             let _ = kill_process(pid, signal);
         }
     }
 }
 
-/// Returns the last line of a log that is not empty.
+/// Returns the last non-empty line of a log.
 pub(crate) fn last_words(log: &Path) -> Option<String> {
     let mut file = File::open(log).ok()?;
     let length = file.metadata().ok()?.len();

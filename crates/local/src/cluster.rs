@@ -1,4 +1,5 @@
-//! A running cluster: launch it, wait until it is ready, edit it, hear of a member that is beyond help, stop it in order.
+//! The handle to a running local cluster: launches it, waits for readiness or failure, applies edits and stops it in
+//! order.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -25,14 +26,14 @@ use crate::supervisor::Listener;
 
 /// The version of the members this command runs: its own.
 const VERSION: &str = env!("CARGO_PKG_VERSION");
-/// From one look at all members to the next: while something comes of it, and at most.
+/// Initial interval between reconciles. It doubles up to `MAX_RECONCILE_INTERVAL` while nothing changes.
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 /// How long a cluster whose members are ready waits for its documents to be applied.
 const APPLIED_WITHIN: Duration = Duration::from_secs(60);
 
-/// A cluster of child processes. Stop it with [`Cluster::stop`]; dropping it asks the members to stop
-/// too, but nobody waits for them then.
+/// A cluster of child processes. Stop it with [`Cluster::stop`]. Dropping it also stops the members, but does not wait
+/// for them.
 pub struct Cluster {
     board: Board,
     console: Option<String>,
@@ -47,27 +48,27 @@ pub struct Cluster {
     applied: watch::Receiver<bool>,
 }
 
-/// What the owner of the machine is told.
+/// Commands for the task that owns the [`Runner`].
 #[derive(Default)]
 struct Orders {
     stop: bool,
-    /// The manifest as it was edited last.
+    /// The most recently edited manifest and its documents.
     edited: Option<(Validated, Option<Documents>)>,
 }
 
 impl Cluster {
-    /// Checks manifest, ports and data folder, then starts the members: name servers at once, brokers when
-    /// those are ready. Call it inside a runtime; `listener` hears every [`Event`] and must not block.
+    /// Checks the manifest, ports and data directory, then starts the members: name servers first, and brokers once
+    /// those are ready. Must be called inside a Tokio runtime. `listener` receives every [`Event`] and must not block.
     ///
     /// # Errors
-    /// [`StartError`]; nothing has been started then.
+    /// Returns a [`StartError`], in which case nothing has been started.
     pub fn launch(
         manifest: &Validated,
         options: LocalOptions,
         listener: impl Fn(Event) + Send + Sync + 'static,
     ) -> Result<Cluster, StartError> {
         can_run(manifest)?;
-        // The members inherit it.
+        // The members inherit the raised limit.
         daemon::open_files::raise_limit();
         let listener: Listener = Arc::new(listener);
         let board = Board::new();
@@ -101,11 +102,11 @@ impl Cluster {
         })
     }
 
-    /// Waits until every member is ready, but for slaves that still catch up when their time is over; a note
-    /// names those. Then waits for the documents. Safe to cancel.
+    /// Waits until every member is ready, then until the documents are applied. Slaves that are still catching up at
+    /// their timeout are reported in a note and not waited for. Cancel-safe.
     ///
     /// # Errors
-    /// A member was given up; stop the cluster.
+    /// A member failed permanently. The caller should stop the cluster.
     pub async fn ready(&self) -> Result<(), MemberFailed> {
         let ready = async {
             self.board.all_ready(None).await;
@@ -121,18 +122,17 @@ impl Cluster {
         }
     }
 
-    /// Waits until a member is given up that was there from the start; without that, forever. Safe to cancel.
+    /// Waits until one of the initial members fails permanently, which may be never. Cancel-safe.
     pub async fn failed(&self) -> MemberFailed {
         self.board.first_failure().await
     }
 
-    /// Hands over the manifest as it is now. What comes of it is told by [`Event`]s; one that cannot be followed changes
-    /// nothing.
+    /// Submits an edited manifest. The result is reported through [`Event`]s; a rejected edit changes nothing.
     pub fn edit(&self, manifest: Validated) {
         self.order(manifest, None);
     }
 
-    /// The same with the documents beside it, which are followed only if the manifest is.
+    /// Submits an edited manifest with its documents. The documents are applied only if the manifest is accepted.
     pub fn edit_all(&self, bundle: Bundle) {
         self.order(bundle.cluster, Some(bundle.documents));
     }
@@ -152,13 +152,13 @@ impl Cluster {
         self.orders.send_modify(|orders| orders.edited = Some((manifest, documents)));
     }
 
-    /// Returns the name servers' addresses the way clients take them: `127.0.0.1:9876;127.0.0.1:9877`.
+    /// Returns the name servers' addresses in the format of `namesrvAddr`: `127.0.0.1:9876;127.0.0.1:9877`.
     pub fn name_server_address(&self) -> String {
         let addresses = self.board.addresses(Role::NameServer);
         addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(";")
     }
 
-    /// Returns where clients connect while this manifest holds.
+    /// Returns the client endpoints for `manifest`.
     pub fn endpoints(&self, manifest: &Validated) -> Endpoints {
         self.board.endpoints(manifest)
     }
@@ -168,35 +168,36 @@ impl Cluster {
         self.console.as_deref()
     }
 
-    /// Returns the process of a member, while there is one.
+    /// Returns the process id of a member, if it is running.
     pub fn pid(&self, member: &str) -> Option<u32> {
         self.board.pid(member)
     }
 
-    /// Returns the folder that data and logs are in.
+    /// Returns the directory that contains data and logs.
     pub fn data(&self) -> &Path {
         &self.data
     }
 
-    /// Returns the file with the authority that clients are to trust, if there is one.
+    /// Returns the path of the CA certificate that clients must trust, if there is one.
     pub fn authority(&self) -> Option<PathBuf> {
         Some(self.access.join(SERVER.authorities)).filter(|file| file.exists())
     }
 
-    /// Returns what members are called with now, whatever they ask of clients.
+    /// Returns the current credentials and TLS settings for calling members, regardless of what they require of
+    /// clients.
     pub fn caller(&self) -> Caller {
         Caller::of(&Secret::read_folder(&self.access).unwrap_or_default())
     }
 
-    /// Stops gateways, proxies, masters, then slaves, which so get the last messages too, then controllers and name servers; each member has its
-    /// time and is killed after that. Then removes what goes with the cluster: volumes that are not kept, and a
-    /// temporary data folder.
+    /// Stops the members in order: gateways, proxies, masters, slaves (so that they receive the last messages),
+    /// controllers and name servers. A member that exceeds its timeout is killed. Then removes ephemeral volumes, and
+    /// the data directory if it is temporary.
     pub async fn stop(self) {
-        // First, or it could write into a folder that is being removed.
+        // Stop this task first, or it could write to a directory that is being removed.
         self.keeper.abort();
         let _ = self.keeper.await;
         self.orders.send_modify(|orders| orders.stop = true);
-        // An owner that panicked has dropped the members, which end with their standard input.
+        // If the task panicked, it has dropped the members, which exit when their standard input closes.
         let _ = self.owner.await;
     }
 }
@@ -212,7 +213,7 @@ fn can_run(manifest: &Validated) -> Result<(), StartError> {
     }
 }
 
-/// Owns the machine until it is told to stop, or nobody is left who could tell.
+/// Reconciles the cluster until it receives the stop command or the [`Cluster`] is dropped.
 async fn look_after(
     mut machine: Machine,
     mut orders: watch::Receiver<Orders>,
@@ -244,7 +245,7 @@ async fn look_after(
         let mut stop = orders.clone();
         let wrote = tokio::select! {
             wrote = machine.pass() => wrote,
-            // Also when nobody is left who could tell.
+            // Also completes if the `Cluster` is dropped.
             _ = stop.wait_for(|orders| orders.stop) => break,
         };
         let now = machine.declared();
@@ -252,7 +253,7 @@ async fn look_after(
             declared.send_replace(now);
         }
         if let Some(caller) = caller {
-            // It may have given up.
+            // The caller may have timed out.
             let _ = caller.send(machine.cluster());
         }
         pause = if news || wrote { FIRST_PAUSE } else { (pause * 2).min(LONGEST_PAUSE) };

@@ -1,7 +1,7 @@
-//! The web console of a local cluster, by socket activation: the runner holds the port and starts the process when somebody
-//! connects. Until then it costs nothing, and whatever happens to it leaves the cluster alone.
+//! Socket activation for the web console of a local cluster. The runner holds the port and starts the console process
+//! on the first connection, so an unused console costs nothing and its failures do not affect the cluster.
 //!
-//! The process gets the listening socket over its standard input, and exits when that closes.
+//! The process receives the listening socket over its standard input, and exits when that closes.
 
 use std::ffi::OsString;
 use std::io;
@@ -29,13 +29,13 @@ use crate::supervisor::Listener;
 use crate::world::World;
 use crate::{files, kept_file, kept_ports};
 
-/// The pause after a console has died.
+/// Delay before the console can restart after it has exited.
 const RESTART_AFTER: Duration = Duration::from_secs(1);
 
-/// Returns the socket that the runner has passed to this process, which from now on exits with the runner.
+/// Returns the socket that the runner has passed to this process, and makes the process exit when the runner does.
 ///
 /// # Errors
-/// No runner has started this process.
+/// Fails if this process was not started by a runner.
 pub fn inherit() -> anyhow::Result<TcpListener> {
     let socket = kept_ports::receive(io::stdin()).and_then(|mut sockets| sockets.pop());
     let socket = socket.context("standard input carries no socket; only gantry up passes one")?;
@@ -46,7 +46,7 @@ pub fn inherit() -> anyhow::Result<TcpListener> {
     Ok(socket.into())
 }
 
-/// An open port with the console behind it.
+/// The console's listening port and the task that starts its process on demand.
 pub(crate) struct Console {
     pub(crate) link: String,
     args: watch::Sender<Vec<OsString>>,
@@ -54,7 +54,7 @@ pub(crate) struct Console {
 }
 
 impl Console {
-    /// Listens on the usual port, or on any if that is taken.
+    /// Listens on the default port, or on a random one if that is taken.
     pub(crate) fn open(
         world: &World,
         site: &Site,
@@ -65,14 +65,14 @@ impl Console {
             .or_else(|_| TcpListener::bind(loopback(0)))?;
         socket.set_nonblocking(true)?;
         let key = kept_file::draw_token()?;
-        // Also where users log in: an edit may switch access control off.
+        // Include the key even if viewers log in as users, because an edit may disable access control.
         let link = format!("http://{}/?key={key}", socket.local_addr()?);
         let (args, told) = watch::channel(args(world, site));
         let activator = Activator { socket, gantry_bin, folder: folder(world, site), key };
         Ok(Console { link, args, task: tokio::spawn(activator.run(told, listener)) })
     }
 
-    /// Replaces the process if an edit has changed its arguments.
+    /// Restarts the process if an edit has changed its arguments.
     pub(crate) fn follow(&self, world: &World, site: &Site) {
         let args = args(world, site);
         if *self.args.borrow() != args {
@@ -104,7 +104,7 @@ fn args(world: &World, site: &Site) -> Vec<OsString> {
         ("--member-tls", site.access_folder(cluster).join(CONSOLE_TLS).into()),
         login,
     ];
-    // It has no user of its own to sign samples with.
+    // Sample only without ACLs, because the console has no user of its own to sign requests with.
     let sample = (!acl.enabled).then(|| "--sample".into());
     options.into_iter().flat_map(|(option, value)| [option.into(), value]).chain(sample).collect()
 }
@@ -127,7 +127,7 @@ impl Activator {
                     .map_or_else(|error| format!("{error:#}"), |status| status.to_string());
                 let words =
                     last_words(&self.folder.join("log")).map(|words| format!("; it last said: {words}"));
-                // Whoever waits would start a broken console again and again.
+                // Drop pending connections, which would otherwise restart a broken console over and over.
                 while self.socket.accept().is_ok() {}
                 listener(Event::Note(format!(
                     "the console has ended ({how}) and starts again at the next visit{}",
@@ -142,9 +142,9 @@ impl Activator {
         }
     }
 
-    /// Waits for a visitor, then for the end of the process. Cancelling kills it.
+    /// Waits for a connection, starts the process and waits for it to exit. Cancelling kills the process.
     async fn serve(&self, args: &[OsString]) -> anyhow::Result<ExitStatus> {
-        // Only to wait without accepting, which tokio offers for streams and not for listeners.
+        // Wrap the listener as a stream to wait for readiness without accepting, which Tokio offers only for streams.
         TcpStream::from_std(OwnedFd::from(self.socket.try_clone()?).into())?.readable().await?;
         std::fs::create_dir_all(&self.folder).with_context(|| format!("create {}", self.folder.display()))?;
         files::write_token(&self.folder.join("key"), &self.key)?;

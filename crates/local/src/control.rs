@@ -1,9 +1,9 @@
-//! The control socket of a cluster. It stands in for the API server: commands read the cluster with its
-//! status there and annotate it, as they do on Kubernetes.
+//! The control socket of a local cluster. It replaces the Kubernetes API server: commands use it to read the cluster
+//! with its status and to annotate it.
 //!
-//! It is a Unix socket in the temporary folder, named after the user and the first name server's port. Each end checks that
-//! the other belongs to the same user. A connection carries one JSON text each way: an optional [`Annotation`] or the text
-//! `"latest"`, and the cluster.
+//! It is a Unix socket in the temporary directory, named after the user and the first name server's port. Each end
+//! checks that the peer is the same user. A connection carries one JSON request (an optional [`Annotation`], or the
+//! string `"latest"`) and one JSON response (the cluster).
 
 use std::io;
 use std::path::PathBuf;
@@ -18,15 +18,15 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 
-/// How long one exchange may take; members are asked in between, and some may not answer.
+/// Timeout of one exchange. It includes querying the members, some of which may not respond.
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
-/// Bytes of a text at most.
+/// Maximum size of a request or response.
 const LONGEST_TEXT: u64 = 4 << 20;
-/// The pause after a connection could not be accepted, as when no file can be opened.
+/// Backoff after a failed accept, for example when file descriptors have run out.
 const ACCEPT_AGAIN: Duration = Duration::from_millis(100);
 /// Commands that are served at a time; more wait in the backlog.
 const MAX_CONNECTIONS: usize = 16;
-/// The request for the result of the last pass.
+/// The request for the result of the last reconcile.
 const LATEST: &str = "latest";
 
 /// A change of one annotation; without a value it is removed.
@@ -36,18 +36,19 @@ pub struct Annotation {
     pub value: Option<String>,
 }
 
-/// Returns the cluster whose first name server has this port, as an API server would, after an optional change.
+/// Applies an optional annotation change to the cluster whose first name server has this port, and returns the cluster
+/// as an API server would.
 ///
 /// # Errors
-/// `NotFound` or `ConnectionRefused`: this user runs no such cluster. Others: it did not answer.
+/// `NotFound` or `ConnectionRefused` if this user runs no such cluster. Any other error means that it did not respond.
 pub async fn ask(name_server_port: u16, change: Option<Annotation>) -> io::Result<Value> {
     call(name_server_port, &change).await
 }
 
-/// Returns the cluster as of the runner's last pass, without waiting for its members.
+/// Returns the cluster as of the runner's last reconcile, without waiting for its members.
 ///
 /// # Errors
-/// As [`ask`].
+/// Fails in the same cases as [`query`].
 pub async fn latest(name_server_port: u16) -> io::Result<Value> {
     call(name_server_port, &LATEST).await
 }
@@ -62,13 +63,13 @@ async fn call(name_server_port: u16, request: &impl Serialize) -> io::Result<Val
     timeout(ANSWER_WITHIN, exchange).await?
 }
 
-/// A command that waits for the cluster.
+/// A control request that waits for the next reconcile.
 pub(crate) struct Call {
     pub(crate) change: Option<Annotation>,
     pub(crate) answer: oneshot::Sender<Value>,
 }
 
-/// An open control socket; it goes with the value.
+/// An open control socket, which is closed and removed on drop.
 pub(crate) struct Socket {
     path: PathBuf,
     server: JoinHandle<()>,
@@ -76,10 +77,10 @@ pub(crate) struct Socket {
 }
 
 impl Socket {
-    /// Opens the socket and hands calls over, one at a time. The port must be the caller's.
+    /// Opens the socket and forwards requests to `calls`. The caller must own `name_server_port`.
     pub(crate) fn open(name_server_port: u16, calls: mpsc::Sender<Call>) -> Result<Socket, String> {
         let path = path(name_server_port);
-        // Left by a runner that was killed. If it cannot be removed, binding says so.
+        // Remove any socket left by a killed runner. If that fails, `bind` reports the error.
         let _ = std::fs::remove_file(&path);
         let listener = UnixListener::bind(&path).map_err(|error| {
             format!(
@@ -97,7 +98,7 @@ impl Socket {
                     connections.join_next().await;
                 }
                 match listener.accept().await {
-                    // The command hears of a failure by its closed connection.
+                    // On failure, the command sees its connection close.
                     Ok((stream, _)) => {
                         connections
                             .spawn(timeout(ANSWER_WITHIN, serve(stream, calls.clone(), published.clone())));
@@ -118,7 +119,7 @@ impl Socket {
 impl Drop for Socket {
     fn drop(&mut self) {
         self.server.abort();
-        // One that stays is replaced at the next start.
+        // If this fails, the next start replaces the file.
         let _ = std::fs::remove_file(&self.path);
     }
 }
@@ -148,7 +149,7 @@ fn user() -> u32 {
     rustix::process::geteuid().as_raw()
 }
 
-/// The temporary folder is everybody's.
+/// Checks that the peer is the same user, because the temporary directory is shared by all users.
 fn check_peer(stream: &UnixStream) -> io::Result<()> {
     match stream.peer_cred()?.uid() {
         peer if peer == user() => Ok(()),

@@ -1,5 +1,5 @@
-//! The topics, groups and users of a manifest's file, looked after by a task of their own. What Kubernetes would keep is
-//! in one folder: the documents with their status, who owns what, and a folder for each user's Secret.
+//! A task that reconciles the topics, groups and users in a manifest file. The state that Kubernetes would store is in
+//! one directory: the documents with their status, the owners file, and a subdirectory for each user's Secret.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -21,10 +21,10 @@ use crate::supervisor::Listener;
 use crate::{files, secrets};
 
 const KEPT: &str = "documents.json";
-/// Until the next look while a master does not answer.
+/// Retry interval while a master does not respond.
 const SOON: Duration = Duration::from_secs(1);
 
-/// Everything that calls for a look when it changes.
+/// The inputs of a reconcile. A change to any of them triggers one.
 #[derive(Clone, PartialEq)]
 pub(crate) struct Declared {
     pub documents: Documents,
@@ -34,17 +34,17 @@ pub(crate) struct Declared {
     pub caller: Caller,
 }
 
-/// What is remembered from one look to the next.
+/// Reconciles documents, and holds the state that is needed between reconciles.
 pub(crate) struct Keeper {
     folder: PathBuf,
     listener: Listener,
     known: Vec<Document>,
-    /// What was last reported as wrong, so that it is said once.
+    /// The problems reported last, so that each is reported only once.
     said: BTreeSet<String>,
 }
 
 impl Keeper {
-    /// Finds the documents of the last run. Without them nothing is deleted, so a damaged file stops nothing.
+    /// Loads the documents of the last run. A corrupt file is not fatal: without it, nothing is deleted.
     pub fn open(folder: PathBuf, listener: Listener) -> Keeper {
         let path = folder.join(KEPT);
         let known = fs::read(&path)
@@ -59,7 +59,8 @@ impl Keeper {
         Keeper { folder, listener, known, said: BTreeSet::new() }
     }
 
-    /// Runs until the machine is gone. `applied` is set once a look has reached every master, or there is nothing to apply.
+    /// Runs until the sender of `declared` is dropped. Sets `applied` once a reconcile has reached every master, or if
+    /// there is nothing to apply.
     pub async fn run(mut self, mut declared: watch::Receiver<Declared>, applied: watch::Sender<bool>) {
         loop {
             let wanted = declared.borrow_and_update().clone();
@@ -76,7 +77,8 @@ impl Keeper {
         }
     }
 
-    /// Returns when to look again; `None` if a master did not answer, or refused while it was starting.
+    /// Reconciles once and returns the delay until the next time. Returns `None` if a master did not respond, or
+    /// rejected a request while starting.
     async fn look(
         &mut self,
         Declared { mut documents, cluster, client_config, target, caller }: Declared,
@@ -153,8 +155,8 @@ impl Keeper {
     }
 }
 
-/// Does what an API server does with an edit: keeps the status, counts generations, and holds what has left the file until
-/// it is reclaimed. A document that only names something else now deletes nothing.
+/// Applies an edit as an API server would: keeps the status, increments generations, and retains removed documents
+/// until they are reclaimed. A document that is edited to name another resource deletes nothing.
 fn follow(known: &[Document], mut written: Vec<Document>) -> Vec<Document> {
     let mut left: BTreeMap<_, _> = known.iter().map(|document| (document.entity(), document)).collect();
     let names: BTreeSet<_> =

@@ -1,4 +1,4 @@
-//! What happens to the members of a cluster, as the caller hears it.
+//! Events that a local cluster reports to the caller.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -6,71 +6,71 @@ use std::time::Duration;
 
 use manifest::Role;
 
-/// One thing that happened. Events of one member come in order.
+/// A change in a local cluster. The events of one member are delivered in order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Event {
-    /// A member answered that it is ready, for the first time.
+    /// A member became ready for the first time.
     Ready(Ready),
     /// A member that had died is ready again.
     Restarted(Ready),
-    /// A member ended although nobody asked it to, or did not become ready in time.
+    /// A member exited unexpectedly, or did not become ready in time.
     Died {
         member: String,
-        /// How it ended: `exit status: 1`, `signal: 9 (SIGKILL)`.
+        /// The exit status, such as `exit status: 1` or `signal: 9 (SIGKILL)`.
         how: String,
-        /// The last line of its log, when there is one that may say why.
+        /// The last line of its log, if that may explain the exit.
         last_words: Option<String>,
         log: PathBuf,
         restart_in: Duration,
     },
-    /// A member ended because it was asked to.
+    /// A member exited on request.
     Stopped {
         member: String,
-        /// How it ended, when that was not a clean end.
+        /// The exit status, if the exit was not clean.
         problem: Option<String>,
     },
-    /// A member did not end in time and was killed.
+    /// A member did not exit in time and was killed.
     Killed { member: String, after: Duration },
-    /// Controllers have made a member the master of its group.
+    /// The controllers elected a member as the master of its group.
     Elected { member: String, group: String, epoch: i64 },
-    /// An edited manifest is followed from now on.
+    /// An edited manifest was accepted and is being applied.
     EditAccepted,
-    /// An edited manifest is not followed; what runs goes on as it is.
+    /// An edited manifest was rejected. The cluster keeps running unchanged.
     EditRefused { problems: Vec<String> },
-    /// Something is done on the way to what the manifest says.
+    /// A step was taken towards the desired state.
     Step {
-        /// In one word, as the events of a Kubernetes cluster have it: `DrainStarted`.
+        /// The reason, as in a Kubernetes event, such as `DrainStarted`.
         reason: &'static str,
         text: String,
     },
-    /// Something is still to come; told once until it is over.
+    /// The plan is waiting for something. Reported once per wait.
     Waiting {
-        /// In one word, as the conditions of a Kubernetes cluster have it: `ScalingOut`.
+        /// The reason, as in a Kubernetes condition, such as `ScalingOut`.
         reason: &'static str,
         text: String,
-        /// Whether a person has to do something.
+        /// Whether an administrator has to intervene.
         blocked: bool,
     },
-    /// What was edited is done: all is as the manifest says.
+    /// An edit is fully applied, and the cluster matches the manifest.
     AsWanted,
     /// Brokers were changed to match the documents of these topics, groups and users.
     DocumentsApplied { changed: Vec<String> },
-    /// Something the user should know that stops nothing.
+    /// A non-fatal notice for the user.
     Note(String),
 }
 
-/// A member that serves.
+/// Details of a member that has become ready.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ready {
     pub member: String,
     pub role: Role,
-    /// What it is in its cluster: `name server`, `controller`, `master`, `slave`, or `broker` where masters are elected.
+    /// Its role for display: `name server`, `controller`, `master`, `slave`, or `broker` if masters are elected.
     pub duty: &'static str,
     /// Where clients reach it.
     pub address: SocketAddr,
     /// Where its probes and metrics are.
     pub health: SocketAddr,
     pub pid: u32,
-    /// From the start of the process to the first answer that it is ready.
+    /// Time from the start of the process to the first successful readiness probe.
     pub took: Duration,
 }

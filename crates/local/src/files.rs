@@ -1,4 +1,4 @@
-//! The data folder of a local cluster: one lock, a folder per member.
+//! The data directory of a local cluster, with its lock file and one subdirectory per member.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{ErrorKind, Read, Seek, Write};
@@ -13,16 +13,16 @@ use crate::start_error::StartError;
 
 const LOCK: &str = "gantry.lock";
 
-/// A data folder that is ours while this lives.
+/// A data directory that is locked for as long as this value lives.
 pub(crate) struct DataFolder {
     pub(crate) path: PathBuf,
-    /// Whether it goes when the cluster stops.
+    /// Whether the directory is removed when the cluster stops.
     pub(crate) temporary: bool,
     _lock: File,
 }
 
 impl DataFolder {
-    /// Creates and locks the folder; without a path, one in the system's temporary folder.
+    /// Creates and locks the directory. Without a path, creates one in the system's temporary directory.
     pub(crate) fn open(path: Option<&Path>, cluster: &str) -> Result<DataFolder, StartError> {
         let (path, temporary) = match path {
             Some(path) => {
@@ -36,22 +36,21 @@ impl DataFolder {
         Ok(DataFolder { path, temporary, _lock: lock })
     }
 
-    /// Removes the folder if it was a temporary one.
+    /// Removes the directory if it is temporary. Returns its path if the removal failed.
     pub(crate) fn remove_if_temporary(&self) -> Option<PathBuf> {
         if !self.temporary {
             return None;
         }
-        // What cannot be removed stays behind in the temporary folder; the caller names it.
         fs::remove_dir_all(&self.path).err().map(|_| self.path.clone())
     }
 
-    /// Returns the bytes that are free for us on the folder's file system.
+    /// Returns the bytes available to this user on the directory's file system.
     pub(crate) fn free_bytes(&self) -> Option<u64> {
         statvfs(&self.path).ok().map(|space| space.f_bavail.saturating_mul(space.f_frsize))
     }
 }
 
-/// Makes the member's folder, empties what goes with the member, and writes its settings.
+/// Creates the member's directory, clears its ephemeral storage and writes its settings.
 pub(crate) fn prepare(placement: &Placement) -> Result<(), StartError> {
     fs::create_dir_all(&placement.folder)
         .map_err(|source| failed("create folder", &placement.folder, source))?;
@@ -60,7 +59,7 @@ pub(crate) fn prepare(placement: &Placement) -> Result<(), StartError> {
     write_live(placement)
 }
 
-/// Writes what a running member is to take over; it sees either all of it or what was before.
+/// Atomically replaces the member's live settings file.
 pub(crate) fn write_live(placement: &Placement) -> Result<(), StartError> {
     match &placement.live {
         Some(live) => write_settings(&placement.live_file(), &placement.name, live),
@@ -78,7 +77,7 @@ fn write_settings(path: &Path, member: &str, settings: &Settings) -> Result<(), 
     replace(path, text.as_bytes(), Mode::Public).map_err(|source| failed("write", path, source))
 }
 
-/// Removes the storage that goes with the member.
+/// Removes the member's store if it is ephemeral.
 pub(crate) fn remove_ephemeral(placement: &Placement) -> Result<(), StartError> {
     match placement.store.as_ref().filter(|_| placement.ephemeral) {
         Some(store) => remove_folder(store),
@@ -86,7 +85,7 @@ pub(crate) fn remove_ephemeral(placement: &Placement) -> Result<(), StartError> 
     }
 }
 
-/// Removes a folder, if it is there.
+/// Removes a directory if it exists.
 pub(crate) fn remove_folder(path: &Path) -> Result<(), StartError> {
     match fs::remove_dir_all(path) {
         Err(source) if source.kind() != ErrorKind::NotFound => Err(failed("remove folder", path, source)),
@@ -94,7 +93,7 @@ pub(crate) fn remove_folder(path: &Path) -> Result<(), StartError> {
     }
 }
 
-/// Writes a secret, for nobody else to read.
+/// Writes a secret to a file that only its owner can read.
 pub(crate) fn write_token(path: &Path, token: &str) -> Result<(), StartError> {
     replace(path, token.as_bytes(), Mode::Private).map_err(|source| failed("write", path, source))
 }

@@ -1,5 +1,5 @@
-//! Whether ports are free right now. The answer may be old when it is used: a member that then cannot
-//! listen says so itself.
+//! Checks whether ports are free. The result can be stale by the time it is used; a member that then cannot bind
+//! reports the error itself.
 
 use std::net::TcpListener;
 
@@ -8,7 +8,7 @@ use crate::port_holder::port_holder;
 use crate::ports::loopback;
 use crate::start_error::PortInUse;
 
-/// Returns the ports of the placements that somebody else listens on.
+/// Returns the ports of the placements that another process listens on.
 pub(crate) fn ports_in_use(placements: &[Placement]) -> Vec<PortInUse> {
     let mut in_use = Vec::new();
     for placement in placements {

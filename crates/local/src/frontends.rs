@@ -1,15 +1,16 @@
-//! The ports of proxies and gateways on this machine. 8081, 1883 and 5672 are popular and no member depends on them, so each
-//! port that is taken is replaced by the next free one.
+//! Port allocation for proxies and gateways. Their default ports (8081, 1883 and 5672) are often taken and no member
+//! depends on them, so a taken port is replaced by the next free one.
 
 use crate::free_ports::is_free;
 use crate::placement::Site;
 use crate::ports::{GatewayPorts, Ports};
 use crate::world::{World, role};
 
-/// How many ports are tried in place of one.
+/// Number of consecutive ports to try, starting at the default.
 const TRIES: usize = 100;
 
-/// Gives each new one ports, which it keeps as long as the runner lives. Returns a note for each that had to move.
+/// Assigns ports to new proxies and gateways, which keep them for the runner's lifetime. Returns a note for each that
+/// did not get its default ports.
 pub(crate) fn seat_new(world: &World, site: &mut Site) -> Vec<String> {
     let mut notes = Vec::new();
     for pod in world.pods_in_order().into_iter().filter(|pod| role(pod).is_frontend()) {

@@ -1,4 +1,4 @@
-//! Asks a member's health port whether it is ready. Just enough HTTP for one question.
+//! Readiness probes against a member's health port, using a minimal HTTP client.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -7,26 +7,25 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
-/// From one question to the next, at first and at last.
+/// Initial interval between probes. It doubles up to `MAX_PROBE_INTERVAL`.
 const FIRST_PAUSE: Duration = Duration::from_millis(5);
 const LONGEST_PAUSE: Duration = Duration::from_millis(100);
-/// How long one question may take.
+/// Timeout of each probe while waiting for a member to start.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
-/// The same as brokers get for their status.
+/// Timeout of a probe of a running member. Equals the timeout of a broker's status request.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
-/// An answer is a word or a line; more is not read.
+/// Maximum number of response bytes to read. The body is a single line.
 const LONGEST_ANSWER: u64 = 4_096;
 
 /// Why a member is not ready.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct NotReady {
     pub(crate) reason: String,
-    /// Whether these are the member's own words: it lives. Otherwise it gave no answer.
+    /// Whether the member itself gave the reason, which shows that it is running.
     pub(crate) answered: bool,
 }
 
-/// Returns when the member says that it is ready; never when it does not, so give it a limit. `last` becomes
-/// what was heard last.
+/// Probes until the member is ready, so the caller must apply a timeout. Stores the latest failure in `last`.
 pub(crate) async fn wait_until_ready(health: SocketAddr, last: &mut NotReady) {
     let mut pause = FIRST_PAUSE;
     loop {
@@ -45,12 +44,12 @@ pub(crate) async fn wait_until_ready(health: SocketAddr, last: &mut NotReady) {
     }
 }
 
-/// Asks once. A process that is stopped or hangs still exists, so its supervisor does not notice.
+/// Probes once. Detects a suspended or hung process, which its supervisor does not notice because it has not exited.
 pub(crate) async fn is_ready(health: SocketAddr) -> bool {
     matches!(timeout(PROBE_TIMEOUT, ask(health)).await, Ok(Ok(None)))
 }
 
-/// Returns nothing when it is ready, or the reason why not.
+/// Returns `None` if the member is ready, or else the reason why it is not.
 async fn ask(health: SocketAddr) -> std::io::Result<Option<String>> {
     let mut stream = TcpStream::connect(health).await?;
     let question = format!("GET /readyz HTTP/1.1\r\nHost: {health}\r\nConnection: close\r\n\r\n");

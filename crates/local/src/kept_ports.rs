@@ -1,8 +1,10 @@
-//! Keeps the client ports of a broker open from its death to its restart, so that connections wait instead of being refused.
-//! A Java producer makes all its attempts within milliseconds, and knows no other address of the group for up to 30 s.
+//! Keeps a broker's client ports open between a crash and the restart, so that connections wait instead of being
+//! refused. A Java producer uses up its retries within milliseconds, and may not learn another address of the group for
+//! 30 s.
 //!
-//! The broker's standard input is a Unix socket, which carries one message each way. The runner sends the listening sockets
-//! of the last process, if any; the broker sends copies of those it listens on. The copies stay open while they lie unread.
+//! The broker's standard input is a Unix socket that carries one message each way. The runner sends the previous
+//! process's listening sockets, if any. The broker sends copies of its own, which stay open as long as the message is
+//! unread.
 
 use std::io::{self, IoSlice, IoSliceMut};
 use std::mem::MaybeUninit;
@@ -19,12 +21,13 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-/// A broker that has not begun by then waits for a person, as after a lost volume. Its clients are better off refused.
+/// Inherited sockets are closed if the broker has not claimed them by then. It is probably waiting for an
+/// administrator, for example after a lost volume, and clients should fail fast.
 const BEGINS_WITHIN: Duration = Duration::from_secs(2);
-/// Room for the two ports for clients.
+/// Size of the ancillary buffer for the two client sockets.
 const SPACE: usize = rustix::cmsg_space!(ScmRights(2));
 
-/// The broker's side: what its predecessor listened on.
+/// The listening sockets that a broker inherits from its previous process.
 pub(crate) struct Inheritance {
     claim: oneshot::Sender<()>,
     sockets: JoinHandle<Option<Vec<OwnedFd>>>,
@@ -43,7 +46,7 @@ impl Inheritance {
         Inheritance { claim, sockets }
     }
 
-    /// Listens on what was inherited, or binds anew, and leaves copies with the runner.
+    /// Listens on the inherited sockets or binds new ones, and passes copies to the runner.
     pub(crate) async fn listen(self, config: &Config) -> Result<Sockets, RunError> {
         let sockets = match self.claim().await {
             Some(clients) => Sockets::with_clients(config, clients).await?,
@@ -74,7 +77,7 @@ pub(crate) fn send(channel: impl AsFd, sockets: &[impl AsFd]) -> io::Result<()> 
     Ok(())
 }
 
-/// Returns the sockets of a message that has come; never waits.
+/// Returns the sockets of a pending message, if any. Never blocks.
 pub(crate) fn receive(channel: impl AsFd) -> Option<Vec<OwnedFd>> {
     let mut space = [MaybeUninit::uninit(); SPACE];
     let mut rights = RecvAncillaryBuffer::new(&mut space);

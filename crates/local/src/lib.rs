@@ -1,37 +1,37 @@
-//! The local runner: any manifest as a cluster of processes on this machine's loopback.
+//! The local runner behind `gantry up`: runs any manifest as a cluster of processes on the loopback interface.
 //!
-//! A member is a process, a volume is a folder, a Service is a loopback port. Nothing here prints or
-//! reads a terminal: the caller hears [`Event`]s, and decides when to stop.
+//! A member is a process, a volume is a directory, and a Service is a loopback port. This crate does not use the
+//! terminal: the caller receives [`Event`]s and decides when to stop.
 //!
-//! What runs is decided by the planner, as on Kubernetes: a small one in memory stands in for it, and a machine makes
-//! processes of its pods.
+//! The planner decides what runs, as on Kubernetes. It works on an in-memory model of Kubernetes, whose pods the runner
+//! turns into processes.
 //!
-//! | File | Idea |
+//! | File | Purpose |
 //! |---|---|
-//! | `cluster.rs` | a running cluster: launch, ready, edit, failed, stop |
-//! | `world/` | pure: the cluster on the planner's Kubernetes in memory, and what is kept of it |
-//! | `machine.rs` | makes processes, folders and files of the world, and owns them |
-//! | `documents.rs` | the topics, groups and users beside the manifest |
-//! | `questions.rs` | where members are reached, so that they can be asked |
-//! | `control.rs` | the socket at which commands read and annotate a cluster |
-//! | `console.rs` | the web console: its port, and its process from the first visit on |
-//! | `frontends.rs` | which ports proxies and gateways get |
-//! | `told.rs` | pure: what the user hears of plans, once |
-//! | `settings.rs`, `placement.rs` | pure: a member's settings, folder and ports on this machine |
-//! | `ports.rs` | pure: who listens where |
-//! | `board.rs` | where each member stands, for everyone who waits for it |
-//! | `event.rs` | what happens, as the caller hears it |
-//! | `options.rs` | where and how, with every bound |
-//! | `start_error.rs` | why a cluster did not start, with the remedy |
-//! | `free_ports.rs`, `port_holder.rs` | is a port free, and if not, who has it |
-//! | `files.rs`, `kept_file.rs` | the data folder: lock, members' folders and settings; what outlives the runner |
-//! | `secrets.rs` | Secrets as folders: those that are given, and the one that members read |
-//! | `child.rs` | one process: spawn, ask to end, end; its last words |
-//! | `kept_ports.rs` | a broker's ports for clients stay open from its death to its restart |
-//! | `health.rs` | asks a member's health port whether it is ready |
-//! | `restart.rs` | pure: how long to wait before a restart, and when to give up |
-//! | `supervisor.rs` | one process of a member: start, wait for ready, restart, stop |
-//! | `member.rs` | the other side: what the process of a member does |
+//! | `cluster.rs` | handle to a running cluster: launch, wait, edit, stop |
+//! | `model.rs` | the cluster in the planner's in-memory Kubernetes model (no I/O) |
+//! | `runner.rs` | reconciles processes, directories and files with that model |
+//! | `documents.rs` | reconciles the manifest's topics, groups and users |
+//! | `member_queries.rs` | addresses for querying the members |
+//! | `control.rs` | the socket through which commands read and annotate a cluster |
+//! | `console.rs` | socket activation of the web console |
+//! | `frontends.rs` | port allocation for proxies and gateways |
+//! | `progress.rs` | turns plans into deduplicated events (no I/O) |
+//! | `settings.rs`, `placement.rs` | a member's settings, directory and ports (no I/O) |
+//! | `ports.rs` | the port layout (no I/O) |
+//! | `member_states.rs` | shared, watchable state of each member |
+//! | `event.rs` | events reported to the caller |
+//! | `options.rs` | options and timeouts |
+//! | `start_error.rs` | startup errors with their remedies |
+//! | `free_ports.rs`, `port_holder.rs` | checks whether a port is free, and finds the process that uses it |
+//! | `files.rs`, `state_file.rs` | the data directory: lock, member directories, settings and persisted state |
+//! | `secrets.rs` | Secrets as directories: those the user provides, and the one that members read |
+//! | `child.rs` | spawning, signalling and logging of one process |
+//! | `kept_ports.rs` | keeps a broker's client ports open across a crash and restart |
+//! | `health.rs` | readiness probes |
+//! | `restart.rs` | restart backoff and limit (no I/O) |
+//! | `supervisor.rs` | supervises one member: start, wait for readiness, restart, stop |
+//! | `member.rs` | the entry point of a member's process |
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod board;

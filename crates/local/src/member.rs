@@ -1,5 +1,5 @@
-//! The process of a member: its server with the settings the runner wrote, until it is told to stop or
-//! the runner is gone.
+//! The entry point of a member's process. Runs its server with the settings that the runner wrote, until it is
+//! signalled or the runner exits.
 
 use std::io::Read;
 use std::path::PathBuf;
@@ -16,28 +16,30 @@ use manifest::Role;
 use crate::kept_ports::Inheritance;
 use crate::supervisor::UNUSABLE_SETTINGS;
 
-/// How long a member may take to stop after its runner is gone; nobody is left to kill it.
+/// How long a member may take to stop after its runner has exited. It enforces this itself, because no process is left
+/// to kill it.
 const STOPS_WITHIN: Duration = Duration::from_secs(30);
 
-/// What a member is told by its runner.
+/// The arguments that the runner passes to a member.
 #[derive(Debug, Clone)]
 pub struct Member {
     pub role: Role,
-    /// The settings it starts with.
+    /// The startup settings file.
     pub config: PathBuf,
-    /// The settings a broker or a controller takes over while it runs.
+    /// The live settings file, which a broker or a controller reloads while it runs.
     pub live: Option<PathBuf>,
-    /// Where its store is.
+    /// The store directory of a broker or a controller.
     pub store: Option<PathBuf>,
 }
 
-/// Runs one member until SIGTERM, SIGINT or the end of standard input, which is the end of the runner.
-/// A process whose settings cannot be used exits with status 2 and says why in its log.
+/// Runs one member until SIGTERM, SIGINT or the end of standard input, which means that the runner has exited. With
+/// invalid settings, the process logs the reason and exits with status 2.
 ///
 /// # Errors
-/// The server could not start or broke.
+/// The server could not start, or failed.
 pub fn run(member: &Member) -> anyhow::Result<()> {
-    // What the runner wrote wins: it follows from the manifest, and the environment is that of all members.
+    // The runner's settings take precedence: they come from the manifest, while the environment is shared by all
+    // members.
     let mut settings = daemon::config::load(None, std::env::vars(), &[])?;
     settings.extend(daemon::config::load(Some(&member.config), [], &[])?);
     if let Some(store) = &member.store {
@@ -138,16 +140,16 @@ async fn run_broker(
     Ok(broker::run_with_live(basis, live, doors, sockets, shutdown).await?)
 }
 
-/// Ends the process: with these settings no start can succeed.
+/// Logs the errors and exits with a status that tells the runner not to restart this member.
 fn unusable<T>(errors: ConfigErrors) -> T {
-    // One line, so that the runner can repeat it.
+    // Log a single line, so that the runner can quote it.
     tracing::error!("{}", errors.to_string().replace('\n', ";"));
     std::process::exit(UNUSABLE_SETTINGS)
 }
 
-/// Stops this process when the runner is gone, however it went: then our standard input ends.
+/// Stops this process when standard input closes, which happens when the runner exits for any reason.
 fn stop_with_the_runner(shutdown: Shutdown) {
-    // A thread that blocks in read keeps no runtime from ending.
+    // Use a plain thread, because a blocking read on it does not prevent the runtime from shutting down.
     std::thread::spawn(move || {
         let mut buffer = [0; 64];
         while std::io::stdin().read(&mut buffer).is_ok_and(|read| read > 0) {}

@@ -1,4 +1,4 @@
-//! Where members are reached, so that they can be asked before a plan is made.
+//! Builds the member addresses and status queries that are needed before planning.
 
 use manifest::Role;
 use manifest::cluster::TopicInheritance;
@@ -10,7 +10,7 @@ use crate::placement::Site;
 use crate::ports::loopback;
 use crate::world::{World, role};
 
-/// Returns what there is to ask now.
+/// Returns the queries to send to the members in this reconcile.
 pub(crate) fn questions(world: &World, site: &Site) -> Questions {
     let all = |wanted: Role| {
         let pods = world.pods().values().filter(|pod| role(pod) == wanted);
@@ -32,7 +32,7 @@ pub(crate) fn admin_port(world: &World, site: &Site, member: &str) -> Option<Adm
     Some(AdminPort { address, token: Token(world.kept.token.clone()), caller: Caller::of(&world.access()) })
 }
 
-/// Returns where groups are reached.
+/// Returns the addresses of the groups' masters and of the name servers.
 pub(crate) fn groups(world: &World, site: &Site) -> Groups {
     let address = |pod: &PodFacts| Some(loopback(site.ports(world, &pod.name)?.remoting));
     let master = |group: u32| world.master(group).map(|pod| (pod, address(pod)));
@@ -56,7 +56,8 @@ mod tests {
     use super::*;
     use crate::world::Kept;
 
-    /// Consumers of the one that is left out would look idle, and what they have not read would go with the group.
+    /// Otherwise the consumers of the missing master would look idle, and their unread messages would be deleted with
+    /// the group.
     #[test]
     fn what_a_group_holds_is_asked_only_while_the_masters_of_all_others_are_there() {
         let text = "{ apiVersion: gantry.rs/v1alpha1, kind: RocketMQCluster, metadata: { name: dev }, spec: { version: 0.1.0, \

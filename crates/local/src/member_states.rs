@@ -1,4 +1,4 @@
-//! Where each member stands, for everyone who waits for it.
+//! Shared state of each member, which tasks can watch for readiness and failure.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 use crate::ports::{GatewayPorts, loopback};
 
-/// A member that is beyond help: it died too often in a row, or its settings cannot be used.
+/// A member that has failed permanently: it crashed too often in a row, or its settings are invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{member} is given up: {how}{}; its log is {}", quoted(.last_words), log.display())]
 pub struct MemberFailed {
@@ -24,29 +24,29 @@ pub struct MemberFailed {
     pub log: PathBuf,
 }
 
-/// Where one member stands.
+/// The state of one member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Standing {
     pub(crate) role: Role,
     /// Where clients connect.
     pub(crate) address: SocketAddr,
     pub(crate) of_gateway: Option<GatewayPorts>,
-    /// Whether the cluster ends when it is given up: it was there from the start.
+    /// Whether its permanent failure ends the cluster. True for the initial members.
     pub(crate) vital: bool,
-    /// The process, while there is one.
+    /// The process id, if the member is running.
     pub(crate) pid: Option<u32>,
     pub(crate) ready: bool,
-    /// Whether nobody waits for it any more: a slave that has far to go.
+    /// Whether it is exempt from readiness waits, as a slave that is still catching up.
     pub(crate) late: bool,
     pub(crate) failed: Option<MemberFailed>,
 }
 
-/// Where all members stand, by name.
+/// The states of all members, by name.
 #[derive(Debug, Clone)]
 pub(crate) struct Board(watch::Sender<BTreeMap<String, Standing>>);
 
 impl Standing {
-    /// Returns the standing of a member that is about to start.
+    /// Returns the state of a member that is about to start.
     pub(crate) fn new(role: Role, address: SocketAddr) -> Standing {
         Standing {
             role,
@@ -62,19 +62,17 @@ impl Standing {
 }
 
 impl Board {
-    /// Returns a board without members.
     pub(crate) fn new() -> Board {
         Board(watch::Sender::new(BTreeMap::new()))
     }
 
-    /// Adds a member, or puts it back to its beginning.
+    /// Adds a member, or resets its state.
     pub(crate) fn add(&self, member: &str, standing: Standing) {
         self.0.send_modify(|members| {
             members.insert(member.to_owned(), standing);
         });
     }
 
-    /// Takes a member away.
     pub(crate) fn remove(&self, member: &str) {
         self.0.send_modify(|members| {
             members.remove(member);
@@ -113,12 +111,12 @@ impl Board {
         }
     }
 
-    /// Returns whether a member serves.
+    /// Returns whether a member is ready.
     pub(crate) fn is_ready(&self, member: &str) -> bool {
         self.0.borrow().get(member).is_some_and(|standing| standing.ready)
     }
 
-    /// Changes one member's standing.
+    /// Updates one member's state and notifies the watchers.
     pub(crate) fn update(&self, member: &str, change: impl FnOnce(&mut Standing)) {
         self.0.send_modify(|members| {
             if let Some(standing) = members.get_mut(member) {
@@ -127,7 +125,7 @@ impl Board {
         });
     }
 
-    /// Returns the process of a member, while there is one.
+    /// Returns the process id of a member, if it is running.
     pub(crate) fn pid(&self, member: &str) -> Option<u32> {
         self.0.borrow().get(member).and_then(|standing| standing.pid)
     }
@@ -145,7 +143,7 @@ impl Board {
             .await;
     }
 
-    /// Waits until a member is given up that was there from the start.
+    /// Waits until one of the initial members fails permanently.
     pub(crate) async fn first_failure(&self) -> MemberFailed {
         let mut receiver = self.0.subscribe();
         loop {

@@ -1,9 +1,5 @@
-//! The cluster as the planner sees it, pure but for the secrets it draws: a Kubernetes in memory, whose pods are members that somebody else runs; nothing
-//! here knows of processes and folders.
-//!
-//! | File | Idea |
-//! |---|---|
-//! | `kept.rs` | what outlives the runner, and its text |
+//! The planner's view of a local cluster: an in-memory model of Kubernetes, whose pods the caller runs as processes.
+//! Does no I/O, apart from generating secrets. `state.rs` defines the part that is persisted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,41 +24,41 @@ mod kept;
 #[cfg(test)]
 mod tests;
 
-/// All our clusters have the same: a data folder says whose they are.
+/// The UID of every local cluster. The data directory is what distinguishes them.
 const UID: &str = "local";
-/// All folders are of one kind, which grows as it likes.
+/// The only storage class. Its volumes are directories, which can always grow.
 const STORAGE_CLASS: &str = "folder";
 const NAMESPACE: &str = "default";
-/// What this machine's own address is.
+/// The address of every pod and Service.
 const LOOPBACK: &str = "127.0.0.1";
-/// A plan is followed until nothing comes of it; more rounds than that are a defect.
+/// Limit on planning rounds per reconcile. Reaching it indicates a bug.
 const MOST_ROUNDS: usize = 100;
 
-/// Everything there is of a cluster.
+/// The complete in-memory state of a cluster.
 pub(crate) struct World {
     manifest: Validated,
     pub(crate) kept: Kept,
-    /// Secrets from outside, by name; they are not kept.
+    /// User-provided Secrets by name. They are not persisted.
     pub(crate) secrets: BTreeMap<String, Secret>,
-    /// Annotations that commands have set, over those of the manifest; they last as long as the runner.
+    /// Annotations set by commands, which override the manifest's. They are not persisted.
     requests: BTreeMap<String, String>,
 }
 
-/// What came of a pass.
+/// The result of planning until nothing changes.
 #[derive(Debug, Default)]
 pub(crate) struct Settled {
-    /// The last plan, of which nothing more comes without members doing something.
+    /// The last plan, which cannot progress until members act.
     pub(crate) plan: Plan,
-    /// What was done: the word for the event, and the reason.
+    /// The completed steps, as event reason and message.
     pub(crate) done: Vec<(&'static str, String)>,
     pub(crate) errands: Vec<Errand>,
-    /// Members whose stores go.
+    /// Members whose stores must be deleted.
     pub(crate) freed: Vec<String>,
     /// Whether anything was written.
     pub(crate) wrote: bool,
 }
 
-/// Why a manifest is not followed, in its user's words.
+/// The user-facing reasons why a manifest is rejected.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Refused(pub(crate) Vec<String>);
 
@@ -89,10 +85,10 @@ impl World {
         Ok(world)
     }
 
-    /// Takes over an edited manifest; one that is refused changes nothing.
+    /// Applies an edited manifest. A rejected one changes nothing.
     ///
     /// # Errors
-    /// Why this cluster cannot become that one, with what to do.
+    /// The change is not allowed. The messages include the remedy.
     pub(crate) fn follow(
         &mut self,
         manifest: Validated,
@@ -151,7 +147,7 @@ impl World {
             }
             self.kept.world.cluster.status = plan.status.clone();
             settled.plan = plan;
-            // Pods come and go when all else is as it should be: one that starts is made of what holds by then.
+            // Create and delete pods only once nothing else changes, so that a new pod gets the final settings.
             let wrote = wrote || self.run_sets();
             settled.wrote |= wrote;
             if !wrote {
@@ -170,19 +166,19 @@ impl World {
         Ok(self.kept.world.take(&fill(issue, &secrets, now)?, now))
     }
 
-    /// Returns what is in the Secret that members read.
+    /// Returns the contents of the Secret that members read.
     pub(crate) fn access(&self) -> Secret {
         self.access_json().map(Secret::of_json).unwrap_or_default()
     }
 
-    /// Returns what clients are told, with the addresses of Kubernetes.
+    /// Returns the client ConfigMap's data, which has Kubernetes addresses.
     pub(crate) fn client_config(&self) -> BTreeMap<String, String> {
         let object =
             self.kept.world.objects.get(&ObjectRef::new(Kind::ConfigMap, self.names().client_config()));
         object.and_then(|object| serde_json::from_value(object.json["data"].clone()).ok()).unwrap_or_default()
     }
 
-    /// Whether some member may not have taken it over yet.
+    /// Returns whether some member may not have loaded the current access Secret yet.
     pub(crate) fn delivers(&self) -> bool {
         self.access_json().and_then(Record::read).is_some_and(|record| record.delivered.is_none())
     }
@@ -200,7 +196,7 @@ impl World {
         let new: Vec<String> = new.map(|pod| pod.name.clone()).collect();
         new.into_iter().for_each(|pod| self.give_place(pod));
         let world = &self.kept.world;
-        // A member keeps its ports as long as its group is there, also while it is stopped.
+        // A member keeps its ports for as long as its group exists, even while it is stopped.
         self.kept.places.retain(|pod, _| {
             let set = pod.rsplit_once('-').map_or("", |(set, _)| set);
             world.pods.contains_key(pod)
@@ -209,14 +205,14 @@ impl World {
         ran.changed
     }
 
-    /// The first place that nobody has.
+    /// Assigns the lowest free port slot, unless the pod already has one.
     fn give_place(&mut self, pod: String) {
         let taken: BTreeSet<u32> = self.kept.places.values().copied().collect();
         let free = (0..).find(|place| !taken.contains(place)).unwrap_or(u32::MAX);
         self.kept.places.entry(pod).or_insert(free);
     }
 
-    /// Returns the manifest that is followed.
+    /// Returns the manifest in effect.
     pub(crate) fn manifest(&self) -> &Validated {
         &self.manifest
     }
@@ -248,7 +244,7 @@ impl World {
         facts
     }
 
-    /// Takes over what a command asks for.
+    /// Sets or removes an annotation on behalf of a command.
     pub(crate) fn annotate(&mut self, Annotation { key, value }: Annotation) {
         match value {
             Some(value) => self.requests.insert(key, value),
@@ -276,7 +272,7 @@ impl World {
         &self.kept.world.pods
     }
 
-    /// Returns all pods by name, to be noted what became of them.
+    /// Returns all pods by name, for updating their status.
     pub(crate) fn pods_mut(&mut self) -> &mut BTreeMap<String, PodFacts> {
         &mut self.kept.world.pods
     }
@@ -288,30 +284,30 @@ impl World {
         pods
     }
 
-    /// Returns a group's master, if it is there.
+    /// Returns the pod of a group's master, if it exists.
     pub(crate) fn master(&self, group: u32) -> Option<&PodFacts> {
         let master = self.kept.world.cluster.leader(group).ordinal()?;
         self.pods().get(&self.names().broker(group, master))
     }
 
-    /// Returns what a broker is in its group, if that is known.
+    /// Returns a broker's role in its group, if known.
     pub(crate) fn role_of(&self, pod: &PodFacts) -> Option<BrokerRole> {
         self.kept.world.cluster.leader(group_of(pod)?).role_of(ordinal(pod))
     }
 
-    /// A pod's process has ended as it was told.
+    /// Records that a terminating pod's process has exited.
     pub(crate) fn pod_has_gone(&mut self, name: &str) {
         self.kept.world.pod_has_gone(name);
     }
 
-    /// Returns the pod's file from the ConfigMap that its template names for settings that hold from its start.
+    /// Returns the pod's startup settings, from the ConfigMap that its template refers to.
     pub(crate) fn static_settings(&self, pod: &PodFacts) -> Option<String> {
         let live = self.live_config(pod);
         let name = pod.config_maps.iter().find(|name| Some(*name) != live.as_ref())?;
         self.file_of(name, pod)
     }
 
-    /// Returns the pod's file with settings that it takes over while it runs; name servers have none.
+    /// Returns the pod's live settings. Name servers have none.
     pub(crate) fn live_settings(&self, pod: &PodFacts) -> Option<String> {
         self.file_of(&self.live_config(pod)?, pod)
     }
@@ -336,12 +332,12 @@ pub(crate) fn group_of(pod: &PodFacts) -> Option<u32> {
     pod.labels.get(GROUP)?.parse().ok()
 }
 
-/// Returns whether it is a broker.
+/// Returns whether the pod is a broker.
 pub(crate) fn is_broker(pod: &PodFacts) -> bool {
     role(pod) == Role::Broker
 }
 
-/// Returns which server it runs.
+/// Returns the kind of server that the pod runs.
 pub(crate) fn role(pod: &PodFacts) -> Role {
     match pod.labels.get(COMPONENT).map(String::as_str) {
         Some("broker") => Role::Broker,

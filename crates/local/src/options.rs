@@ -1,4 +1,4 @@
-//! Where and how a cluster runs on this machine, with every bound by name.
+//! Options and timeouts for running a cluster on this machine.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -11,24 +11,24 @@ use crate::restart::RestartPolicy;
 /// Where and how a cluster runs on this machine.
 #[derive(Debug, Clone)]
 pub struct LocalOptions {
-    /// Where data and logs are kept, also for the next run; created when missing. `None` is a folder in
-    /// the system's temporary folder that goes when the cluster stops cleanly.
+    /// Directory for data and logs, which is created if missing and persists across runs. `None` uses a temporary
+    /// directory that is removed when the cluster stops cleanly.
     pub data: Option<PathBuf>,
-    /// Added to every port, 0 to 48000: several clusters, or something else on RocketMQ's ports.
+    /// Offset added to every port, from 0 to 48000. Allows several clusters, or other software on RocketMQ's ports.
     pub port_offset: u16,
-    /// Folders that stand for the Secrets that the manifest refers to, by name; each file is a key.
+    /// Directories that provide the Secrets that the manifest refers to, by name. Each file is a key.
     pub secrets: BTreeMap<String, PathBuf>,
-    /// The topics, groups, users and Secrets that it starts with. A folder wins over a Secret of its name.
+    /// The initial topics, groups, users and Secrets. A directory in `secrets` overrides a Secret of the same name.
     pub documents: Documents,
     /// The command each member runs as: `<gantry_bin> member <role> ...`.
     pub gantry_bin: PathBuf,
     /// Whether the web console is served, by `<gantry_bin> console`.
     pub console: bool,
     pub restart: RestartPolicy,
-    /// How long a member may take from start to ready; recovery of a large store takes seconds. A slave that
-    /// still catches up after that is left alone, and the cluster counts as ready without it.
+    /// How long a member may take from start to ready; recovering a large store takes seconds. A slave that is still
+    /// catching up after this keeps running, and the cluster counts as ready without it.
     pub ready_within: Duration,
-    /// When the user hears why a member is not ready yet.
+    /// Delay before reporting why a member is not ready yet.
     pub told_after: Duration,
     /// How long a broker, a proxy or a gateway may take to stop before it is killed.
     pub broker_stops_within: Duration,
@@ -37,7 +37,7 @@ pub struct LocalOptions {
 }
 
 impl LocalOptions {
-    /// Returns the usual options for members that run as `gantry_bin`.
+    /// Returns the default options for members that run as `gantry_bin`.
     pub fn new(gantry_bin: PathBuf) -> Self {
         LocalOptions {
             data: None,

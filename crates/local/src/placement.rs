@@ -1,4 +1,4 @@
-//! A member on this machine, pure: its folder, its ports and its files of settings.
+//! Computes a local member's directory, ports and settings files. Does no I/O.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -15,57 +15,57 @@ use crate::ports::{PortTooLarge, Ports, Seat, loopback, ports};
 use crate::settings::{Settings, Whereabouts, is_controlled, live_settings, static_settings};
 use crate::world::{Kept, Refused, World, ordinal, role};
 
-/// A member with its place on this machine.
+/// The directory, ports and settings of one member on this machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Placement {
     /// `<cluster>-namesrv-<ordinal>`, `<cluster>-controller-<ordinal>` or `<cluster>-broker-<group>-<ordinal>`.
     pub name: String,
     pub role: Role,
-    /// What a broker is in its group, where that is fixed.
+    /// A broker's role in its group, if that is fixed by the manifest.
     pub broker_role: Option<BrokerRole>,
-    /// The place in its group, or among the name servers or controllers, from 0.
+    /// The zero-based index in its group, or among the name servers or controllers.
     pub ordinal: u32,
     pub ports: Ports,
-    /// Everything the member writes is below it.
+    /// The directory that contains all of the member's files.
     pub folder: PathBuf,
-    /// The settings it starts with.
+    /// The startup settings.
     pub properties: Settings,
-    /// The settings it takes over while it runs; name servers have none.
+    /// The live settings, which it reloads while running. Name servers have none.
     pub live: Option<Settings>,
     /// A broker's or a controller's store.
     pub store: Option<PathBuf>,
-    /// Whether the store goes with the member.
+    /// Whether the store is deleted when the member stops.
     pub ephemeral: bool,
 }
 
 impl Placement {
-    /// Returns the file its settings are written to.
+    /// Returns the path of the startup settings file.
     pub fn properties_file(&self) -> PathBuf {
         self.folder.join(format!("{}.properties", self.role.as_str()))
     }
 
-    /// Returns the file with the settings it takes over while it runs.
+    /// Returns the path of the live settings file.
     pub fn live_file(&self) -> PathBuf {
         self.folder.join("live.properties")
     }
 
-    /// Returns the file its log lines are appended to.
+    /// Returns the path of the log file.
     pub fn log_file(&self) -> PathBuf {
         self.folder.join("log")
     }
 
-    /// Whether it takes other members to make it ready, so that starting it again would not help.
+    /// Returns whether its readiness depends on other members, in which case a restart would not help.
     pub fn depends_on_others(&self) -> bool {
         self.role != Role::NameServer && self.broker_role != Some(BrokerRole::Master)
     }
 
-    /// Whether it is a broker of a group with elected masters: its address leads to the master, whoever that is.
+    /// Returns whether it is a broker in a group with elected masters, whose address forwards to the current master.
     pub fn forwards(&self) -> bool {
         self.role == Role::Broker && is_controlled(&self.properties)
     }
 
-    /// Returns what the member is in its cluster, for people: `name server`, `controller`, `proxy`, `gateway`, `master`, `slave`, or `broker`
-    /// where masters are elected.
+    /// Returns the member's role for display: `name server`, `controller`, `proxy`, `gateway`, `master`, `slave`, or
+    /// `broker` if masters are elected.
     pub fn duty(&self) -> &'static str {
         match self.role {
             Role::NameServer => "name server",
@@ -74,11 +74,11 @@ impl Placement {
     }
 }
 
-/// Returns the members of a new cluster, name servers first, as they would be below the data folder. For people and
-/// tests: what runs follows from what the folder holds.
+/// Returns the members that a new cluster would have, name servers first. Meant for display and tests: a real run also
+/// depends on the state in the data directory.
 ///
 /// # Errors
-/// The manifest cannot be a cluster here, in words.
+/// The manifest cannot run locally.
 pub fn of_new_cluster(manifest: &Validated, data: &Path, offset: u16) -> anyhow::Result<Vec<Placement>> {
     let manifest = manifest.elsewhere()?;
     let mut world = World::new(manifest, Kept::default(), Timestamp::UNIX_EPOCH)
@@ -94,10 +94,10 @@ pub fn of_new_cluster(manifest: &Validated, data: &Path, offset: u16) -> anyhow:
     placed.collect()
 }
 
-/// Where members are put.
+/// The host-specific parameters from which placements are computed.
 #[derive(Debug, Clone)]
 pub(crate) struct Site {
-    /// The data folder.
+    /// The data directory.
     pub(crate) data: PathBuf,
     /// Added to every port.
     pub(crate) offset: u16,
@@ -108,20 +108,20 @@ pub(crate) struct Site {
 }
 
 impl Site {
-    /// Returns where the word is kept that opens the admin ports of a cluster's members.
+    /// Returns the path of the token for the members' admin ports.
     pub(crate) fn token_file(&self, cluster: &str) -> PathBuf {
         self.data.join(format!("{cluster}-token"))
     }
 
-    /// Returns the folder with the Secret that all members read.
+    /// Returns the directory with the Secret that all members read.
     pub(crate) fn access_folder(&self, cluster: &str) -> PathBuf {
         self.data.join(format!("{cluster}-access"))
     }
 
-    /// Returns what a member is on this machine.
+    /// Computes the placement of a pod.
     ///
     /// # Errors
-    /// A port past 65535.
+    /// A port would exceed 65535.
     pub(crate) fn place(&self, world: &World, pod: &PodFacts) -> Result<Placement, PortTooLarge> {
         let role = role(pod);
         let ports_of = |member: &str| self.ports(world, member);
@@ -148,7 +148,7 @@ impl Site {
         Ok(Placement { name, role, broker_role, ordinal, ports, folder, properties, live, store, ephemeral })
     }
 
-    /// Returns the name servers' addresses, as clients take them.
+    /// Returns the name servers' addresses, separated by `;`.
     pub(crate) fn name_servers(&self, world: &World) -> String {
         let ordinals = 0..world.manifest().cluster().spec.name_servers.replicas.unsigned_abs();
         let known = ordinals.filter_map(|ordinal| self.ports(world, &world.names().name_server(ordinal)));
@@ -160,14 +160,14 @@ impl Site {
         self.frontends.get(member).copied().or_else(|| ports(seat(world, member)?, self.offset).ok())
     }
 
-    /// Returns a member's folder.
+    /// Returns a member's directory.
     pub(crate) fn folder(&self, member: &str) -> PathBuf {
         self.data.join(member)
     }
 }
 
-/// Returns where a member's store is. Another name than the kept one's: nothing that is kept is ever removed as what goes
-/// with the member.
+/// Returns the path of a member's store. Ephemeral and persistent stores have different names, so that a persistent one
+/// is never deleted as ephemeral.
 pub(crate) fn store(folder: &Path, ephemeral: bool) -> PathBuf {
     folder.join(if ephemeral { "ephemeral-store" } else { "store" })
 }

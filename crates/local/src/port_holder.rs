@@ -1,4 +1,4 @@
-//! Which process listens on a port, as far as /proc shows it to us: for messages only.
+//! Finds the process that listens on a port through /proc. Best effort, for error messages only.
 
 use std::fs;
 use std::path::Path;
@@ -7,12 +7,12 @@ use std::path::Path;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PortHolder {
     pub pid: u32,
-    /// The name of its command, cut by the system to 15 bytes.
+    /// The command name, which the kernel truncates to 15 bytes.
     pub command: String,
 }
 
-/// Finds the process that listens on a TCP port; `None` when it belongs to another user, or to another
-/// container, or has just gone.
+/// Finds the process that listens on a TCP port. Returns `None` if it belongs to another user or container, or has just
+/// exited.
 pub(crate) fn port_holder(port: u16) -> Option<PortHolder> {
     let sockets = ["/proc/net/tcp", "/proc/net/tcp6"];
     let inode = sockets.iter().find_map(|path| listening_inode(&fs::read_to_string(path).ok()?, port))?;
@@ -24,8 +24,8 @@ pub(crate) fn port_holder(port: u16) -> Option<PortHolder> {
     Some(PortHolder { pid, command: command.trim_end().to_owned() })
 }
 
-/// Reads a table of sockets: `sl local_address rem_address st ... inode ...`, numbers in hexadecimal but for
-/// the inode; state `0A` listens.
+/// Finds the inode of a listening socket in a /proc/net/tcp table: `sl local_address rem_address st ... inode ...`.
+/// Numbers are hexadecimal except for the inode, and state `0A` is LISTEN.
 fn listening_inode(table: &str, port: u16) -> Option<u64> {
     let address_ends = format!(":{port:04X}");
     table.lines().skip(1).find_map(|line| {

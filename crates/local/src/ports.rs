@@ -1,25 +1,26 @@
-//! Who listens where on loopback, pure. RocketMQ's usual ports first, so that a client's defaults work.
+//! The port layout of a local cluster. The first members get RocketMQ's default ports, so that clients work with their
+//! defaults.
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-/// The first name server's port, RocketMQ's usual one.
+/// The first name server's port, RocketMQ's default.
 pub(crate) const NAME_SERVER: u16 = 9876;
 /// The health port of the first name server.
 const NAME_SERVER_HEALTH: u16 = 9776;
-/// The first controller's port. RocketMQ's usual one, 9878, is the third name server's here.
+/// The first controller's port. RocketMQ's default, 9878, is the third name server's here.
 const CONTROLLER: u16 = 9678;
-/// From one controller's port to the next one's.
+/// Distance between the ports of consecutive controllers.
 const CONTROLLER_STEP: u32 = 10;
-/// The first broker's port, RocketMQ's usual one.
+/// The first broker's port, RocketMQ's default.
 const BROKER: u16 = 10911;
-/// From one broker's port to the next one's: room for the ports around it.
+/// Distance between the ports of consecutive brokers, which leaves room for each broker's other ports.
 const BROKER_STEP: u32 = 20;
-/// The first proxy's port, RocketMQ's usual one.
+/// The first proxy's port, RocketMQ's default.
 const PROXY: u16 = 8081;
 /// The first gateway's ports, the registered ones of MQTT and AMQP.
 const MQTT: u16 = 1883;
 const GATEWAY: GatewayPorts = GatewayPorts { mqtt_tls: 8883, amqp: 5672, amqp_tls: 5671 };
-/// How far below its first port a proxy or a gateway has its health port.
+/// Distance from a proxy's or gateway's main port down to its health port.
 const HEALTH_BELOW: u16 = 100;
 /// The console's port.
 pub(crate) const CONSOLE: u16 = 9875;
@@ -30,19 +31,19 @@ pub const LARGEST_OFFSET: u16 = 48_000;
 /// A member's ports on loopback.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Ports {
-    /// Where clients connect; at a gateway, those of MQTT.
+    /// The main client port. For a gateway, this is the MQTT port.
     pub remoting: u16,
     /// Probes and metrics.
     pub health: u16,
-    /// Where the runner asks how it is; only brokers and controllers have one.
+    /// The admin API, which the runner queries. Only brokers and controllers have one.
     pub admin: Option<u16>,
-    /// What only a broker has.
+    /// Additional ports of a broker.
     pub of_broker: Option<BrokerPorts>,
-    /// What only a gateway has.
+    /// Additional ports of a gateway.
     pub of_gateway: Option<GatewayPorts>,
 }
 
-/// The further ports of a gateway.
+/// The additional ports of a gateway.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct GatewayPorts {
     pub mqtt_tls: u16,
@@ -50,16 +51,16 @@ pub struct GatewayPorts {
     pub amqp_tls: u16,
 }
 
-/// The further ports of a broker.
+/// The additional ports of a broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BrokerPorts {
-    /// A second port for clients, two below the first, as RocketMQ has it.
+    /// RocketMQ's VIP channel port: the main port minus 2.
     pub fast: u16,
-    /// Where slaves connect, one above the first. A slave's own is kept free for the day when it becomes a master.
+    /// The port for slaves, one above the main port. It is reserved on a slave too, which may become the master.
     pub ha: u16,
 }
 
-/// Where a member stands among its like: each has ports of its own.
+/// A member's kind and index, which determine its ports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Seat {
     NameServer(u32),
@@ -70,7 +71,7 @@ pub enum Seat {
 }
 
 impl Ports {
-    /// Returns the ports that must be free, with the word for each.
+    /// Returns the ports that must be free, each with its label.
     pub fn listened(&self) -> impl Iterator<Item = (&'static str, u16)> {
         let further = self.of_broker.map(|ports| [("fast port", ports.fast), ("HA port", ports.ha)]);
         let of_gateway = self.of_gateway.map(|ports| {
@@ -151,7 +152,7 @@ pub fn loopback(port: u16) -> SocketAddr {
     SocketAddr::from((Ipv4Addr::LOCALHOST, port))
 }
 
-/// A port that does not exist.
+/// A port number above 65535.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("port {port} is past 65535; use a port offset smaller than {offset}, at most {LARGEST_OFFSET}")]
 pub struct PortTooLarge {

@@ -1,4 +1,4 @@
-//! What the user hears of plans: each thing once.
+//! Turns plans into progress events for the user, reporting each only once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,12 +9,12 @@ use planner::step::{Plan, Waiting};
 use crate::event::Event;
 use crate::world::{Kept, Settled};
 
-/// What was told and still holds.
+/// Remembers what has been reported, to avoid duplicates.
 #[derive(Debug, Default)]
 pub(crate) struct Told {
-    /// Reason and text without its numbers, which change all the time.
+    /// Reported waits, by reason and text. Digits are removed from the text, because they change constantly.
     waiting: BTreeSet<(&'static str, String)>,
-    /// Whether an edit was taken over that is not done yet.
+    /// Whether an accepted edit is still being applied.
     edited: bool,
     /// The last epoch of each group that elects its master.
     epochs: BTreeMap<i32, i64>,
@@ -32,14 +32,14 @@ impl Told {
         Told { edited: other || on_its_way, epochs, ..Told::default() }
     }
 
-    /// An edited manifest is followed.
+    /// Records that an edited manifest was accepted.
     pub(crate) fn edited(&mut self) {
         self.edited = true;
     }
 
-    /// Returns what is new.
+    /// Returns the events that have not been reported yet.
     pub(crate) fn of(&mut self, settled: &Settled) -> Vec<Event> {
-        // An election is no step of an edit, and has its own event.
+        // An election is not a step of an edit, and has its own event.
         let done = settled.done.iter().filter(|(reason, _)| *reason != "MasterElected");
         let done = done.map(|(reason, text)| match *reason {
             "CertificateRenewed" => Event::Note(text.clone()),
@@ -62,7 +62,7 @@ impl Told {
         }
         self.waiting = waiting.iter().map(key).collect();
         let ready = settled.plan.status.conditions.iter().find(|condition| condition.kind == "Ready");
-        // Steps that are left are for members that have not taken something over yet.
+        // Any remaining steps are for members that have not applied a change yet.
         let done = settled.plan.steps.is_empty();
         if self.edited && done && ready.is_some_and(|condition| condition.status == "True") {
             self.edited = false;
@@ -72,7 +72,8 @@ impl Told {
     }
 }
 
-/// A disk that stops writes waits for a person too; the planner, who has nothing to do there, has it among the conditions.
+/// Reports a disk that blocks writes as a wait for an administrator. The planner has no step for it and lists it only
+/// as a condition.
 fn full_disk(plan: &Plan) -> Option<Waiting> {
     const REASON: &str = "StoragePressure";
     let full = plan.status.conditions.iter().find(|condition| condition.reason == REASON)?;

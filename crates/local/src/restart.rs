@@ -1,16 +1,16 @@
-//! How long to wait before a member is started again, and when to give up. Pure.
+//! Restart policy for members: exponential backoff and a limit on consecutive failures.
 
 use std::time::Duration;
 
-/// The bounds of restarting a member.
+/// Backoff and limits for restarting a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RestartPolicy {
     /// The wait before the first restart; it doubles with every failure that follows.
     pub first_delay: Duration,
     pub longest_delay: Duration,
-    /// A member that was ready this long counts as healthy: its earlier failures are forgotten.
+    /// A member that was ready for this long counts as healthy, which resets its failure count.
     pub healthy_after: Duration,
-    /// That many failures in a row end the cluster.
+    /// Number of consecutive failures after which the member is not restarted.
     pub give_up_after: u32,
 }
 
@@ -25,21 +25,22 @@ impl Default for RestartPolicy {
     }
 }
 
-/// What to do about a member that died.
+/// The action to take after a member has crashed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Decision {
     RestartIn(Duration),
     GiveUp,
 }
 
-/// The failures of one member in a row.
+/// Counts the consecutive failures of one member.
 #[derive(Debug, Default)]
 pub struct Failures {
     in_a_row: u32,
 }
 
 impl Failures {
-    /// Decides about a member that died after it had been ready for this long; `None`: it never was.
+    /// Records a crash and decides whether to restart. `ready_for` is how long the member was ready, or `None` if it
+    /// never was.
     pub fn decide_restart(&mut self, policy: &RestartPolicy, ready_for: Option<Duration>) -> Decision {
         if ready_for.is_some_and(|time| time >= policy.healthy_after) {
             self.in_a_row = 0;
@@ -52,7 +53,7 @@ impl Failures {
         Decision::RestartIn(policy.first_delay.saturating_mul(doubled).min(policy.longest_delay))
     }
 
-    /// Says whether the last restart did not help.
+    /// Returns whether the member has failed again since the last restart.
     pub fn are_repeated(&self) -> bool {
         self.in_a_row > 1
     }

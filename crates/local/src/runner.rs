@@ -1,5 +1,5 @@
-//! The machine under a cluster: makes processes, folders and files of what the world says, and tells the world what
-//! became of them. One task owns it.
+//! The runner: the parent process of a local cluster's servers. Reconciles processes, directories and files with the
+//! in-memory [`ClusterModel`] and records their state in it. Owned by a single task.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -37,13 +37,13 @@ use crate::supervisor::{Listener, Supervisor};
 use crate::told::Told;
 use crate::world::{Refused, World, is_broker};
 
-/// What a pod has whose process nobody starts any more.
+/// The status of a pod whose process has failed permanently and is not restarted.
 const GIVEN_UP: &str = "CrashLoopBackOff";
-/// The order in which members stop: slaves after masters, so that they get the last messages too. Brokers with
+/// The order in which members stop. Slaves stop after masters, so that they receive the last messages. Brokers with
 /// controllers stop together, or each master would hand over to the next one to stop.
 const LEAVING: [&str; 7] = ["gateway", "proxy", "master", "slave", "broker", "controller", "name server"];
 
-/// The processes, folders and files of a cluster.
+/// The processes, directories and files of a cluster.
 pub(crate) struct Machine {
     world: World,
     documents: Documents,
@@ -55,22 +55,22 @@ pub(crate) struct Machine {
     members: Arc<dyn Members>,
     /// What members said when they were asked last.
     answers: Answers,
-    /// What the folder holds that members read their certificates and users from.
+    /// Current contents of the directory from which members read their certificates and users.
     mounted: Secret,
     running: BTreeMap<String, Running>,
-    /// Ends with the name of the member.
+    /// Each task returns the name of its member.
     supervisors: JoinSet<String>,
     told: Told,
-    /// What members did run before, so that they are told to be back.
+    /// Members that have run before, so that their next start is reported as a restart.
     ran: BTreeSet<String>,
-    /// Whether the world has changed since it was kept.
+    /// Whether the model has changed since it was last persisted.
     unkept: bool,
     errands: Vec<Errand>,
-    /// Members whose stores are to go.
+    /// Members whose stores must be deleted.
     freed: Vec<String>,
     socket: Option<Socket>,
     console: Option<Console>,
-    /// Why the last order to controllers failed; it is given again and again, and this is told once.
+    /// The error of the last command to the controllers. Commands are retried, but each error is reported only once.
     failed_order: Option<String>,
 }
 
@@ -78,15 +78,15 @@ pub(crate) struct Machine {
 struct Running {
     placement: Placement,
     stop: watch::Sender<bool>,
-    /// Whether its supervisor has ended: it was stopped, or given up.
+    /// Whether its supervisor has exited, because the member was stopped or failed permanently.
     ended: bool,
 }
 
 impl Machine {
-    /// Finds what the folder holds of the cluster and starts its members.
+    /// Loads the cluster's persisted state from the data directory and starts its members.
     ///
     /// # Errors
-    /// Nothing has been started then.
+    /// On error, nothing has been started.
     pub(crate) fn start(
         manifest: &Validated,
         options: LocalOptions,
@@ -142,7 +142,7 @@ impl Machine {
     fn begin(&mut self, manifest: &Validated, calls: mpsc::Sender<Call>) -> Result<(), StartError> {
         secrets::read(&self.options.secrets).try_for_each(|secret| secret.map(drop))?;
         self.world.secrets = self.given_secrets();
-        // Stores that are found without the kept file need the inner user that sealed their passwords.
+        // Stores that exist without a state file need the inner user that sealed their passwords.
         self.mounted = Secret::read_folder(&self.access_folder()).unwrap_or_default();
         self.world.secrets.insert(self.world.names().access_secret(), self.mounted.clone());
         let waiting = self.world.settle(&self.answers, now()).plan.waiting;
@@ -169,8 +169,8 @@ impl Machine {
         Ok(())
     }
 
-    /// Looks at everything and does what can be done now. Returns whether anything came of it. Safe to cancel: what was
-    /// not done is done by the next pass.
+    /// Runs one reconcile and returns whether it changed anything. Cancel-safe: the next reconcile completes any
+    /// unfinished work.
     pub(crate) async fn pass(&mut self) -> bool {
         let probes = self.probe_name_servers();
         self.answers = questions(&self.world, &self.site).ask(&*self.members).await;
@@ -187,7 +187,7 @@ impl Machine {
         if self.unkept
             && let Err(error) = self.keep().and_then(|()| self.mount())
         {
-            // What is not kept is not done: the next pass tries again.
+            // Do not act on state that is not persisted. The next reconcile retries.
             self.note(error.to_string());
             return false;
         }
@@ -201,7 +201,7 @@ impl Machine {
         wrote
     }
 
-    /// Follows an edited manifest, or tells why not and goes on.
+    /// Applies an edited manifest, or reports why it is rejected.
     pub(crate) fn edit(&mut self, manifest: &Validated, documents: Option<Documents>) {
         let here = manifest.elsewhere().map_err(Refused::from);
         match here.and_then(|here| self.world.follow(here, &self.answers, now())) {
@@ -216,23 +216,23 @@ impl Machine {
         }
     }
 
-    /// Takes over what a command asks for; the next pass acts on it.
+    /// Records an annotation from a command. The next reconcile acts on it.
     pub(crate) fn annotate(&mut self, change: Annotation) {
         self.world.annotate(change);
     }
 
-    /// Returns the cluster with the status of the last pass.
+    /// Returns the cluster with the status of the last reconcile.
     pub(crate) fn cluster(&self) -> serde_json::Value {
         let mut cluster = self.world.cluster();
         cluster["status"]["endpoints"] = serde_json::json!(self.board.endpoints(self.world.manifest()));
         cluster
     }
 
-    /// Waits until a supervisor ends; without any, forever. Safe to cancel.
+    /// Waits until a supervisor exits, or forever if there is none. Cancel-safe.
     pub(crate) async fn member_ended(&mut self) {
         match self.supervisors.join_next().await {
             Some(Ok(name)) => self.has_ended(&name),
-            // One that panicked has dropped its child, which ends with its standard input.
+            // A supervisor that panicked has dropped its child, which exits when its standard input closes.
             Some(Err(_)) => {}
             None => std::future::pending().await,
         }
@@ -262,10 +262,10 @@ impl Machine {
         self.world.pod_has_gone(name);
     }
 
-    /// Stops the members in the order of [`LEAVING`]; each member has its time and is
-    /// killed after that. Then removes what goes with the cluster: volumes that are not kept, and a temporary folder.
+    /// Stops the members in [`STOP_ORDER`], killing any that exceeds its timeout. Then removes ephemeral
+    /// volumes, and the data directory if it is temporary.
     pub(crate) async fn stop(mut self) {
-        // While the port that it is named after is still ours.
+        // Remove the control socket while this cluster still owns the port that it is named after.
         self.socket.take();
         if let Some(console) = self.console.take() {
             console.close().await;
@@ -301,17 +301,17 @@ impl Machine {
         self.console.as_ref().map(|console| console.link.clone())
     }
 
-    /// Returns the data folder.
+    /// Returns the data directory.
     pub(crate) fn data(&self) -> &Path {
         &self.data.path
     }
 
-    /// Returns the folder with the Secret that all members read.
+    /// Returns the directory with the Secret that all members read.
     pub(crate) fn access_folder(&self) -> PathBuf {
         self.site.access_folder(self.world.manifest().name())
     }
 
-    /// Returns the user's Secrets as they are now. One that cannot be read is missing, which the plan reports.
+    /// Reads the user's Secrets. An unreadable one counts as missing, which the plan reports.
     fn given_secrets(&self) -> BTreeMap<String, Secret> {
         let written =
             self.documents.secrets.iter().map(|(name, data)| (name.clone(), Secret::new(data.clone())));
@@ -341,7 +341,8 @@ impl Machine {
         Ok(())
     }
 
-    /// Each probe returns the name of its name server if that is not ready. Name servers have no admin port to ask.
+    /// Probes the name servers, which have no admin port to query. Each task returns its name server's name if that is
+    /// not ready.
     fn probe_name_servers(&self) -> JoinSet<Option<String>> {
         let name_servers = self.running.iter().filter(|(name, running)| {
             running.placement.role == manifest::Role::NameServer && self.board.is_ready(name)
@@ -366,7 +367,7 @@ impl Machine {
         }
     }
 
-    /// Starts what is to run, stops what is to go, and writes what is to be taken over.
+    /// Starts new members, stops terminating ones, and writes changed live settings.
     fn run_members(&mut self) {
         let leaving: Vec<String> =
             self.world.pods().values().filter(|pod| pod.terminating).map(|pod| pod.name.clone()).collect();
@@ -375,7 +376,7 @@ impl Machine {
                 Some(running) if !running.ended => {
                     running.stop.send_replace(true);
                 }
-                // Nobody is left to say that it has gone.
+                // No supervisor is left to report the exit.
                 _ => self.forget(&name),
             }
         }
@@ -438,7 +439,7 @@ impl Machine {
         }
     }
 
-    /// Returns members that are to run and do not, name servers first.
+    /// Returns the placements of members that should be running but are not, name servers first.
     fn new_placements(&mut self) -> Result<Vec<Placement>, StartError> {
         frontends::seat_new(&self.world, &mut self.site).into_iter().for_each(|note| self.note(note));
         let pods = self.world.pods_in_order().into_iter();
@@ -488,7 +489,7 @@ impl Machine {
                 }
                 self.failed_order = failed;
             }
-            // Members read their files.
+            // Nothing to push: local members read their live settings from files.
             Errand::Push { .. } => {}
         }
     }
@@ -524,6 +525,7 @@ impl Machine {
     }
 }
 
+/// Returns the current time in whole seconds, the precision of timestamps in Kubernetes.
 pub(crate) fn now() -> Timestamp {
     let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     Timestamp::from_second(i64::try_from(since.as_secs()).unwrap_or(i64::MAX))

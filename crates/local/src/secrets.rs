@@ -1,4 +1,4 @@
-//! Secrets as folders: those that the user gives, and the one that members read.
+//! Secrets stored as directories: those that the user provides, and the one that members read.
 
 use std::collections::BTreeMap;
 use std::fs::{self, DirBuilder};
@@ -10,7 +10,7 @@ use members::Secret;
 use crate::files::{failed, write_token};
 use crate::start_error::StartError;
 
-/// Reads the folders that stand for Secrets, by name.
+/// Reads the Secret directories, by name.
 pub(crate) fn read(
     folders: &BTreeMap<String, PathBuf>,
 ) -> impl Iterator<Item = Result<(String, Secret), StartError>> {
@@ -20,7 +20,8 @@ pub(crate) fn read(
     })
 }
 
-/// Makes a folder that holds `before` hold `secret`. Whatever settings name is there before them, and goes after them.
+/// Updates a directory that contains `before` so that it contains `secret`. Writes `.properties` files last and removes
+/// old files afterwards, so that settings never refer to a missing file.
 pub(crate) fn mount(folder: &Path, before: &Secret, secret: &Secret) -> Result<(), StartError> {
     let created = DirBuilder::new().recursive(true).mode(0o700).create(folder);
     created.map_err(|source| failed("create folder", folder, source))?;

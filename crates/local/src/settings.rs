@@ -1,5 +1,5 @@
-//! A member's settings on this machine, pure: the files that the planner made, with this machine's addresses and paths
-//! in the place of Kubernetes' own.
+//! Adapts the settings that the planner generates to this machine, replacing Kubernetes addresses and paths with local
+//! ones. Does no I/O.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,24 +12,24 @@ use crate::ports::{Ports, loopback};
 /// Settings by key.
 pub(crate) type Settings = BTreeMap<String, String>;
 
-/// Where a member and those it talks to are.
+/// The local addresses and paths of a member and its peers.
 pub(crate) struct Whereabouts<'a> {
     pub(crate) ports: Ports,
-    /// The name servers' addresses, as clients take them.
+    /// The name servers' addresses, separated by `;`.
     pub(crate) name_servers: &'a str,
-    /// Of any member, by its name.
+    /// Looks up the ports of any member by name.
     pub(crate) ports_of: &'a dyn Fn(&str) -> Option<Ports>,
-    /// Everything the member writes is below it.
+    /// The directory that contains all of the member's files.
     pub(crate) folder: &'a Path,
-    /// Holds the word that opens its admin port.
+    /// The file with the token for its admin port.
     pub(crate) token_file: &'a Path,
-    /// Holds what members mount on Kubernetes for TLS and access control.
+    /// The TLS and access control files, which would be mounted on Kubernetes.
     pub(crate) access_folder: &'a Path,
     /// How long it may take to stop.
     pub(crate) stops_within: Duration,
 }
 
-/// Returns what a member starts with.
+/// Returns a member's startup settings.
 pub(crate) fn static_settings(text: &str, place: &Whereabouts) -> Settings {
     let mut settings = properties::read(text).unwrap_or_default();
     let mut set = |key: &str, value: String| settings.insert(key.to_owned(), value);
@@ -49,7 +49,7 @@ pub(crate) fn static_settings(text: &str, place: &Whereabouts) -> Settings {
     match place.ports.admin {
         None => {
             set("namesrvAddr", place.name_servers.to_owned());
-            // Brokers start after the name servers: waiting for them would be for ever.
+            // Brokers start after the name servers are ready, so waiting for them to register would deadlock.
             settings.remove("warmUpMillis");
             // No Service has to notice that a proxy or a gateway stops.
             settings.remove("shutdownDelayMillis");
@@ -62,7 +62,7 @@ pub(crate) fn static_settings(text: &str, place: &Whereabouts) -> Settings {
             set("adminTokenFile", place.token_file.display().to_string());
         }
     }
-    // No Service leads there: the one listener has the main port.
+    // There is no Service to map ports, so the only listener uses the main port.
     settings.remove("secureListenPort");
     for value in settings.values_mut() {
         if let Ok(file) = Path::new(value).strip_prefix(access::FOLDER) {
@@ -80,19 +80,19 @@ pub(crate) fn static_settings(text: &str, place: &Whereabouts) -> Settings {
     }
     for key in ["drainTimeoutMillis", "shutdownTimeoutMillis"] {
         let Some(drain) = settings.get_mut(key) else { continue };
-        // What it does not drain by then is killed with it.
+        // Limit the drain, so that it ends before the member would be killed.
         let most = place.stops_within.as_millis() / 2;
         *drain = drain.parse().unwrap_or(most).min(most).to_string();
     }
     settings
 }
 
-/// Says whether these are the settings of a broker that gets its role from controllers.
+/// Returns whether these are the settings of a broker that gets its role from controllers.
 pub(crate) fn is_controlled(settings: &Settings) -> bool {
     settings.get("enableControllerMode").is_some_and(|value| value == "true")
 }
 
-/// Returns what a broker or a controller takes over while it runs.
+/// Returns the live settings of a broker or a controller.
 pub(crate) fn live_settings(text: &str, place: &Whereabouts) -> Settings {
     let mut settings = properties::read(text).unwrap_or_default();
     let mut set = |key: &str, value: String| settings.insert(key.to_owned(), value);
@@ -112,7 +112,7 @@ fn ha_of(address: &str, place: &Whereabouts) -> Option<String> {
     Some(loopback((place.ports_of)(member_of(address))?.of_broker?.ha).to_string())
 }
 
-/// An address within Kubernetes begins with the member's name.
+/// Returns the member name, which is the first label of a Kubernetes address.
 fn member_of(address: &str) -> &str {
     address.split('.').next().unwrap_or_default()
 }

@@ -1,4 +1,4 @@
-//! Why a cluster did not start, in words that name the remedy.
+//! Errors that prevent a local cluster from starting. Each message names the remedy.
 
 use std::fmt::Write;
 use std::path::PathBuf;
@@ -6,56 +6,56 @@ use std::path::PathBuf;
 use crate::port_holder::PortHolder;
 use crate::ports::PortTooLarge;
 
-/// Why a cluster did not start. Nothing runs afterwards.
+/// An error that prevents a cluster from starting. No member is left running.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// The manifest asks for a version that this command is not; the user changes one of them.
+    /// The manifest's version differs from this executable's.
     #[error(
         "spec.version: {wanted:?}: this gantry is {own} and runs members of its own version; \
          set it to {own:?} or use gantry {wanted}"
     )]
     Version { wanted: String, own: &'static str },
-    /// The manifest asks for controllers, and the feature `controller` is off; the user takes the whole command.
+    /// The manifest needs controllers, but the `controller` feature is disabled.
     #[error(
         "spec.brokers.replication.mode: Controller: this gantry was built without the feature `controller`; \
          build it with `make run FEATURES=controller MANIFEST=FILE` or `cargo install --locked --path cli`"
     )]
     WithoutControllers,
-    /// The manifest cannot follow what the data folder holds; the user changes it, or takes another folder.
+    /// The manifest is incompatible with the state in the data directory.
     #[error("{}", refused(.0))]
     Refused(Vec<String>),
-    /// A Secret that the manifest refers to is missing or cannot be used; the user gives it.
+    /// A Secret that the manifest refers to is missing or invalid.
     #[error("{0}; --secret NAME=DIR makes the files of a folder a Secret")]
     Secret(String),
-    /// The offset is too large; the user takes a smaller one.
+    /// The port offset is too large.
     #[error("{member}: {source}")]
     Port { member: String, source: PortTooLarge },
-    /// What an earlier run kept is not understood.
+    /// The state file of an earlier run cannot be parsed.
     #[error(
         "{}: {why}; use the gantry that wrote it, or take the file away: stores are found without it, but groups that \
          were draining take messages again",
         path.display()
     )]
     Kept { path: PathBuf, why: String },
-    /// Somebody listens on ports of ours; the user stops it, or takes an offset.
+    /// Other processes listen on ports that the cluster needs.
     #[error("{}", ports_in_use(.0))]
     PortsInUse(Vec<PortInUse>),
-    /// Another cluster runs on the data folder; the user stops it, or takes another folder.
+    /// Another cluster is running on the data directory.
     #[error("data folder {}: in use by another gantry up{}; stop it or give another folder with --data", path.display(), by_pid(.pid))]
     DataInUse { path: PathBuf, pid: Option<u32> },
-    /// A folder or file could not be made; the user mends the cause.
+    /// A file system operation failed.
     #[error("{what} {}: {source}", path.display())]
     Files { what: &'static str, path: PathBuf, source: std::io::Error },
 }
 
-/// A port that somebody else listens on.
+/// A required port that another process listens on.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PortInUse {
     pub member: String,
     /// Which of the member's ports: `port`, `fast port`, `HA port`, `health port`.
     pub what: &'static str,
     pub port: u16,
-    /// Who listens on it, where the system tells us.
+    /// The listening process, if it can be determined.
     pub holder: Option<PortHolder>,
 }
 

@@ -1,4 +1,4 @@
-//! The file in the data folder that what is kept of a cluster stands in; what is found without one.
+//! Loads and saves a cluster's state file, and rebuilds the state from existing stores if the file is missing.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -12,7 +12,7 @@ use crate::files::{DataFolder, failed};
 use crate::start_error::StartError;
 use crate::world::Kept;
 
-/// Of random bytes in a word that opens admin ports.
+/// Number of random bytes in a token.
 const TOKEN_BYTES: usize = 32;
 
 /// Reads what an earlier run kept. Without such a file the stores that are in the folder are taken as they are: an earlier
@@ -29,7 +29,7 @@ pub(crate) fn load(data: &DataFolder, manifest: &Validated) -> Result<(Kept, Opt
     }
 }
 
-/// Replaces the file; durable on return. A temporary folder is read by nobody.
+/// Replaces the state file durably. Skips a temporary directory, which is never read again.
 pub(crate) fn save(data: &DataFolder, cluster: &str, kept: &Kept) -> Result<(), StartError> {
     if data.temporary {
         return Ok(());
@@ -70,7 +70,7 @@ fn found(data: &Path, manifest: &Validated) -> Result<(Kept, Option<String>), St
     Ok((kept, note))
 }
 
-/// Returns the group in the name of a broker's folder.
+/// Parses the group index from the name of a broker's directory.
 fn group_of(folder: &str, cluster: &str) -> Option<u32> {
     let numbers = folder.strip_prefix(cluster)?.strip_prefix("-broker-")?;
     let (group, ordinal) = numbers.split_once('-')?;

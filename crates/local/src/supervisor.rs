@@ -1,4 +1,4 @@
-//! One member: start it, wait until it is ready, start it again when it dies, stop it when asked.
+//! Supervises one member: starts it, waits for readiness, restarts it after a crash, and stops it on request.
 
 use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
@@ -21,10 +21,10 @@ use crate::placement::Placement;
 use crate::ports::loopback;
 use crate::restart::{Decision, Failures};
 
-/// The exit status with which a member says that its settings cannot be used: no restart helps.
+/// The exit status of a member whose settings are invalid. It is not restarted.
 pub(crate) const UNUSABLE_SETTINGS: i32 = 2;
 
-/// Who hears what happens.
+/// A callback that receives the cluster's events.
 pub(crate) type Listener = Arc<dyn Fn(Event) + Send + Sync>;
 
 /// Everything one member needs to run.
@@ -34,8 +34,8 @@ pub(crate) struct Supervisor {
     pub(crate) board: Board,
     pub(crate) listener: Listener,
     pub(crate) stop: watch::Receiver<bool>,
-    /// Whether it starts with the whole cluster: a broker then waits for the name servers, and the cluster ends when the
-    /// member is given up.
+    /// Whether it starts with the cluster. If so, a broker waits for the name servers, and a permanent failure ends the
+    /// cluster.
     pub(crate) from_the_start: bool,
     /// Whether the member ran before this.
     pub(crate) ran_before: bool,
@@ -50,16 +50,16 @@ enum RunEnd {
 /// The end of a process that nobody asked for.
 struct Death {
     how: String,
-    /// How long it had been ready; `None`: it never was.
+    /// How long it had been ready, or `None` if it never was.
     ready_for: Option<Duration>,
-    /// Whether it would end in the same way again.
+    /// Whether a restart would fail in the same way.
     hopeless: bool,
-    /// Whether its log says why; somebody else's SIGKILL it never heard of.
+    /// Whether its log may explain the exit. It cannot after an external SIGKILL.
     knew: bool,
 }
 
 impl Supervisor {
-    /// Runs the member until it is stopped or given up.
+    /// Runs the member until it is stopped or fails permanently.
     pub(crate) async fn run(mut self) {
         if !self.wait_for_name_servers().await {
             return;
@@ -78,7 +78,8 @@ impl Supervisor {
             let last_words = if death.knew { last_words(&log) } else { None };
             match decision {
                 Decision::RestartIn(restart_in) if !death.hopeless => {
-                    // Clients wait at open ports: for one immediate restart, not for a member that keeps dying.
+                    // Keep the ports open for one immediate restart only, so that clients do not wait on a member that
+                    // keeps crashing.
                     if failures.are_repeated() {
                         ports.clear();
                     }
@@ -101,8 +102,8 @@ impl Supervisor {
         }
     }
 
-    /// Brokers, proxies and gateways start after the name servers, so that their first request succeeds; `false` is a stop
-    /// before that.
+    /// Delays brokers, proxies and gateways until the name servers are ready, so that their first request succeeds.
+    /// Returns `false` if stopped while waiting.
     async fn wait_for_name_servers(&mut self) -> bool {
         if !self.from_the_start || !matches!(self.placement.role, Role::Broker | Role::Proxy | Role::Gateway)
         {
@@ -170,8 +171,8 @@ impl Supervisor {
         }
     }
 
-    /// Waits until the member is ready; `false`: its time is over. A slave that lives has no end of its time:
-    /// to catch up may take hours, and starting it again would not help. Nor would it one that waits for an election.
+    /// Waits until the member is ready, and returns `false` on timeout. There is no timeout for a responsive slave or a
+    /// member that awaits an election: catching up may take hours, and a restart would not help.
     async fn ready_in_time(&self, health: SocketAddr, last: &mut NotReady) -> bool {
         let LocalOptions { ready_within, told_after, .. } = *self.options;
         let first = told_after.min(ready_within);

@@ -1,4 +1,5 @@
-//! What outlives the runner: everything that the planner needs to find again, as one JSON.
+//! The persisted state of a local cluster: everything that the planner needs after a restart of the runner, as one JSON
+//! document.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,19 +13,19 @@ use serde_json::Value;
 
 use super::{LOOPBACK, NAMESPACE, STORAGE_CLASS, UID};
 
-/// Of the text; a later one is refused.
+/// Version of the file format. Newer versions are rejected.
 const FORMAT: u32 = 1;
 
-/// What is kept of a cluster.
+/// The state of a cluster that survives a restart of the runner.
 #[derive(Debug)]
 pub(crate) struct Kept {
-    /// The one that was followed last.
+    /// The last accepted manifest.
     pub(crate) manifest: Option<RocketMQCluster>,
-    /// Its pods are not kept. Volume claims stand for folders with stores.
+    /// The in-memory Kubernetes objects. Pods are not persisted. PVCs represent store directories.
     pub(crate) world: Kubernetes,
-    /// Which of the places for ports a broker has.
+    /// The port slot of each broker.
     pub(crate) places: BTreeMap<String, u32>,
-    /// What opens members' admin ports.
+    /// The token for the members' admin ports.
     pub(crate) token: String,
 }
 
@@ -37,7 +38,7 @@ impl Default for Kept {
     }
 }
 
-/// A volume claim as it stands in the text.
+/// The serialized form of a PersistentVolumeClaim.
 #[derive(Serialize, Deserialize)]
 struct Claim {
     labels: BTreeMap<String, String>,
@@ -45,10 +46,10 @@ struct Claim {
     requested: String,
 }
 
-/// Why a text is not understood.
+/// An error in parsing the state file.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum StateError {
-    /// A later version of ours wrote it.
+    /// A newer version of Gantry wrote the file.
     #[error("has format {0}, this gantry knows {FORMAT}")]
     Later(u32),
     #[error(transparent)]
@@ -75,7 +76,7 @@ struct Head {
 }
 
 impl Kept {
-    /// Writes it as a text.
+    /// Serializes the state as JSON.
     pub(crate) fn encode(&self) -> String {
         let world = &self.world;
         let claims = world.claims.values().map(|claim| {
@@ -97,10 +98,10 @@ impl Kept {
         serde_json::to_string_pretty(&text).expect("plain data always has a JSON text")
     }
 
-    /// Reads the text.
+    /// Parses the state from JSON.
     ///
     /// # Errors
-    /// A later version's text, or a broken one; the user takes the other version, or takes the file away.
+    /// The format is newer than this version supports, or the JSON is malformed.
     pub(crate) fn decode(text: &str) -> Result<Kept, StateError> {
         let head: Head = serde_json::from_str(text)?;
         if head.format > FORMAT {
@@ -125,7 +126,7 @@ impl Kept {
         Ok(kept)
     }
 
-    /// Notes the store of a member that an earlier runner left, so that it is taken and not made anew.
+    /// Records a store that an earlier runner left, so that it is reused instead of recreated.
     pub(crate) fn adopt(&mut self, manifest: &RocketMQCluster, pod: &str, group: u32) {
         let requested = manifest.spec.brokers.storage.size.clone().unwrap_or_default();
         let cluster = manifest.metadata.name.clone().unwrap_or_default();
@@ -138,7 +139,7 @@ impl Kept {
         });
     }
 
-    /// A folder is as large as it is asked to be.
+    /// Adds a claim whose capacity equals its request, because a directory has no fixed size.
     fn add_claim(&mut self, claim: ClaimFacts) {
         let claim = ClaimFacts {
             uid: claim.name.clone(),

@@ -1,4 +1,4 @@
-//! The world with members that do as they are told at once: what the planner's steps come to here.
+//! Tests of the in-memory model, with simulated members that apply every step immediately.
 
 use planner::facts::{DrainFacts, MemberFacts};
 
@@ -34,13 +34,13 @@ fn at(second: i64) -> Timestamp {
     Timestamp::from_second(1_900_000_000 + second).unwrap()
 }
 
-/// A world, its members and its time.
+/// A model with simulated members and a clock.
 struct Stage {
     world: World,
     second: i64,
-    /// Messages that nobody has read, in every group.
+    /// Number of unconsumed messages in every group.
     unread: u64,
-    /// What was done, in the words of events.
+    /// Event reasons of the completed steps.
     done: Vec<&'static str>,
 }
 
@@ -54,7 +54,7 @@ impl Stage {
         Ok(Stage { world, second: 0, unread: 0, done: Vec::new() })
     }
 
-    /// The text that is kept, read again by the next runner.
+    /// Returns the state as the next runner would load it.
     fn kept(&self) -> Kept {
         Kept::decode(&self.world.kept.encode()).unwrap()
     }
@@ -63,7 +63,7 @@ impl Stage {
         self.world.follow(manifest, &self.answers(), at(self.second))
     }
 
-    /// Members that are told to go have gone, all others serve; then the world settles.
+    /// Removes terminating pods, marks all others ready, and plans until nothing changes.
     fn pass(&mut self) {
         self.second += 1;
         let gone: Vec<String> =
@@ -242,7 +242,7 @@ fn the_next_runner_goes_on_from_what_is_kept_and_starts_everything_as_it_is_mean
     let change = ("replicasPerGroup: 2", "replicasPerGroup: 2\n    config: { maxMessageSize: 8MiB }");
     let mut next = Stage::of(manifest(&[change]), stage.kept()).unwrap();
     next.world.settle(&Answers::default(), at(0));
-    // No group goes before another one takes messages.
+    // No group is removed before another one accepts messages.
     assert_eq!(next.states(), [Active, Active]);
     assert_eq!(next.pods(), stage.pods());
     for pod in next.world.pods().values().filter(|pod| is_broker(pod)) {

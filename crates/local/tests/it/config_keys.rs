@@ -1,5 +1,5 @@
-//! The manifest's tables of configuration keys and the servers agree: what a manifest may set, the server
-//! knows and accepts, and every key of the server is in the table.
+//! Checks that the manifest's tables of configuration keys match the servers: a server accepts everything that a
+//! manifest may set, and all of its keys are in the table.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -73,8 +73,8 @@ fn the_gateway_accepts_what_a_manifest_may_set() {
 fn the_broker_accepts_what_a_manifest_may_set() {
     for setting in settings(BROKER_KEYS) {
         let mut settings = vec![setting];
-        // The rules between two keys: a segment holds the largest message, and silence lasts longer than a
-        // heartbeat takes.
+        // Satisfy constraints between keys: a segment must hold the largest message, and the housekeeping interval must
+        // exceed the heartbeat interval.
         let partner = match settings[0].0.as_str() {
             "mappedFileSizeCommitLog" => Some(("maxMessageSize", "1KiB")),
             "haSendHeartbeatInterval" => Some(("haHousekeepingInterval", "3600000")),
@@ -114,7 +114,7 @@ fn the_servers_know_every_setting_of_their_members() {
 
 fn all_settings(placement: &Placement) -> Vec<(String, String)> {
     let mut live = placement.live.clone().unwrap_or_default();
-    // It numbers the settings and is none.
+    // `configRevision` is a version number, not a setting.
     assert_eq!(
         live.remove("configRevision").is_some(),
         matches!(placement.role, Role::Broker | Role::Controller)

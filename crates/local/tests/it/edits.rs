@@ -1,4 +1,4 @@
-//! Clusters of stand-in members whose manifest is edited while they run, or between two runs.
+//! Tests of editing the manifest, during a run or between two runs, with stub members.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use manifest::Validated;
 use crate::stage;
 use crate::stage::{Stage, brokers, read};
 
-/// Groups go at once and need no topics of each other: stand-ins have none.
+/// Builds a manifest whose groups are removed immediately and inherit no topics, because stub members have none.
 fn manifest(groups: u32, replicas: u32, more: &str) -> Validated {
     brokers(&format!(
         "groups: {groups}, replicasPerGroup: {replicas}, replication: {{ mode: Async }}, storage: {{ size: 1Gi }}, \
@@ -105,7 +105,7 @@ async fn a_second_run_is_planned_against_what_the_first_one_left() {
     stage.launch_ready(&two).await.stop().await;
     let cluster = stage.launch_ready(&one).await;
     let story = stage.hear_that_all_is_as_wanted().await;
-    // It does not go before it served what it has: it starts, drains and goes.
+    // The surplus group must serve its messages first: it starts, drains and is then removed.
     assert!(story.contains(&"dev-broker-1-0 ready".to_owned()), "{story:?}");
     assert_eq!(story.last().unwrap(), "dev-broker-1-0 stopped");
     cluster.stop().await;

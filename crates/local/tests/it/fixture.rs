@@ -1,5 +1,5 @@
-//! A cluster of stand-in members: a member's command is a script that starts the test binary again, at its test
-//! `stand_in_member`; what goes wrong is said by the script.
+//! A test fixture with stub members. A member's command is a shell script that reruns the test binary at the test
+//! `stand_in_member`. Tests inject failures through the script.
 
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
@@ -18,15 +18,15 @@ use tempfile::TempDir;
 use testkit::ports::Slot;
 use testkit::wait::{DEADLINE, until};
 
-/// Which settings file the stand-in member reads.
+/// Environment variable with the path of the stub's settings file.
 const CONFIG: &str = "STAND_IN_CONFIG";
-/// The file with those that it takes over while it runs.
+/// Environment variable with the path of the stub's live settings file.
 const LIVE: &str = "STAND_IN_LIVE";
-/// What the stand-in member says instead of being ready.
+/// Environment variable that keeps the stub from becoming ready. Its value is the reason.
 pub const NOT_READY: &str = "STAND_IN_NOT_READY";
 
-/// The process of a member: ready as soon as it listens, until its input ends. A broker's admin port says that it runs
-/// with what its live file says now.
+/// The stub member's process. It is ready as soon as it listens, and runs until standard input closes. A broker's admin
+/// port reports the current contents of its live settings file.
 #[test]
 #[ignore = "not a test: the entry point of the processes that other tests start"]
 fn stand_in_member() {
@@ -86,8 +86,8 @@ pub fn read(path: &Path) -> BTreeMap<String, String> {
     daemon::config::parse(&std::fs::read_to_string(path).unwrap()).unwrap().into_iter().collect()
 }
 
-/// The command of members: `before` is said by the shell first; `$2` is the role, `$4` the settings, `$6` those that are
-/// taken over while it runs.
+/// Writes the script that members run. It first executes `before`, in which `$2` is the role, `$4` the settings file
+/// and `$6` the live settings file.
 fn command(folder: &Path, before: &str) -> PathBuf {
     let path = folder.join("stand-in");
     let this = std::env::current_exe().unwrap();
@@ -119,7 +119,7 @@ pub struct Stage {
     pub options: LocalOptions,
     pub events: Arc<Mutex<Vec<Event>>>,
     told: Arc<tokio::sync::Notify>,
-    /// How many events were heard.
+    /// Number of events that [`Stage::hear`] has consumed.
     heard: usize,
     _slot: Slot,
 }
@@ -148,7 +148,7 @@ impl Stage {
         })
     }
 
-    /// Launches and waits until everyone is ready.
+    /// Launches the cluster and waits until all members are ready.
     pub async fn launch_ready(&self, manifest: &Validated) -> Cluster {
         let cluster = self.launch(manifest).unwrap();
         tokio::time::timeout(DEADLINE, cluster.ready()).await.unwrap().unwrap();
@@ -167,7 +167,7 @@ impl Stage {
         tokio::time::timeout(DEADLINE, search).await.unwrap()
     }
 
-    /// Waits for an event after those that were heard before, and returns what was told until then.
+    /// Waits for a matching event among those not yet consumed, and returns descriptions of the member events up to it.
     pub async fn hear(&mut self, wanted: impl Fn(&Event) -> bool) -> Vec<String> {
         let from = self.heard;
         let search = async {

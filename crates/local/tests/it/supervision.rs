@@ -1,4 +1,4 @@
-//! Clusters of stand-in members: order, restarts, bounds and refusals of the runner, without servers.
+//! Tests of the runner's start and stop order, restarts, timeouts and startup errors, with stub members.
 
 use std::net::TcpListener;
 use std::time::Duration;
@@ -83,7 +83,7 @@ async fn a_member_that_does_not_stop_cleanly_is_told_apart() {
     let stage = Stage::new("");
     let cluster = stage.launch_ready(&brokers("groups: 0, storage: { size: 1Gi }")).await;
     cluster.stop().await;
-    // The stand-in does not know what to do about SIGTERM.
+    // The stub does not handle SIGTERM.
     let problem = Some("signal: 15 (SIGTERM)".to_owned());
     let stopped = Event::Stopped { member: "dev-namesrv-0".to_owned(), problem };
     assert_eq!(stage.events.lock().unwrap().last(), Some(&stopped));
