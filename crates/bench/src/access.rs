@@ -1,4 +1,4 @@
-//! What TLS and rights cost, and how soon changes of certificates and rights take effect.
+//! Benchmark of the cost of TLS and ACLs, and of how soon certificate and ACL changes take effect.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -26,7 +26,7 @@ const IDLE_CONNECTIONS: usize = 900;
 const RATE: u32 = 5_000;
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// All figures.
+/// Results of the TLS and ACL benchmark.
 #[derive(Debug, Serialize)]
 pub struct Access {
     rounds: Vec<Round>,
@@ -56,7 +56,7 @@ struct Withdrawal {
     slave_seconds: f64,
 }
 
-/// Measures all of it, with as many rounds as pairs are asked for.
+/// Runs the benchmark, with one round for each requested pair.
 pub fn measure(place: &Place, options: &Options) -> Result<Access> {
     let sends =
         Scenario { protection: Protection::default(), ..Scenario::chosen(&[Name::B], options).remove(0) };
@@ -78,7 +78,7 @@ pub fn measure(place: &Place, options: &Options) -> Result<Access> {
 }
 
 impl Access {
-    /// Prints the figures beside their bars.
+    /// Prints the results next to their thresholds.
     pub fn print(&self) {
         let runs = |of: fn(&Round) -> &Run| self.rounds.iter().map(of).collect::<Vec<_>>();
         let middle = |of: fn(&Round) -> f64| median(self.rounds.iter().map(of).collect());
@@ -110,7 +110,7 @@ impl Access {
     }
 }
 
-/// Makes a request of a send's size that needs a right and stores nothing; says whether it was let in.
+/// Sends a send-sized request that needs a permission but stores nothing. Returns whether it was authorized.
 fn is_admitted(stream: &mut Stream, target: &Target) -> Result<bool> {
     let fields = Fields(&[("topic", TOPIC), ("queueId", "0")]);
     let answer = exchange(stream, target.user.as_ref(), RequestCode::GET_MAX_OFFSET, &fields, &[0; 1024])?;
@@ -123,7 +123,7 @@ fn idle_connection_kib(server: &Server) -> Result<f64> {
         let mut stream = server.target.connect(PATIENCE)?;
         is_admitted(&mut stream, &server.target).map(|_| stream)
     };
-    // The first one also pages in the code.
+    // The first connection also pages in the code, so it is not counted.
     let (_first, before) = (open(0)?, resident()?);
     let _idle = (0..IDLE_CONNECTIONS).map(open).collect::<Result<Vec<_>>>()?;
     Ok((resident()? - before) / 1024.0 / IDLE_CONNECTIONS as f64)

@@ -1,5 +1,5 @@
-//! What the sends of a master notice while a slave that has nothing catches up, and how fast it does:
-//! without a throttle and with one. Only reported: what is right depends on the disk.
+//! Benchmark of a slave that catches up from an empty store, with and without a throttle. Measures its speed and the
+//! effect on the master's send latency. There is no threshold, because the results depend on the disk.
 
 use std::net::SocketAddr;
 use std::process::Command;
@@ -16,7 +16,7 @@ use crate::options::Options;
 use crate::scenarios::{QUEUES, TOPIC};
 use crate::servers::{Group, Place, create_topic, log_end};
 
-/// What `catchup` asks for.
+/// Options of the `catchup` benchmark.
 #[derive(Args, Clone, Copy, Debug)]
 #[command(next_help_heading = "Options of catchup, cold, groups and scrub")]
 pub struct CatchUpOptions {
@@ -31,29 +31,29 @@ pub struct CatchUpOptions {
     pub throttle: u64,
 }
 
-/// One slave's way from nothing to everything.
+/// Results of one catch-up, from an empty slave to the end of the backlog.
 #[derive(Clone, Debug, Serialize)]
 pub struct CatchUp {
-    /// What the master was set to, in MiB per second; `None` is no throttle.
+    /// The master's catch-up throttle in MiB per second, if any.
     pub throttle_mib: Option<u64>,
-    /// What the slave lacked.
+    /// Size of the master's commit log when the slave started.
     pub backlog_mib: f64,
-    /// From its first bytes until it had them all.
+    /// Time from the first replicated bytes to the end of the backlog.
     pub seconds: f64,
-    /// How fast it got them.
+    /// Average replication speed.
     pub mib_per_second: f64,
     /// Sends while there was no slave.
     pub before: Sends,
-    /// Sends while it caught up.
+    /// Sends while the slave was catching up.
     pub during: Sends,
 }
 
-/// What the senders saw.
+/// Send throughput and latency, as seen by the producer.
 #[derive(Clone, Debug, Serialize)]
 pub struct Sends {
-    /// Answers per second; fewer than asked for is a master that falls behind.
+    /// Responses per second. Less than the requested rate means that the master fell behind.
     pub per_second: f64,
-    /// Median time from when a message was due to its answer.
+    /// Median time from when a message was due to its response.
     pub p50_us: f64,
     /// 99th percentile.
     pub p99_us: f64,
@@ -66,13 +66,13 @@ pub struct Sends {
 const MIB: u64 = 1 << 20;
 /// Bytes of a record that are not its body: the fixed fields, the topic and the properties.
 pub(crate) const BESIDE_THE_BODY: u64 = 91 + 13 + 52;
-/// Messages in flight while the backlog is written, and the most that may be late while the rate is kept.
+/// Maximum number of sends in flight, both while writing the backlog and at a fixed rate.
 const WINDOW: usize = 1024;
-/// How long the load runs between two looks at whether the slave has caught up.
+/// How long the load runs between checks of whether the slave has caught up.
 const LAP: Duration = Duration::from_millis(500);
-/// Between two looks at how far the slave is.
+/// Interval at which the slave's commit log end is polled.
 const LOOK_EVERY: Duration = Duration::from_millis(10);
-/// A slave that gets nothing for so long has failed.
+/// The run fails if the slave makes no progress for this long.
 const STANDSTILL_LIMIT: Duration = Duration::from_secs(30);
 
 /// Measures without a throttle, then with one, each with new files.
@@ -154,12 +154,12 @@ struct Progress {
     elapsed: Duration,
 }
 
-/// Waits until the slave's log reaches `goal`; the time begins with the first bytes that it has.
+/// Waits until the slave's commit log reaches offset `target_offset`. Timing starts when its first bytes arrive.
 fn watch(slave: SocketAddr, goal: u64) -> Result<Progress> {
     let mut first: Option<(u64, Instant)> = None;
     let (mut end, mut moved) = (0, Instant::now());
     loop {
-        // It does not listen at once.
+        // The slave may not be listening yet.
         let now_at = log_end(slave).unwrap_or(end);
         if now_at > end {
             (end, moved) = (now_at, Instant::now());
@@ -167,7 +167,7 @@ fn watch(slave: SocketAddr, goal: u64) -> Result<Progress> {
         if end > 0 {
             let (begin, since) = *first.get_or_insert((end, moved));
             if end >= goal {
-                // One look sees all of a small backlog.
+                // A small backlog can be replicated entirely between two polls.
                 let bytes = if begin == end { end } else { end - begin };
                 return Ok(Progress { bytes, elapsed: (moved - since).max(LOOK_EVERY) });
             }

@@ -1,6 +1,7 @@
-//! `gantry bench cluster`: a chosen load on a cluster that is already running. It starts no server and pins nothing.
+//! `gantry bench cluster`: runs a configurable load against a running cluster. It starts no server and pins no thread.
 //!
-//! `scratch` creates and deletes the run's topic and group, `clients` send and pull, `tally` counts, `plot` draws.
+//! `scratch` manages the temporary topic and group, `clients` sends and pulls, `stats` collects statistics and `plot`
+//! renders them.
 
 mod clients;
 mod plot;
@@ -17,10 +18,10 @@ use serde::Serialize;
 use scratch::Scratch;
 pub use tally::Summary;
 
-/// The load.
+/// Load parameters.
 #[derive(Args, Clone, Copy, Debug, Serialize)]
 pub struct Load {
-    /// Messages per second of all producers together; 0 sends as fast as the cluster answers
+    /// Messages per second of all producers together; 0 sends as fast as the cluster responds
     #[arg(long, default_value_t = 1_000)]
     pub rate: u32,
     /// Bytes of each message's body
@@ -32,7 +33,7 @@ pub struct Load {
     /// Producers, each with its own connections
     #[arg(long, default_value_t = 1, value_parser = value_parser!(u16).range(1..=256))]
     pub producers: u16,
-    /// The most unanswered sends of each producer
+    /// Maximum number of sends in flight per producer
     #[arg(long, default_value_t = 64, value_parser = value_parser!(u16).range(1..=1024))]
     pub in_flight: u16,
     /// Consumers of one group, which share the queues; 0 only sends
@@ -41,7 +42,7 @@ pub struct Load {
     /// Queues on each broker group
     #[arg(long, default_value_t = 8, value_parser = value_parser!(u16).range(1..=1024))]
     pub queues: u16,
-    /// Seconds to wait for an answer, for the consumers at the end, and for a missing master when cleaning up
+    /// Seconds to wait for a response, for the consumers at the end, and for a missing master when cleaning up
     #[arg(long, default_value_t = 15, value_parser = value_parser!(u64).range(1..=3600))]
     pub timeout_secs: u64,
 }
@@ -52,19 +53,22 @@ impl Load {
     }
 }
 
-/// How a run ended. Figures are worth having even if the cleanup failed.
+/// Result of a run. The summary is available even if the cleanup failed.
 pub struct Ended {
-    /// What was measured.
+    /// The measurements.
     pub summary: Result<Summary>,
-    /// An error says what is left and how to delete it.
+    /// On failure, the error names the remaining resources and how to delete them.
     pub cleanup: Result<()>,
 }
 
-/// Runs the load until its time is up or `interrupt` completes. `connect` returns routes with new connections each time,
-/// and `flags` aim a command at the same cluster. `progress` gets lines for people. Must not be cancelled, or nothing is cleaned up.
+/// Runs the load until its time is up or `interrupt` completes.
+///
+/// `connect` must return routes with new connections on each call. `flags` are the CLI flags that select this cluster,
+/// for use in hints. `progress` receives human-readable status lines. Not cancel-safe: dropping the future skips the
+/// cleanup.
 ///
 /// # Errors
-/// The cluster cannot be used, and nothing was created in it.
+/// Fails if the cluster is unusable. Nothing has been created in that case.
 pub async fn run(
     load: Load,
     connect: impl AsyncFn() -> Result<Routes>,

@@ -1,4 +1,4 @@
-//! A figure of a hard case beside the same figure of an easy one, pair by pair, and what the bar says. Measures nothing.
+//! Compares paired results of a run under stress and its baseline, and checks their ratio against a threshold.
 
 use std::fmt;
 
@@ -8,32 +8,32 @@ use crate::pairs::FOREIGN_CPU_LIMIT;
 use crate::report::{Verdict, median};
 use crate::scenarios::Bar;
 
-/// Growth may make a message this much more expensive.
+/// Maximum factor by which the cost per message may grow at scale.
 pub const GROWTH: Option<Bar> = Some(Bar::Latency(1.2));
-/// Readers may stretch the 99th percentile of sends this much.
+/// Maximum factor by which readers may increase the p99 send latency.
 pub const UNDISTURBED_SENDS: Option<Bar> = Some(Bar::Latency(1.5));
 
 /// The result of one run.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Figure {
-    /// In the unit that its comparison names.
+    /// The measured value, in the unit given in the comparison's description.
     pub value: f64,
-    /// Share of all CPUs that other processes had meanwhile.
+    /// Fraction of total CPU capacity used by other processes during the run.
     pub foreign_cpu: f64,
 }
 
-/// What one scenario found.
+/// Results of one scenario.
 #[derive(Debug, Serialize)]
 pub struct Findings {
-    /// Its name on the command line.
+    /// The scenario's name on the command line.
     pub name: &'static str,
-    /// Figures in pairs.
+    /// Paired measurements.
     pub comparisons: Vec<Comparison>,
     /// Single figures, by a description with the unit.
     pub facts: Vec<(&'static str, f64)>,
 }
 
-/// Medians over the undisturbed pairs, or over all if there are none.
+/// Medians over the pairs that other processes did not disturb, or over all pairs if every one was disturbed.
 #[derive(Debug, Serialize)]
 pub struct Comparison {
     of: &'static str,

@@ -1,5 +1,4 @@
-//! Which CPU a thread may run on. Results flip by a factor of 2.7 with placement, so every measured
-//! thread is pinned.
+//! CPU pinning. Results vary by a factor of 2.7 with thread placement, so every measured thread is pinned.
 
 use anyhow::{Context, Result};
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
@@ -11,7 +10,8 @@ pub fn pin(cpu: usize) -> Result<()> {
     sched_setaffinity(None, &set).with_context(|| format!("pin to cpu {cpu}: does this machine have it?"))
 }
 
-/// Runs `act` pinned to `cpu`, then puts the calling thread back; what `act` started stays pinned.
+/// Runs `act` pinned to `cpu`, then restores the calling thread's affinity. Threads and processes started by `act` stay
+/// pinned.
 pub fn pinned_to<T>(cpu: usize, act: impl FnOnce() -> Result<T>) -> Result<T> {
     let before = sched_getaffinity(None).context("read the cpus of this thread")?;
     pin(cpu)?;

@@ -1,6 +1,6 @@
-//! User instructions per send, counted by callgrind: repeatable within a percent on a busy machine, so
-//! this is the figure that a change is judged by. Two loads of different length are counted, and their
-//! difference is free of start and stop.
+//! Counts user-space instructions per send with callgrind. The count is repeatable within one percent even on a busy
+//! machine, so it is used to detect regressions. Subtracting a shorter run from a longer one removes the cost of
+//! startup and shutdown.
 
 use std::process::Command;
 
@@ -17,22 +17,22 @@ use crate::servers::{Place, Server};
 const SENDS: u64 = 20_000;
 const WINDOW: usize = 64;
 
-/// Where the profile of the longer load is left, in the folder of the servers' files.
+/// Name of the longer run's profile, which is left in the servers' data directory.
 pub const PROFILE: &str = "callgrind.out";
 
-/// What was counted, for 1 KiB sends with 64 in flight, binary headers, async flush.
+/// Instruction counts for 1 KiB sends with 64 in flight, binary headers and async flush.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Instructions {
     /// User instructions of the broker for one more send.
     pub per_send: f64,
-    /// Those of start and stop.
+    /// Instructions for startup and shutdown.
     pub fixed: f64,
 }
 
-/// Counts with a real broker process.
+/// Counts the instructions of a real broker process.
 ///
 /// # Errors
-/// valgrind is missing, or the broker did not get through the load.
+/// Fails if valgrind is missing or the broker does not complete the load.
 pub fn measure(place: &Place) -> Result<Instructions> {
     println!("\ninstructions: send body=1024 inflight={WINDOW} conns=1 flush=async header=binary, callgrind");
     let short = count(place, SENDS)?;
@@ -50,7 +50,7 @@ fn count(place: &Place, sends: u64) -> Result<u64> {
     let mut command = Command::new("valgrind");
     let profile = format!("--callgrind-out-file={}", place.data.join(PROFILE).display());
     command.args(["--tool=callgrind", &profile]).arg(&place.program);
-    // What the scrub reads depends on the time that a run takes, not on its sends.
+    // Disable the scrub: its work depends on the duration of the run, not on the number of sends.
     command.env("GANTRY_SCRUB_BYTES_PER_SECOND", "0");
     let server = Server::start_gantry(Ack::Written, place, command)?;
     let messages =

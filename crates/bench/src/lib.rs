@@ -1,24 +1,24 @@
-//! Load: what Gantry's broker does per second and what that costs, beside a mock that does only the
-//! unavoidable, on the same machine in the same run.
+//! Benchmarks for `gantry bench`. Measures the broker's throughput and cost against a mock broker that does only the
+//! unavoidable work, on the same machine in the same run.
 //!
-//! | Module           | Holds                                                                      |
+//! | Module           | Purpose                                                                    |
 //! |------------------|----------------------------------------------------------------------------|
 //! | [`options`]      | the command line of `gantry bench`                                         |
-//! | [`scenarios`]    | what is measured: the table of scenarios and their bars                    |
-//! | [`pairs`]        | how: Gantry, mock, Gantry, mock ..., one server up at a time               |
+//! | [`scenarios`]    | the scenarios and their performance thresholds                             |
+//! | [`pairs`]        | alternating runs of Gantry and the mock, one server at a time               |
 //! | [`load`]         | the generator: closed loop, windows, coalesced writes                      |
 //! | [`mock`]         | the mock broker                                                            |
 //! | [`servers`]      | servers as processes: pinned, ready, stopped, their files removed          |
-//! | [`catchup`]      | what sends notice while a slave catches up; only reported                  |
-//! | [`topics`]       | what 10,000 topics and 1,000 groups cost a send and a start                |
+//! | [`catchup`]      | send latency while a slave catches up (no threshold)                       |
+//! | [`topics`]       | send and startup cost with 10,000 topics and 1,000 groups                  |
 //! | [`scale`]        | many groups, a cold backlog, a very long one, very many connections        |
-//! | [`comparison`]   | the figures of those two beside their baselines and bars                   |
+//! | [`comparison`]   | compares `topics` and `scale` results with baselines                       |
 //! | [`cluster`]      | a chosen load on a cluster that is already running                         |
-//! | [`access`]       | what TLS and rights cost, and how soon changes of them take effect         |
-//! | [`instructions`] | user instructions per send, by callgrind: the only figure that gates       |
-//! | [`limits`]       | what this machine can do at most                                           |
-//! | [`report`]       | tables for people, JSON for scripts, the check against stored bars         |
-//! | [`cpu`], [`procfs`] | pinning; what a process has used                                        |
+//! | [`access`]       | cost of TLS and ACLs, and how soon changes to them take effect             |
+//! | [`instructions`] | user instructions per send, by callgrind: the only result that can fail CI |
+//! | [`limits`]       | hardware limits of this machine                                            |
+//! | [`report`]       | text and JSON output, and the check against stored thresholds              |
+//! | [`cpu`], [`procfs`] | CPU pinning; process resource use                                        |
 //!
 //! Nothing here is linked into a server, and no server is linked here: both sides run as processes.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
@@ -51,7 +51,7 @@ use servers::Place;
 /// Runs `gantry bench`.
 ///
 /// # Errors
-/// A server that could not be started or measured, or a missed bar with `--check`.
+/// Fails if a server cannot be started or measured, or if a threshold is missed with `--check`.
 pub fn run(options: &Options) -> Result<()> {
     match &options.hidden {
         Some(Hidden::Mock { data, ack }) => return mock::run(data, *ack),

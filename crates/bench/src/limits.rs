@@ -1,6 +1,5 @@
-//! What this machine can do at most, measured by the bare operations a broker is made of. Every report
-//! carries its own ceiling, because absolute numbers do not transfer between machines. Takes under a
-//! minute.
+//! Measures this machine's limits for the basic operations of a broker. Every report includes them, because absolute
+//! numbers are not comparable between machines. Takes under a minute.
 
 mod disk;
 mod network;
@@ -18,29 +17,29 @@ use crate::load::new_histogram;
 /// How long one operation is repeated.
 const EACH: Duration = Duration::from_millis(1500);
 
-/// Where the two ends of an exchange run.
+/// The CPUs for the two ends of an exchange.
 #[derive(Clone, Copy, Debug)]
 pub struct Cpus {
-    /// The end that answers.
+    /// CPU of the server side.
     pub server: usize,
-    /// The end that asks.
+    /// CPU of the client side.
     pub load: usize,
 }
 
 /// The cost of one operation.
 #[derive(Clone, Debug, Serialize)]
 pub struct Limit {
-    /// The operation in words.
+    /// Description of the operation.
     pub operation: &'static str,
-    /// Median cost in microseconds, or the mean where single costs cannot be told apart.
+    /// Median cost in microseconds, or the mean if operations cannot be timed individually.
     pub us: f64,
     /// 99th percentile in microseconds, where there is one.
     pub p99_us: Option<f64>,
-    /// How many of what that makes in a second.
+    /// Operations per second at that cost.
     pub per_second: f64,
 }
 
-/// Measures everything, files under `directory`.
+/// Measures all limits, using `directory` for temporary files.
 pub fn measure(cpus: Cpus, directory: &Path) -> Result<Vec<Limit>> {
     let mut limits = vec![threads::wake(cpus)?];
     limits.extend(network::measure(cpus)?);
@@ -60,7 +59,7 @@ impl Limit {
     }
 }
 
-// Repeats an operation for its time and takes the time of each.
+// Repeats an operation for `MEASURE_TIME` and records the duration of every call.
 fn time_each(mut operation: impl FnMut() -> Result<()>) -> Result<Histogram<u64>> {
     let mut nanos = new_histogram();
     let begin = Instant::now();

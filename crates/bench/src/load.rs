@@ -1,6 +1,5 @@
-//! The load generator: one thread per connection, a window of unanswered requests each, as fast as the
-//! answers come or at a fixed rate.
-//! Knows frames; not which server answers, nor how it was started.
+//! The load generator. Each connection has its own thread and a window of in-flight requests, and runs in a closed loop
+//! or at a fixed rate. It works on Remoting frames and is independent of the server implementation.
 
 mod connection;
 mod pace;
@@ -27,22 +26,22 @@ pub use target::{Stream, Target};
 /// How the frames of a load reach the socket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Writes {
-    /// All frames that may go now in one write: a pipelining client.
+    /// All frames that are ready go in one write, as with a pipelining client.
     Coalesced,
     /// One write per frame, as Java's client does.
     PerFrame,
 }
 
-/// What the connections of one load do, apart from what they ask.
+/// Concurrency and pacing of a load, independent of the request type.
 #[derive(Clone, Copy, Debug)]
 pub struct Shape {
     /// Number of connections.
     pub connections: usize,
-    /// Unanswered requests on each.
+    /// Maximum number of in-flight requests per connection.
     pub window: usize,
     /// How frames are written.
     pub writes: Writes,
-    /// How fast each connection asks.
+    /// Request rate of each connection.
     pub pace: Pace,
 }
 
@@ -56,35 +55,36 @@ impl Shape {
 /// When a load ends.
 #[derive(Clone, Copy, Debug)]
 pub enum Goal {
-    /// After a warm-up that is not counted and a time that is.
+    /// After a warm-up followed by a measured period.
     Time {
         /// Not counted.
         warm_up: Duration,
         /// Counted.
         measured: Duration,
     },
-    /// After so many requests on every connection.
+    /// After this many requests on every connection.
     Requests(u64),
 }
 
-/// What a load asks and how it reads the answers; one per connection.
+/// Generates the requests and interprets the responses of one connection.
 pub trait Workload: Send {
-    /// Appends the next request. Its opaque id must be `call`'s.
+    /// Appends the next request. Its opaque id must be `slot`'s.
     fn request(&mut self, call: Call, out: &mut Vec<u8>);
 
-    /// Takes the answer to a request and returns how many messages it stands for.
+    /// Handles the response to a request and returns how many messages it represents.
     ///
     /// # Errors
-    /// The answer is a refusal or does not make sense; it counts as an error, and the load goes on.
+    /// Fails on an error response or a malformed one. The error is counted and the load continues.
     fn answer(&mut self, call: Call, answer: &FrameView<'_>) -> Result<u64, String>;
 
-    /// Says after an answer whether this place of the window has nothing more to ask. A connection ends with its last place.
+    /// Returns whether this window slot has no more requests. Called after each response. A connection ends when all
+    /// its slots are done.
     fn is_done(&self, _: Call) -> bool {
         false
     }
 }
 
-/// Returns any answer but success in words.
+/// Checks that a response is successful. The error contains its code and remark.
 pub fn success(answer: &FrameView<'_>) -> Result<(), String> {
     match ResponseCode(answer.header.code) {
         ResponseCode::SUCCESS => Ok(()),
@@ -92,22 +92,22 @@ pub fn success(answer: &FrameView<'_>) -> Result<(), String> {
     }
 }
 
-/// What came out of a load.
+/// Results of a load.
 pub struct Outcome {
     /// Messages sent or received in the measured time.
     pub messages: u64,
     /// The measured time.
     pub elapsed: Duration,
-    /// Time from request to answer in nanoseconds.
+    /// Time from request to response in nanoseconds.
     pub latency: Histogram<u64>,
-    /// Requests that were refused, at any time.
+    /// Number of rejected requests, including those outside the measured time.
     pub errors: u64,
-    /// The first refusal in words.
+    /// Description of the first error.
     pub first_error: Option<String>,
 }
 
 impl Outcome {
-    /// Fails if a request was refused.
+    /// Fails if any request was rejected.
     pub fn served(self) -> Result<Self> {
         match &self.first_error {
             None => Ok(self),
@@ -129,10 +129,10 @@ impl Outcome {
 const WARM_UP: u8 = 0;
 const MEASURE: u8 = 1;
 const STOP: u8 = 2;
-/// Nothing more is asked, and the answers still count: they may be the slowest.
+/// No new requests are sent, but outstanding responses still count, because they may be the slowest.
 const DRAIN: u8 = 3;
 
-/// Which part of a load all its threads are in.
+/// The current phase of a load, shared by all its threads.
 pub(crate) struct Phase(AtomicU8);
 
 impl Phase {
@@ -145,11 +145,11 @@ impl Phase {
     }
 }
 
-/// Runs one load: `workload(i)` is what connection `i` does. `at_edge` is called when the measured time
-/// begins and when it ends, to read what the server used.
+/// Runs one load, with `workload(i)` on connection `i`. `at_boundary` is called at the start and end of the measured
+/// time, to sample the server's resource usage.
 ///
 /// # Errors
-/// A connection failed; servers must serve a load to its end.
+/// Fails if a connection fails before the load ends.
 pub fn run<W: Workload>(
     target: impl Into<Target>,
     shape: Shape,
@@ -193,7 +193,7 @@ pub fn run<W: Workload>(
     })
 }
 
-/// Runs a load on one connection for as long as `other` works.
+/// Runs a load on one connection until the background workload `other` returns.
 ///
 /// # Errors
 /// The connection failed, or `other` did.
@@ -241,7 +241,8 @@ impl Outcome {
         Self { messages: 0, elapsed: Duration::ZERO, latency: new_histogram(), errors: 0, first_error: None }
     }
 
-    /// Adds what another load counted. The time stays: whether both ran at once the caller knows.
+    /// Adds the counts of another load. Leaves `elapsed` unchanged, because only the caller knows whether the two ran
+    /// concurrently.
     pub fn add(&mut self, other: Outcome) {
         self.messages += other.messages;
         self.errors += other.errors;

@@ -1,7 +1,6 @@
-//! The mock broker: what a broker costs when it does nothing but the unavoidable. Real frames, header
-//! parsing, CRC, record encoding, one write to a file and one to the socket per read; group commit or one
-//! replica on request. No topics, access control, statistics, indexes or long polls. Its file is a ring
-//! of pages that are resident already. Gantry is measured against it, in pairs.
+//! The mock broker, a minimal baseline for benchmarks. It parses real frames, computes CRCs, encodes records, and does
+//! one file write and one socket write per read. Group commit or one replica is optional. It has no topics, access
+//! control, statistics, indexes or long polling. Its log is a ring file whose pages are already resident.
 
 mod connection;
 mod flusher;
@@ -26,19 +25,19 @@ pub use ring::{Pieces, Ring};
 /// Size of the ring; pages of it stay in memory.
 pub const RING_BYTES: u64 = 768 << 20;
 
-/// What is true of a record when its send is answered.
+/// The condition for acknowledging a send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Ack {
-    /// It is written.
+    /// The record is written.
     Written,
-    /// An fdatasync has covered it.
+    /// The record is flushed with fdatasync.
     Flushed,
-    /// It is written here and by one replica.
+    /// The record is written locally and by one replica.
     Replicated,
 }
 
-/// Runs the mock until standard input ends, so that it never outlives who started it. Prints
-/// `ready PORT` when clients may connect, or `ready PORT REPLICAS_PORT`.
+/// Runs the mock until standard input closes, so that it never outlives its parent process. Prints `ready PORT` or
+/// `ready PORT REPLICAS_PORT` when clients can connect.
 pub fn run(directory: &Path, ack: Ack) -> Result<()> {
     let (listener, port) = listen()?;
     let pieces = if ack == Ack::Flushed { Pieces::Small } else { Pieces::Large };
@@ -57,12 +56,12 @@ pub fn run(directory: &Path, ack: Ack) -> Result<()> {
     say_and_wait(&ready)
 }
 
-/// Runs the mock's replica until standard input ends. Prints `ready` once it follows its leader.
+/// Runs the mock's replica until standard input closes. Prints `ready` once it is connected to its master.
 pub fn run_replica(directory: &Path, leader: SocketAddr) -> Result<()> {
     let ring = Ring::create(&directory.join("replica-ring"), RING_BYTES, Pieces::Large)?;
     let leader = TcpStream::connect(leader).with_context(|| format!("connect to the leader {leader}"))?;
     std::thread::spawn(move || {
-        // The load generator notices sends that nobody answers.
+        // The load generator detects the missing responses.
         if let Err(error) = replica::follow(leader, &ring) {
             eprintln!("mock replica: {error:#}");
         }
@@ -83,8 +82,8 @@ fn say_and_wait(line: &str) -> Result<()> {
     Ok(())
 }
 
-/// Serves connections, a thread each, until the process ends. Who `hold`s answers decides when they leave;
-/// without, they leave at once.
+/// Serves each connection on its own thread until the process exits. If `ack_policy` is given, it decides when
+/// responses are sent; otherwise they are sent immediately.
 pub fn serve(listener: &TcpListener, ring: &Arc<Ring>, hold: Option<&Arc<dyn Hold>>) {
     for stream in listener.incoming().flatten() {
         let (ring, hold) = (ring.clone(), hold.cloned());
@@ -103,7 +102,7 @@ mod tests {
     use crate::load::{self, Goal, Messages, Pace, Puller, Sender, Shape, Writes};
     use protocol::header::Serialization;
 
-    /// Every second load of 10,000 messages begins to write it over.
+    /// Small enough that the ring wraps around in every second load of 10,000 messages.
     const RING_SIZE: u64 = 16 << 20;
 
     struct Mock {

@@ -11,11 +11,10 @@ use crate::catchup::CatchUpOptions;
 use crate::mock::Ack;
 use crate::servers::Protection;
 
-/// Measure a running cluster, or a broker beside a mock that does only the unavoidable.
+/// Benchmark a running cluster, or compare a broker with a minimal mock.
 ///
-/// Servers run on CPU 0, the load on the last CPU. Every scenario is measured in pairs, Gantry and mock
-/// in turn, each with new files. What counts are the ratios: absolute figures do not transfer between
-/// machines.
+/// Servers run on CPU 0, the load on the last CPU. Every scenario is measured in pairs of runs that alternate between
+/// Gantry and the mock, each with new files. Compare the ratios: absolute numbers are not comparable between machines.
 #[derive(Args, Clone, Debug)]
 #[command(args_conflicts_with_subcommands = true)]
 pub struct Options {
@@ -25,51 +24,51 @@ pub struct Options {
     /// For a to e: only these of their scenarios
     #[arg(long, value_name = "ID", value_delimiter = ',', value_parser = crate::scenarios::ids())]
     pub only: Vec<String>,
-    /// What to measure beside Gantry
+    /// Baseline to compare Gantry with
     #[arg(long, value_enum, default_value_t = Against::Mock)]
     pub against: Against,
-    /// How many pairs
+    /// Number of pairs of runs
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=100))]
     pub pairs: u32,
     /// Measured seconds of each run
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=3600))]
     pub secs: u64,
-    /// Seconds of each run before those
+    /// Warm-up seconds before each run is measured
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u64).range(0..=600))]
     pub warm_up: u64,
     /// Bytes of each message's body
     #[arg(long, default_value_t = 1024, value_parser = clap::value_parser!(u32).range(0..=4_194_304))]
     pub body: u32,
-    /// How the load writes its headers
+    /// Header encoding of the requests
     #[arg(long, value_enum, default_value_t = HeaderEncoding::Binary)]
     pub header: HeaderEncoding,
-    /// Let the load write every frame on its own, as Java's client does
+    /// Write every frame separately, as the Java client does
     #[arg(long)]
     pub per_frame: bool,
     #[command(flatten)]
     pub protection: Protection,
-    /// Folder for the servers' files, on the disk to be measured; emptied after each run
+    /// Directory for the servers' files, on the disk to be measured; emptied after each run
     #[arg(long, value_name = "DIR", default_value = "target/bench-data")]
     pub data: PathBuf,
     /// Also write the report, with every single pair, to a file
     #[arg(long, value_name = "FILE")]
     pub json: Option<PathBuf>,
-    /// Exit with 1 when instructions per send exceed the bar stored in a file
+    /// Exit with 1 when instructions per send exceed the threshold stored in a file
     #[arg(long, value_name = "FILE")]
     pub check: Option<PathBuf>,
-    /// For `topics`: how many, with a consumer group for every ten
+    /// For `topics`: number of topics, with one consumer group per ten
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..=50_000))]
     pub topics: u32,
     /// For `topics`, `backlog` and `connections`: sends of each run; the default fills about one segment of the log
     #[arg(long, default_value_t = 870_000, value_parser = clap::value_parser!(u64).range(1..))]
     pub sends: u64,
-    /// For `groups`: how many
+    /// For `groups`: number of consumer groups
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u16).range(1..=1_000))]
     pub groups: u16,
-    /// For `backlog`: its length
+    /// For `backlog`: number of messages
     #[arg(long, default_value_t = 100_000_000, value_parser = clap::value_parser!(u64).range(1_000..=10_000_000_000))]
     pub messages: u64,
-    /// For `connections`: how many
+    /// For `connections`: number of connections
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..=19_000))]
     pub connections: u32,
     #[command(flatten)]
@@ -78,7 +77,7 @@ pub struct Options {
     pub hidden: Option<Hidden>,
 }
 
-/// A measurement.
+/// A benchmark that can be selected on the command line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Name {
     /// Everything but `backlog`
@@ -93,29 +92,29 @@ pub enum Name {
     D,
     /// Pulls of 32 messages: 1 and 4 in flight
     E,
-    /// What sends notice while a slave catches up, and how fast it does
+    /// Catch-up speed of a slave, and its effect on sends
     Catchup,
-    /// What very many topics and groups cost a send and a start
+    /// Send and startup cost with many topics and groups
     Topics,
-    /// What sends notice while many consumer groups follow their topic
+    /// Send latency while many consumer groups consume the topic
     Groups,
-    /// How fast a backlog is read from the disk, and what sends notice
+    /// Speed of reading a backlog from disk, and its effect on sends
     Cold,
-    /// What sends notice while the scrub reads a backlog from the disk
+    /// Send latency while the scrub reads a backlog from disk
     Scrub,
-    /// What a very long backlog costs sends, pulls, memory and a start; needs 20 GB of disk
+    /// Effect of a very long backlog on sends, pulls, memory and startup; needs 20 GB of disk
     Backlog,
-    /// What very many open connections cost sends and memory
+    /// Effect of many open connections on sends and memory
     Connections,
-    /// What TLS and rights cost, and how soon changes of them take effect
+    /// Cost of TLS and ACLs, and how soon changes to them take effect
     Access,
     /// User instructions per send, counted by callgrind
     Instructions,
-    /// What this machine can do at most
+    /// Hardware limits of this machine
     Limits,
 }
 
-/// The other half of each pair.
+/// The baseline that Gantry is compared with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Against {
     /// The mock broker
@@ -133,7 +132,7 @@ pub enum HeaderEncoding {
     Json,
 }
 
-/// Commands that `gantry bench` gives itself.
+/// Internal subcommands that `gantry bench` runs as child processes.
 #[derive(Clone, Debug, Subcommand)]
 pub enum Hidden {
     /// Runs the mock broker until standard input ends.
@@ -165,17 +164,17 @@ impl Options {
         }
     }
 
-    /// Returns the load's time before it is counted.
+    /// Returns the warm-up time of each run.
     pub fn warm_up(&self) -> Duration {
         Duration::from_secs(self.warm_up)
     }
 
-    /// Returns the load's time that is counted.
+    /// Returns the measured time of each run.
     pub fn measured(&self) -> Duration {
         Duration::from_secs(self.secs)
     }
 
-    /// Returns whether the load is the one that bars are set for.
+    /// Returns whether this is the standard load, to which the thresholds apply.
     pub fn has_standard_load(&self) -> bool {
         self.body == 1024
             && self.header == HeaderEncoding::Binary

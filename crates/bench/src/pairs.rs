@@ -1,5 +1,5 @@
-//! Pairs of runs, Gantry and mock in turn, so that both see the same machine. Only one server is up at a
-//! time, always on the same CPU, with new files.
+//! Runs Gantry and the mock alternately, so that both see the same machine conditions. Only one server runs at a time,
+//! always on the same CPU and with new files.
 
 use std::time::{Duration, Instant};
 
@@ -18,10 +18,10 @@ const PULLED_MESSAGES: u64 = 48_000;
 /// A run during which other processes had more than this share of all CPUs is measured again.
 pub(crate) const FOREIGN_CPU_LIMIT: f64 = 0.15;
 
-/// What one run showed.
+/// Measurements of one run.
 #[derive(Clone, Debug, Serialize)]
 pub struct Run {
-    /// Whose run.
+    /// The server that was measured.
     pub side: Side,
     /// Messages per second.
     pub per_second: f64,
@@ -35,43 +35,42 @@ pub struct Run {
     pub max_us: f64,
     /// The server's CPU time per message.
     pub cpu_us: f64,
-    /// Its replica's, if it has one.
+    /// The replica's CPU time per message, if there is a replica.
     pub replica_cpu_us: Option<f64>,
     /// The server's context switches per message.
     pub switches: f64,
-    /// The server's resident memory at the end and at its peak.
+    /// The server's resident memory at the end.
     pub rss_mib: f64,
-    /// See `rss_mib`.
+    /// The server's peak resident memory.
     pub peak_rss_mib: f64,
     /// Bytes the server had written to the disk per message.
     pub disk_bytes: f64,
-    /// Requests that were refused.
+    /// Number of rejected requests.
     pub errors: u64,
-    /// The first refusal.
+    /// Description of the first error.
     pub first_error: Option<String>,
-    /// Share of all CPUs that went to others than servers and load.
+    /// Fraction of total CPU capacity used by processes other than the servers and the load.
     pub foreign_cpu: f64,
 }
 
-/// Two runs next to each other, or one where there is nothing to compare with.
+/// A Gantry run and the mock run that followed it, if any.
 #[derive(Clone, Debug, Serialize)]
 pub struct Pair {
-    /// Gantry's.
     pub gantry: Run,
-    /// The mock's.
+    /// `None` with `--against none`.
     pub mock: Option<Run>,
 }
 
 impl Pair {
-    /// Returns whether others used so much CPU that the pair says little.
+    /// Returns whether other processes used so much CPU that the results are unreliable.
     pub fn is_disturbed(&self) -> bool {
         let runs = [Some(&self.gantry), self.mock.as_ref()];
         runs.into_iter().flatten().any(|run| run.foreign_cpu > FOREIGN_CPU_LIMIT)
     }
 }
 
-/// Measures a scenario. Disturbed pairs are measured again, at most as many as were asked for; if too few
-/// are left undisturbed, they count all the same.
+/// Measures a scenario. Disturbed pairs are repeated, up to twice the requested number of pairs in total. If too few
+/// are undisturbed, disturbed ones fill up the result.
 pub fn measure(scenario: &Scenario, place: &Place, options: &Options) -> Result<Vec<Pair>> {
     println!("\n{} broker=cpu{} load=cpu{}", scenario.describe(), place.server_cpu, place.load_cpu);
     let wanted = options.pairs as usize;
@@ -144,7 +143,7 @@ pub(crate) struct Reading {
 
 pub(crate) struct Used {
     elapsed: Duration,
-    // The server's, then its replica's.
+    // The server's usage, then its replica's.
     pub members: Vec<Usage>,
     pub foreign_cpu: f64,
 }
@@ -171,7 +170,7 @@ impl std::ops::Sub for &Reading {
             members.iter().chain([&(self.load - earlier.load)]).map(|usage| usage.cpu_seconds).sum::<f64>();
         let machine = self.machine_cpu_seconds - earlier.machine_cpu_seconds;
         let foreign = (machine - own).max(0.0);
-        // The machine's, not this process's: it may be pinned.
+        // Count the machine's CPUs instead of those available to this process, which may be pinned.
         let cpus = std::fs::read_to_string("/proc/stat").unwrap_or_default();
         let cpus = cpus.lines().skip(1).filter(|line| line.starts_with("cpu")).count().max(1);
         Used { elapsed, members, foreign_cpu: foreign / elapsed.as_secs_f64() / cpus as f64 }
@@ -182,7 +181,7 @@ impl Run {
     fn new(side: Side, outcome: &Outcome, used: &Used, (rss, peak): (u64, u64)) -> Self {
         let server = used.members[0];
         let cpu_us = |usage: &Usage| usage.cpu_seconds * 1e6;
-        // What the server used also covers the moments between the readings and the load's own clock.
+        // The usage readings span slightly more than the load's measured time, so scale the message count to match.
         let messages = outcome.per_second() * used.elapsed.as_secs_f64();
         Self {
             side,

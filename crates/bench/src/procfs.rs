@@ -1,4 +1,4 @@
-//! What a process and this machine have used so far, from procfs.
+//! Reads the resource usage of processes and of the machine from procfs.
 
 use std::fs;
 use std::ops::Sub;
@@ -13,7 +13,7 @@ const USER_HZ: f64 = 100.0;
 pub struct Usage {
     /// User and system time of all its threads, in seconds.
     pub cpu_seconds: f64,
-    /// Voluntary and involuntary switches of the threads that live now.
+    /// Voluntary and involuntary context switches of the threads that are still running.
     pub context_switches: u64,
     /// Bytes it caused to be written to a device.
     pub written_bytes: u64,
@@ -31,10 +31,10 @@ impl Sub for Usage {
     }
 }
 
-/// Reads what a process has used.
+/// Reads the resource usage of a process.
 ///
 /// # Errors
-/// The process is gone; whatever was measured is worthless.
+/// Fails if the process has exited, which invalidates the measurement.
 pub fn usage(pid: u32) -> Result<Usage> {
     let stat = read(&format!("/proc/{pid}/stat"))?;
     let io = read(&format!("/proc/{pid}/io")).unwrap_or_default();
@@ -45,14 +45,14 @@ pub fn usage(pid: u32) -> Result<Usage> {
     })
 }
 
-/// Returns the resident memory of a process in bytes, now and at its peak.
+/// Returns the current and peak resident memory of a process, in bytes.
 pub fn resident(pid: u32) -> Result<(u64, u64)> {
     let status = read(&format!("/proc/{pid}/status"))?;
     let kib = |key| number_after(&status, key).with_context(|| format!("read {key} of process {pid}"));
     Ok((kib("VmRSS:")? * 1024, kib("VmHWM:")? * 1024))
 }
 
-/// Returns how many bytes a process has had read from a device.
+/// Returns how many bytes a process has read from disk.
 pub fn read_bytes(pid: u32) -> Result<u64> {
     number_after(&read(&format!("/proc/{pid}/io"))?, "read_bytes:").context("find read_bytes in procfs")
 }
@@ -73,7 +73,7 @@ pub fn machine_cpu_seconds() -> Result<f64> {
     Ok(busy as f64 / USER_HZ)
 }
 
-/// Returns one line that says what this machine is.
+/// Returns a one-line description of this machine.
 pub fn describe_machine() -> String {
     let memory = fs::read_to_string("/proc/meminfo").ok().and_then(|text| number_after(&text, "MemTotal:"));
     let kernel = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();

@@ -1,6 +1,5 @@
-//! The report: tables for people as results come in, JSON for scripts at the end, and the check against
-//! stored bars. Only instruction counts can fail a check: wall-clock figures differ too much between two
-//! runs on a shared machine.
+//! The benchmark report: text tables as results arrive, JSON at the end, and the check against stored thresholds. Only
+//! instruction counts can fail the check, because wall-clock results vary too much on a shared machine.
 
 use std::fs;
 use std::path::Path;
@@ -46,7 +45,7 @@ struct Measured {
     ratio: Option<Ratio>,
 }
 
-/// Gantry beside the mock, over all pairs.
+/// Gantry's results relative to the mock's, over all pairs.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Ratio {
     /// What is compared.
@@ -59,23 +58,23 @@ pub struct Ratio {
     pub max: f64,
     /// The bar in words.
     pub bar: Option<String>,
-    /// What the bar says.
+    /// Whether the threshold is met.
     pub verdict: Option<Verdict>,
 }
 
-/// Whether a bar is reached, by the pairs that no other process disturbed.
+/// Whether a threshold is met, judged by the pairs that no other process disturbed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Verdict {
-    /// By every pair.
+    /// Every pair meets it.
     Reached,
-    /// By no pair.
+    /// No pair meets it.
     Missed,
-    /// By some, or nobody knows because all were disturbed.
+    /// Only some pairs meet it, or all were disturbed.
     Undecided,
 }
 
-/// The bars that `--check` reads.
+/// The thresholds that `--check` reads.
 #[derive(Debug, Deserialize)]
 struct StoredBars {
     instructions_per_send: f64,
@@ -102,7 +101,7 @@ impl Report {
         }
     }
 
-    /// Returns the line that says where this is measured.
+    /// Returns the header line with the machine and the Gantry version.
     pub fn headline(&self) -> String {
         let debug = if cfg!(debug_assertions) { "; DEBUG BUILD, figures mean nothing" } else { "" };
         format!("host {}; gantry {}{debug}", self.machine, self.version)
@@ -143,7 +142,7 @@ impl Report {
         self.scenarios.push(Measured { id: scenario.id, conditions: scenario.describe(), pairs, ratio });
     }
 
-    /// Adds and prints what many topics cost.
+    /// Adds and prints the results of the `topics` benchmark.
     pub fn add_topics(&mut self, topics: ManyTopics) {
         self.add_findings(topics.findings());
         self.topics = Some(topics);
@@ -155,13 +154,13 @@ impl Report {
         self.findings.push(findings);
     }
 
-    /// Adds and prints what TLS and rights cost.
+    /// Adds and prints the results of the TLS and ACL benchmark.
     pub fn add_access(&mut self, access: Access) {
         access.print();
         self.access = Some(access);
     }
 
-    /// Adds and prints how slaves caught up.
+    /// Adds and prints the results of the `catchup` benchmark.
     pub fn add_catch_ups(&mut self, catch_ups: Vec<CatchUp>) {
         println!("{:<26}{:>8}{:>9}{:>9}{:>9}{:>10}", "", "msg/s", "p50us", "p99us", "p99.9us", "max us");
         for run in &catch_ups {
@@ -188,10 +187,10 @@ impl Report {
         self.instructions = Some(instructions);
     }
 
-    /// Writes the JSON file and checks the bars, where asked for.
+    /// Writes the JSON file and checks the thresholds, if requested.
     ///
     /// # Errors
-    /// A file cannot be written or read, or more instructions were counted than the bar allows.
+    /// Fails if a file cannot be written or read, or if the instruction count exceeds its threshold.
     pub fn finish(&self, options: &Options) -> Result<()> {
         if let Some(path) = &options.json {
             let text = serde_json::to_string_pretty(self)?;
@@ -300,7 +299,7 @@ fn counted(pairs: &[Pair]) -> Vec<&Pair> {
     if undisturbed.is_empty() { pairs.iter().collect() } else { undisturbed }
 }
 
-// Of an even number the lower of the two in the middle.
+// Returns the lower of the two middle values if their number is even.
 pub(crate) fn median(mut values: Vec<f64>) -> f64 {
     values.sort_by(f64::total_cmp);
     values.get(values.len().saturating_sub(1) / 2).copied().unwrap_or(f64::NAN)

@@ -1,4 +1,6 @@
-//! Gantry in a hard case beside Gantry in an easy one: [`groups`], [`cold`], [`scrub`],  [`backlog`], [`connections`].
+//! Scalability benchmarks. Each compares a broker under one kind of stress with a baseline without it: many consumer
+//! groups ([`groups`]), reads that miss the page cache ([`cold`]), background checksum verification ([`scrub`]), a long
+//! backlog ([`backlog`]) and many client connections ([`connections`]).
 
 pub mod backlog;
 mod broker;

@@ -1,4 +1,4 @@
-//! What is measured: one row per scenario, with the bar that Gantry has to reach beside the mock.
+//! The table of benchmark scenarios, with the thresholds that Gantry must meet relative to the mock broker.
 
 use protocol::header::Serialization;
 
@@ -7,14 +7,14 @@ use crate::mock::Ack;
 use crate::options::{Name, Options};
 use crate::servers::Protection;
 
-/// Queues of the topic that is loaded.
+/// Number of queues of the benchmark topic.
 pub const QUEUES: usize = 8;
 
-/// The topic that is loaded: 13 bytes, as the sizes per message assume. Apache's own `BenchmarkTest` is a
-/// system topic and has queues of its own.
+/// The benchmark topic. The per-message sizes assume its length of 13 bytes. Apache's `BenchmarkTest` is not used,
+/// because it is a system topic with its own queue count.
 pub const TOPIC: &str = "GantryBenchT8";
 
-/// One thing to measure.
+/// The conditions and threshold of one measurement.
 #[derive(Clone, Debug)]
 pub struct Scenario {
     /// Its short name, as in `b-64`.
@@ -23,7 +23,7 @@ pub struct Scenario {
     pub kind: Kind,
     /// Connections and windows.
     pub shape: Shape,
-    /// What is true of a record when its send is answered.
+    /// The condition for acknowledging a send.
     pub ack: Ack,
     /// Bytes of each body.
     pub body: usize,
@@ -44,12 +44,12 @@ pub enum Kind {
     Pull,
 }
 
-/// A bar on a ratio of Gantry to the mock or another baseline.
+/// A threshold on the ratio of Gantry's result to the mock's or another baseline's.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Bar {
-    /// Of the throughput, which must be at least this.
+    /// Minimum ratio of throughput.
     Throughput(f64),
-    /// Of a latency or another cost, which must be at most this.
+    /// Maximum ratio of latency or another cost.
     Latency(f64),
 }
 
@@ -97,8 +97,7 @@ pub fn ids() -> [&'static str; ROWS.len()] {
 }
 
 impl Scenario {
-    /// Returns the scenarios of the chosen names, with the load that the options ask for. A load that is
-    /// not the standard one has no bars.
+    /// Returns the selected scenarios with the load given by `options`. Thresholds apply only to the standard load.
     pub fn chosen(names: &[Name], options: &Options) -> Vec<Scenario> {
         let writes = if options.per_frame { Writes::PerFrame } else { Writes::Coalesced };
         let scenario = |row: &Row| Scenario {
@@ -145,7 +144,7 @@ impl Scenario {
 }
 
 impl Bar {
-    /// Returns the bar in words.
+    /// Formats the threshold for the report.
     pub fn describe(self) -> String {
         match self {
             Bar::Throughput(ratio) => format!("bar >= {ratio:.2}"),

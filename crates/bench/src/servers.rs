@@ -1,5 +1,5 @@
-//! Servers as processes on one CPU: Gantry's broker with a name server, or the mock. Each starts with
-//! new files, and stopping it removes them.
+//! Runs the benchmarked servers as processes pinned to one CPU: Gantry's broker with a name server, or the mock. Each
+//! starts with new files, which are removed when it stops.
 
 mod ask;
 mod gantry;
@@ -23,23 +23,23 @@ pub use gantry::Group;
 pub use process::Process;
 pub use protection::{Protection, set_rights};
 
-/// Where servers run and what starts them.
+/// The executable, data directory, CPUs and security settings used to run servers.
 #[derive(Clone, Debug)]
 pub struct Place {
-    /// The program `gantry`.
+    /// Path of the `gantry` executable.
     pub program: PathBuf,
-    /// Folder below which every server gets its own.
+    /// Parent directory of the servers' data directories.
     pub data: PathBuf,
     /// The servers' CPU.
     pub server_cpu: usize,
     /// The load's CPU, the same one if there is no other.
     pub load_cpu: usize,
-    /// Whether Gantry's servers use TLS and rights.
+    /// Whether Gantry's servers use TLS and ACLs.
     pub protection: Protection,
 }
 
 impl Place {
-    /// Creates the folder `data`; servers will be started from this very program.
+    /// Creates the directory `data`. Servers will be started from the current executable.
     pub fn new(data: &Path) -> Result<Self> {
         fs::create_dir_all(data).with_context(|| format!("create the folder {}", data.display()))?;
         Ok(Self {
@@ -51,7 +51,7 @@ impl Place {
         })
     }
 
-    /// Creates an empty folder, removing what is left of an earlier run.
+    /// Creates an empty directory, removing any leftovers of an earlier run.
     pub fn fresh_directory(&self, name: &str) -> Result<PathBuf> {
         let path = self.data.join(name);
         if path.exists() {
@@ -80,13 +80,13 @@ pub enum Side {
     Mock,
 }
 
-/// A running server, with a replica if that is asked for, and an empty topic.
+/// A running server with an empty topic and an optional replica.
 pub struct Server {
-    /// How a load reaches it.
+    /// Connection settings for a load.
     pub target: Target,
     /// Where Gantry's replica serves clients.
     pub replica: Option<SocketAddr>,
-    // The one that serves clients first; stopped in this order.
+    // The server that serves clients comes first. They are stopped in this order.
     members: Vec<Process>,
     name_server: Option<Process>,
     directory: Directory,
@@ -111,12 +111,12 @@ impl Server {
         self.members.iter().map(Process::pid).collect()
     }
 
-    /// Replaces the files of its certificate; returns a target that believes only the new one.
+    /// Replaces the certificate files. Returns a target that trusts only the new certificate.
     pub fn replace_certificate(&self) -> Result<Target> {
         Ok(Target { tls: Some(protection::replace_certificate(&self.directory.0)?), ..self.target.clone() })
     }
 
-    /// Stops it cleanly and removes its files; returns what the broker's log says.
+    /// Stops the server cleanly and removes its files. Returns the broker's log.
     pub fn stop(mut self) -> Result<String> {
         for process in self.members.iter_mut().chain(&mut self.name_server) {
             process.stop()?;
@@ -125,12 +125,12 @@ impl Server {
     }
 }
 
-/// The folder of a server's files, removed when it is dropped.
+/// A server's data directory, removed on drop.
 struct Directory(PathBuf);
 
 impl Drop for Directory {
     fn drop(&mut self) {
-        // The next server of this side removes what cannot be removed now, or says why it cannot.
+        // If this fails, the next server that uses the directory removes it or reports the error.
         let _ = fs::remove_dir_all(&self.0);
     }
 }

@@ -1,5 +1,5 @@
-//! What very many topics and groups cost: CPU per send beside a broker with one topic, and the time to start. Both brokers
-//! run at once and get the load in turn, so that they see the same machine.
+//! Measures the cost of many topics and groups: CPU per send compared with a broker that has one topic, and startup
+//! time. Both brokers run at once and receive the load alternately, so that they see the same machine conditions.
 
 use std::net::SocketAddr;
 use std::process::Command;
@@ -25,10 +25,10 @@ use crate::servers::{self, Group, Place, Process};
 
 /// Topics that one consumer group has offsets for.
 const TOPICS_PER_GROUP: usize = 10;
-/// That of scenario b-64.
+/// The load profile of scenario b-64.
 const SHAPE: Shape = Shape::pipelined(1, 64);
 
-/// What was measured.
+/// Results of the `topics` benchmark.
 #[derive(Debug, Serialize)]
 pub struct ManyTopics {
     /// Time to create topics, groups and offsets.
@@ -37,35 +37,35 @@ pub struct ManyTopics {
     pub rounds: Vec<Round>,
     /// The broker's resident memory after the last round.
     pub rss_mib: f64,
-    /// What 1,000 topics with their groups add to it, with one message in each queue.
+    /// Additional resident memory per 1,000 topics and their groups, with one message in each queue.
     pub rss_mib_per_1000: f64,
-    /// Open files that all topics add.
+    /// Additional open files compared with a broker that has one topic.
     pub more_open_files: f64,
-    /// Its log by then.
+    /// Size of the commit log after the last round.
     pub log_gib: f64,
     /// From the start of the process until it is ready, after a kill.
     pub start_seconds: f64,
-    /// The same without index files, so that the whole log is scanned.
+    /// Startup time without index files, which forces a scan of the whole commit log.
     pub scan_seconds: f64,
 }
 
 /// The broker's CPU time per send.
 #[derive(Debug, Serialize)]
 pub struct Round {
-    /// Of the broker that has one topic.
+    /// On the broker with one topic.
     pub one_topic_us: f64,
-    /// Of the one with many, when all sends go to one of them.
+    /// On the broker with many topics, when all sends go to one topic.
     pub one_of_many_us: f64,
-    /// When no two sends in a row go to the same topic, and all queues get their share.
+    /// When sends are spread evenly over all queues, and consecutive sends go to different topics.
     pub spread_us: f64,
-    /// When they are spread by Zipf's law.
+    /// When sends are spread over the topics by Zipf's law.
     pub zipf_us: f64,
-    /// Share of all CPUs that other processes had.
+    /// Fraction of total CPU capacity used by other processes.
     pub foreign_cpu: f64,
 }
 
 impl ManyTopics {
-    /// Returns the figures beside those of the broker with one topic.
+    /// Compares the results with those of the broker that has one topic.
     pub fn findings(&self) -> Findings {
         let compare = |of, cpu_us: fn(&Round) -> f64| {
             let pair = |round: &Round| {
@@ -92,7 +92,7 @@ impl ManyTopics {
     }
 }
 
-/// Measures.
+/// Runs the `topics` benchmark.
 pub fn measure(place: &Place, options: &Options) -> Result<ManyTopics> {
     let topics = options.topics as usize;
     println!("\ntopics: {topics} of {QUEUES} queues, {} groups", topics.div_ceil(TOPICS_PER_GROUP));
@@ -142,7 +142,7 @@ pub fn measure(place: &Place, options: &Options) -> Result<ManyTopics> {
     })
 }
 
-/// As long as the topic of the other scenarios.
+/// Returns a topic name with the same length as the topic of the other scenarios.
 fn topic_name(number: usize) -> String {
     format!("GantryT{number:06}")
 }
@@ -186,7 +186,7 @@ fn cpu_us(
     let before = procfs::usage(broker.pid())?;
     let sent =
         load::run(address, shape, Goal::Requests(options.sends), sender, || Ok(()))?.served()?.messages;
-    // Flushing and sealing go on in the background, and belong to this run.
+    // Flushing and sealing continue in the background, and their CPU time belongs to this run.
     std::thread::sleep(options.warm_up());
     Ok((procfs::usage(broker.pid())? - before).cpu_seconds * 1e6 / sent as f64)
 }

@@ -1,4 +1,4 @@
-//! The producers and consumers of a run. A send is never repeated, so every failure shows.
+//! The producers and consumers of a run. Sends are never retried, so every failure is counted.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -19,9 +19,10 @@ use super::Load;
 use super::tally::{Summary, Tally};
 use crate::load::{pull_header, send_header};
 
-/// Short, because the run waits for its last pulls: one that outlived it could create the group again.
+/// Long polling timeout. It is short because the run waits for its last pulls: a pull that outlived the run could
+/// recreate the group.
 const HOLD: Duration = Duration::from_millis(500);
-/// After a failure, and between looks at whether the run is over.
+/// Backoff after a failure, and the interval between checks of whether the run is over.
 const PAUSE: Duration = Duration::from_millis(100);
 
 struct Run {
@@ -35,7 +36,7 @@ struct Run {
     tally: Mutex<Tally>,
 }
 
-/// Returns when no request is under way any more.
+/// Runs the producers and consumers. Returns once no request is in flight.
 pub async fn run(
     load: Load,
     name: &str,
@@ -47,7 +48,7 @@ pub async fn run(
     for _ in 0..load.producers + load.consumers {
         let routes = connect().await?;
         queues.clone_from(&routes.get(name).await?.read);
-        // Handshakes are not part of the first sends.
+        // Connect in advance, so that handshakes do not count towards the latency of the first sends.
         for queue in &queues {
             routes.connections().to(&queue.addr).await?;
         }
@@ -115,8 +116,8 @@ impl Run {
         }
     }
 
-    /// Waits until a message is due. A late one counts from when it was due, so that stalls show; one that we slept for
-    /// counts from the wake-up, so that our own timer's coarseness does not.
+    /// Waits until the next message is due and returns its number and start time. A late message is timed from when it
+    /// was due, so that stalls are visible. After a sleep it is timed from the wake-up, to exclude timer granularity.
     async fn next_turn(&self) -> Option<(u64, Instant)> {
         let (number, rate) = (self.next.fetch_add(1, Relaxed), u64::from(self.load.rate));
         let due = match rate {
@@ -171,7 +172,7 @@ impl Run {
         let pulled = broker::pull(&client, &header, HOLD + self.load.timeout()).await?;
         if pulled.found == Found::Messages {
             let (now, records) = (self.start.elapsed(), read_records(&pulled.records, &queue.broker_name));
-            // A damaged message is missed at the end.
+            // A corrupt message is not counted, so it is reported as missing at the end.
             let intact = records.messages.iter().filter(|message| message.damage.is_none());
             let mut tally = self.tally.lock();
             for since in intact.filter_map(|message| message.body.first_chunk()) {
@@ -184,7 +185,7 @@ impl Run {
     async fn on_failure(&self, routes: &Routes, error: anyhow::Error) {
         self.tally.lock().fail(error.to_string());
         sleep(PAUSE).await;
-        // The master may have moved. Without an answer the old route has to do.
+        // The master may have changed. If the refresh fails, keep the old route.
         let _ = routes.refresh(&self.name).await;
     }
 }

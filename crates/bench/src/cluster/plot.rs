@@ -1,4 +1,4 @@
-//! A run's latencies over time and its totals, for a terminal and as a self-contained page. Pure.
+//! Renders a run's latencies over time and its totals, as terminal text or a self-contained HTML page. Does no I/O.
 
 use super::Load;
 use super::tally::{Latencies, Summary};
@@ -16,7 +16,8 @@ impl Summary {
         columns(&sent).unwrap_or_default() + &self.totals()
     }
 
-    /// Returns a page without scripts or outside files. It holds no text that came from a server.
+    /// Returns an HTML page without scripts or external files. It contains no text from a server, so nothing needs
+    /// escaping.
     pub fn html(&self) -> String {
         let (sent, received): (Vec<_>, Vec<_>) =
             self.timeline.iter().map(|second| (second.sent, second.received)).unzip();
@@ -66,7 +67,7 @@ fn decades(seconds: &[Latencies], top: fn(&Latencies) -> f64) -> Option<(i32, i3
     Some((busy().map(|second| decade(second.p50_ms)).min()?, busy().map(top).map(decade).max()? + 1))
 }
 
-/// A column that stands for several seconds shows the worst of them.
+/// Plots the latencies as a text bar chart. A column that covers several seconds shows the worst of them.
 fn columns(seconds: &[Latencies]) -> Option<String> {
     let (low, high) = decades(seconds, |second| second.p99_ms)?;
     let spans = seconds.chunks(seconds.len().div_ceil(COLUMNS));

@@ -1,5 +1,5 @@
-//! The topic and the consumer group of one run. Their name is random and cannot be chosen, so a run never writes to or
-//! deletes anything that was there before.
+//! The temporary topic and consumer group of one run. Their name is always random, so a run never modifies or deletes
+//! existing data.
 
 use std::hash::{BuildHasher, RandomState};
 use std::time::{Duration, Instant};
@@ -58,7 +58,8 @@ impl Scratch {
         Ok(Self { name, routes, load, brokers, topic_may_exist: false, group_may_exist: false })
     }
 
-    /// Creates both, and waits until the name server has all queues. After an error a part may exist.
+    /// Creates the topic and the group, and waits until the name server lists all queues. After an error, some of them
+    /// may exist.
     pub async fn create(&mut self) -> Result<()> {
         let (admin, name) = (Admin::new(self.routes.clone()), &self.name);
         let wish = TopicWish { topic: name.clone(), queues: Some(self.load.queues.into()) };
@@ -81,8 +82,8 @@ impl Scratch {
         Ok(())
     }
 
-    /// Deletes whatever may have been created. Tries again until the timeout or `interrupt`, because people measure during
-    /// failovers and restarts.
+    /// Deletes everything that may have been created. Retries until the timeout or `interrupt`, because benchmarks are
+    /// often run during failovers and restarts.
     pub async fn delete(
         self,
         flags: &str,
@@ -108,7 +109,7 @@ impl Scratch {
         Ok(())
     }
 
-    /// Returns what may be left, and why.
+    /// Returns the resources that could not be deleted, each with its error.
     async fn try_to_delete(&self, kinds: impl Iterator<Item = Kind>) -> Vec<(Kind, AdminError)> {
         let mut left = Vec::new();
         for kind in kinds {
@@ -118,7 +119,7 @@ impl Scratch {
     }
 
     async fn delete_everywhere(&self, kind: Kind) -> Result<(), AdminError> {
-        // A broker group that is down altogether is not listed, and would come back with the topic.
+        // A broker group that is completely down is not listed, and would still have the topic when it returns.
         let listed = broker_groups(&self.routes).await?;
         match kind {
             Kind::Topic => {

@@ -1,4 +1,4 @@
-//! Counts and latencies of a run, by the second and in all. Pure.
+//! Counts and latencies of a run, per second and in total. Does no I/O.
 
 use std::fmt;
 use std::time::Duration;
@@ -9,23 +9,23 @@ use serde::Serialize;
 use super::Load;
 use crate::load::new_histogram;
 
-/// A message that was due this shortly before the end may be unsent because of our own timer.
+/// Messages due within this time of the end do not count as unsent, because timer granularity may have delayed them.
 const LAST_MOMENT: Duration = Duration::from_millis(100);
 
-/// A whole run.
+/// Statistics of a whole run.
 #[derive(Debug, Serialize)]
 pub struct Summary {
     pub(super) load: Load,
     pub(super) seconds: f64,
     pub(super) interrupted: bool,
-    /// Until the acknowledgement.
+    /// Latency from the send to its acknowledgement.
     pub(super) sent: Latencies,
     /// From the send until a consumer has the message.
     pub(super) received: Latencies,
-    /// Sends and pulls.
+    /// Number of failed sends and pulls.
     pub(super) failed: u64,
     pub(super) failed_sends: u64,
-    /// Due at the rate, but not started by the end. No latency includes them.
+    /// Messages that were due but not sent before the end. They are not included in the latencies.
     pub(super) unsent: u64,
     first_failure: Option<String>,
     pub(super) timeline: Vec<Second>,
@@ -64,7 +64,7 @@ pub struct Series {
 }
 
 impl Summary {
-    /// Says what went wrong, if anything did.
+    /// Describes failed requests or missing messages, if there were any.
     pub fn problem(&self) -> Option<String> {
         if let Some(first) = &self.first_failure {
             return Some(format!("{} requests failed, the first with: {first}", self.failed));
@@ -131,7 +131,7 @@ impl Default for Series {
 }
 
 impl Latencies {
-    /// Returns one of its figures for people; without a message there is none.
+    /// Formats the latency `ms` for display, or returns `-` if there were no messages.
     pub fn shown(&self, ms: f64) -> String {
         if self.messages == 0 { "-".to_owned() } else { format!("{ms:.2}") }
     }
@@ -167,7 +167,7 @@ mod tests {
         timeout_secs: 1,
     };
 
-    /// One send of so many milliseconds in each second, and nothing received.
+    /// Builds a tally with one send of the given latency (ms) in each second, and nothing received.
     fn tally(seconds: &[Option<u64>]) -> Tally {
         let mut tally = Tally::default();
         for ms in seconds {

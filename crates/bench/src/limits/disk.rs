@@ -1,4 +1,4 @@
-//! What writing costs: into pages that are resident and into new ones, and until the device has it.
+//! Disk limits: the cost of writing to resident and to new pages, and of `fdatasync`.
 
 use std::fs::{File, OpenOptions};
 use std::os::unix::fs::FileExt;
@@ -31,7 +31,7 @@ pub fn measure(directory: &Path) -> Result<Vec<Limit>> {
     ])
 }
 
-// The name is gone at once, the space when the file is closed: nothing is left behind.
+// Unlinks the file immediately, so its space is freed on close and nothing is left behind.
 fn open(directory: &Path, name: &str) -> Result<File> {
     let path = directory.join(name);
     let mut options = OpenOptions::new();

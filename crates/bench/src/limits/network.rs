@@ -1,4 +1,5 @@
-//! Loopback exchanges of a 1 KiB send: 1,280 bytes there, 192 back, without looking at a byte.
+//! Network limits: loopback exchanges the size of a 1 KiB send (1,280-byte request, 192-byte response), without
+//! parsing.
 
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
@@ -35,7 +36,7 @@ fn ping_pong(cpus: Cpus) -> Result<hdrhistogram::Histogram<u64>> {
     })
 }
 
-// Keeps `window` requests unanswered, `per_write` of them in one write where that many may go.
+// Keeps `window` requests in flight, with up to `per_write` of them in one write.
 fn stream(operation: &'static str, window: usize, per_write: usize, cpus: Cpus) -> Result<Limit> {
     let mut stream = connect_to_echo(cpus.server)?;
     cpu::pinned_to(cpus.load, || {

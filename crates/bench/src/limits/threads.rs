@@ -1,4 +1,4 @@
-//! What it costs to hand work to a thread on the other CPU and get it back.
+//! Measures the round trip of waking a thread on another CPU.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
@@ -32,7 +32,7 @@ pub fn wake(cpus: Cpus) -> Result<Limit> {
                 turn.store(mine + 1, Ordering::Release);
                 helper.thread().unpark();
                 while turn.load(Ordering::Acquire) == mine + 1 {
-                    // A helper that ended can never answer.
+                    // Do not wait forever for a helper thread that has exited.
                     anyhow::ensure!(!helper.is_finished(), "the helper thread could not be pinned");
                     thread::park_timeout(super::EACH);
                 }

@@ -1,5 +1,4 @@
-//! One connection of a load: keeps its window full, writes and reads in bulk, takes the time of each
-//! request.
+//! One connection of the load generator. Keeps its window full, batches reads and writes, and times each request.
 
 use std::time::{Duration, Instant};
 
@@ -13,11 +12,11 @@ use super::{Outcome, Phase, Shape, Stream, Target, Workload, Writes};
 
 const READ_SIZE: usize = 256 * 1024;
 
-/// A server that does not answer for so long has failed.
+/// The run fails if the server does not respond for this long.
 const SILENCE_LIMIT: Duration = Duration::from_secs(30);
 
-/// One of the window's places. A request carries its place as opaque id, which is free again once the
-/// answer is here.
+/// A slot in the window of in-flight requests. A request's opaque id encodes its slot, which is freed when the response
+/// arrives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Call(usize);
 
@@ -25,7 +24,7 @@ impl Call {
     /// Makes every opaque id ten digits long, so that a JSON header can be patched in place.
     const BASE: i32 = 1_000_000_000;
 
-    /// Returns the call at a place of the window.
+    /// Returns the slot with the given index.
     pub fn at(place: usize) -> Self {
         Self(place)
     }
@@ -35,7 +34,7 @@ impl Call {
         Self::BASE + self.0 as i32
     }
 
-    /// Returns its place in the window.
+    /// Returns its index in the window.
     pub fn place(self) -> usize {
         self.0
     }
@@ -46,7 +45,7 @@ impl Call {
     }
 }
 
-/// A connection that is ready to work.
+/// An open connection with its workload and statistics.
 pub struct Connection<W> {
     stream: Stream,
     user: Option<Credentials>,
@@ -55,14 +54,14 @@ pub struct Connection<W> {
     schedule: Schedule,
     free: Vec<Call>,
     sent_at: Vec<Option<Instant>>,
-    /// Places of the window that the workload still uses.
+    /// Number of window slots that the workload still uses.
     places: usize,
     left: u64,
     outcome: Outcome,
 }
 
 impl<W: Workload> Connection<W> {
-    /// Connects; `limit` is the number of requests after which it ends of itself.
+    /// Connects to `target`. The connection stops after `limit` requests.
     pub fn open(target: &Target, shape: Shape, limit: u64, workload: W) -> Result<Self> {
         Ok(Self {
             stream: target.connect(SILENCE_LIMIT)?,
@@ -78,7 +77,7 @@ impl<W: Workload> Connection<W> {
         })
     }
 
-    /// Works until the phase is over or the requests are, and the last answer is here.
+    /// Sends requests until the phase ends or the limit is reached, then waits for the outstanding responses.
     pub(super) fn run(mut self, phase: &Phase) -> Result<Outcome> {
         let mut out = Vec::with_capacity(READ_SIZE);
         let mut input = vec![0; READ_SIZE];
@@ -133,7 +132,8 @@ impl<W: Workload> Connection<W> {
         Ok(())
     }
 
-    // Waits for whichever comes first. In a closed loop, and while the window is full, only answers count.
+    // Waits until the next request is due or a response arrives. Returns `false` immediately in a closed loop or when
+    // the window is full.
     fn is_next_due_before_an_answer(&self) -> Result<bool> {
         let Some(due) = self.schedule.next_due().filter(|_| self.left > 0 && !self.free.is_empty()) else {
             return Ok(false);

@@ -1,18 +1,18 @@
-//! When the requests of a connection are due, pure: as soon as there is room, or at a fixed rate whatever
-//! the answers do. At a fixed rate the time of a request begins when it was due, so that stalls count.
+//! Schedules a connection's requests, either as soon as a window slot is free or at a fixed rate. At a fixed rate,
+//! latency is measured from the due time, so that stalls are counted.
 
 use std::time::{Duration, Instant};
 
-/// How fast a connection asks.
+/// Request rate of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pace {
     /// As fast as its window allows: a closed loop.
     Window,
-    /// So many requests a second; what does not fit into the window goes late.
+    /// A fixed number of requests per second. Requests are delayed while the window is full.
     PerSecond(u32),
 }
 
-/// Requests at a fixed rate fall due together at most this often, as they would from many clients.
+/// Due times are rounded up to this interval, so requests arrive in small bursts, as they would from many clients.
 const TICK: Duration = Duration::from_millis(1);
 
 /// The due times of one connection's requests.
@@ -27,7 +27,7 @@ impl Schedule {
         Self { pace, start, taken: 0 }
     }
 
-    /// Takes the next request if it is due, and returns since when it is.
+    /// Takes the next request if it is due, and returns its due time.
     pub(super) fn take(&mut self, now: Instant) -> Option<Instant> {
         let due = self.next_due().unwrap_or(now);
         (due <= now).then(|| {
@@ -36,7 +36,7 @@ impl Schedule {
         })
     }
 
-    /// Returns when the next request is due; `None` is always.
+    /// Returns when the next request is due, or `None` in a closed loop, where one is always due.
     pub(super) fn next_due(&self) -> Option<Instant> {
         let Pace::PerSecond(rate) = self.pace else { return None };
         let exact = Duration::from_secs_f64(self.taken as f64 / f64::from(rate));

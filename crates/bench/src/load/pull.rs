@@ -2,6 +2,7 @@
 //! and over.
 
 use std::borrow::Cow;
+//! The pull workload. Each window slot repeatedly reads one queue from start to end.
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{self, CommandHead, FrameView};
@@ -10,7 +11,7 @@ use protocol::requests::{DecodeExt, PULL_SUBSCRIPTION, PullMessage, PullMessageR
 
 use super::{Call, Workload};
 
-/// Messages asked for at a time, as much as a Java broker gives.
+/// Messages per pull, which is the most that a Java broker returns.
 pub const BATCH: i32 = 32;
 
 /// Pulls batches of messages.
@@ -42,7 +43,7 @@ impl Workload for Puller {
         let next = &mut self.next_offsets[call.place()];
         match ResponseCode(answer.header.code) {
             ResponseCode::SUCCESS => {}
-            // The end of the queue, or one that retention has cut: start over.
+            // End of the queue, or retention has deleted this offset: restart from the beginning.
             ResponseCode::PULL_NOT_FOUND | ResponseCode::PULL_OFFSET_MOVED if *next > 0 => {
                 *next = 0;
                 return Ok(0);

@@ -1,4 +1,5 @@
-//! The load of a consumer group: each place of the window reads a range of one queue once, and checks that nothing is skipped.
+//! The workload of a consumer group. Each window slot reads a range of one queue once and checks that no message is
+//! skipped.
 
 use std::ops::Range;
 
@@ -11,7 +12,7 @@ use super::pull::{BATCH, count_records, pull_header};
 use super::{Call, Workload};
 use crate::scenarios::TOPIC;
 
-/// How long the broker may hold a pull at the end of a queue.
+/// Long polling timeout of a pull at the end of a queue.
 const HOLD_MS: i64 = 15_000;
 
 /// Reads ranges of offsets, and waits for those that are not written yet.
@@ -21,7 +22,7 @@ pub struct Reader {
 }
 
 impl Reader {
-    /// Creates the load of the group with this number; the window must have one place for each range.
+    /// Creates the workload of consumer group number `group`. The window must have one slot per range.
     pub fn new(group: usize, ranges: &[Range<i64>]) -> Self {
         Self { group: format!("BenchmarkConsumer{group}"), left: ranges.to_vec() }
     }
@@ -42,7 +43,7 @@ impl Workload for Reader {
     }
 
     fn answer(&mut self, call: Call, answer: &FrameView<'_>) -> Result<u64, String> {
-        // Taken, so that a queue is given up after an error.
+        // Taking the range leaves it empty, so the queue is abandoned after an error.
         let Range { start, end } = std::mem::take(&mut self.left[call.place()]);
         super::success(answer)?;
         let next = PullMessageReply::decode(&answer.header.ext)

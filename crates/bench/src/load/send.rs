@@ -1,5 +1,5 @@
-//! The sending load: SEND_MESSAGE_V2 frames that differ in queue, id and message key only, so that
-//! making one costs little more than copying it.
+//! The send workload. Its SEND_MESSAGE_V2 frames differ only in queue, opaque id and message key, so building one costs
+//! little more than a copy.
 
 use std::borrow::Cow;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -11,12 +11,12 @@ use protocol::requests::SendMessage;
 
 use super::{Call, Workload};
 
-/// What is sent.
+/// Parameters of the messages to send.
 #[derive(Clone, Debug)]
 pub struct Messages {
     /// The topic.
     pub topic: String,
-    /// Its queues, used in turn.
+    /// Number of queues, which are used round-robin.
     pub queues: usize,
     /// Bytes of each body.
     pub body: usize,
@@ -24,10 +24,10 @@ pub struct Messages {
     pub header: Serialization,
 }
 
-/// The key under which the broker indexes each message: 32 digits, of which the last eight count.
+/// Prefix of the 32-digit unique key of each message. The last eight digits are a counter.
 const KEY_START: &str = "7F000001000018B4AAC20000";
 
-/// Sends messages to the queues of a topic in turn.
+/// Sends messages to the queues of a topic, round-robin.
 pub struct Sender {
     templates: Vec<Template>,
     next: u32,
@@ -55,17 +55,17 @@ impl Sender {
         Self { templates, next: (seed as u32) << 28 | seed as u32, topics: 1, is_skewed: false }
     }
 
-    /// Spreads the sends evenly over so many topics, whose names end in their number in six digits.
+    /// Spreads the sends evenly over `topics` topics, whose names end in a six-digit number.
     pub fn spread_over(self, topics: usize) -> Self {
         Self { topics, ..self }
     }
 
-    /// Spreads them by Zipf's law instead: the topic of rank k gets a share of about 1 / k.
+    /// Spreads the sends over `topics` topics by Zipf's law: the topic of rank k gets a share of about 1 / k.
     pub fn skewed_over(self, topics: usize) -> Self {
         Self { topics, is_skewed: true, ..self }
     }
 
-    /// Scatters: neighbours in the order of creation are neighbours in the broker's memory.
+    /// Picks topics in a scattered order, because topics created consecutively are adjacent in the broker's memory.
     fn next_topic(&self) -> u32 {
         const PRIME: usize = 1_046_527;
         if self.is_skewed {
@@ -124,7 +124,7 @@ impl Template {
         let mut bytes = Vec::new();
         frame::encode(&mut bytes, &head, &request, &body);
         let opaque = match messages.header {
-            // Length, header word, code, language and version come before it (P§1.3).
+            // The opaque id follows the length, header word, code, language and version.
             Serialization::Binary => Field::Binary(13),
             Serialization::Json => Field::Digits(position(&bytes, b"\"opaque\":") + 9),
         };

@@ -1,4 +1,4 @@
-//! Whom a load talks to, and whether it encrypts and signs.
+//! The server that a load connects to, with optional TLS and request signing.
 
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -9,14 +9,14 @@ use protocol::signature::Credentials;
 use rustls::ClientConnection;
 use tls::ClientSide;
 
-/// A server, and how it is spoken to.
+/// A server's address and the settings for connecting to it.
 #[derive(Clone)]
 pub struct Target {
-    /// Where it serves clients.
+    /// Address of the client listener.
     pub address: SocketAddr,
-    /// How connections are encrypted.
+    /// TLS configuration, or `None` for plaintext.
     pub tls: Option<ClientSide>,
-    /// Who signs the requests.
+    /// Credentials for signing requests.
     pub user: Option<Credentials>,
 }
 
@@ -27,7 +27,7 @@ impl From<SocketAddr> for Target {
 }
 
 impl Target {
-    /// Connects, handshake included. Reads and writes fail after `silence`.
+    /// Connects and completes the TLS handshake, if any. `timeout` applies to each read and write.
     pub fn connect(&self, silence: Duration) -> Result<Stream> {
         let address = self.address;
         let mut tcp = TcpStream::connect(address).with_context(|| format!("connect to {address}"))?;
@@ -36,7 +36,7 @@ impl Target {
         tcp.set_write_timeout(Some(silence))?;
         let mut tls = self.tls.as_ref().map(|side| side.begin(&address.to_string())).transpose()?;
         if let Some(tls) = &mut tls {
-            // A whole window leaves in one write, as without TLS.
+            // Send a whole window in one write, as without TLS.
             tls.set_buffer_limit(None);
             tls.complete_io(&mut tcp).with_context(|| format!("TLS handshake with {address}"))?;
         }
@@ -44,19 +44,19 @@ impl Target {
     }
 }
 
-/// A connection that blocks.
+/// A blocking TCP or TLS connection.
 pub struct Stream {
     pub(super) tcp: TcpStream,
     tls: Option<ClientConnection>,
 }
 
 impl Stream {
-    /// Says whether a read has something though the socket has not.
+    /// Returns whether TLS has buffered data, which polling the socket would not detect.
     pub(super) fn has_input(&self) -> bool {
         self.tls.as_ref().is_some_and(|tls| !tls.wants_read())
     }
 
-    /// Waits for bytes; 0 is the end.
+    /// Blocks until data is available. Returns 0 at the end of the stream.
     pub fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         match &mut self.tls {
             Some(tls) => rustls::Stream::new(tls, &mut self.tcp).read(buffer),
@@ -64,7 +64,7 @@ impl Stream {
         }
     }
 
-    /// Returns when the socket has all bytes.
+    /// Writes all bytes and flushes them to the socket.
     pub fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
         let Some(tls) = &mut self.tls else { return self.tcp.write_all(bytes) };
         let mut stream = rustls::Stream::new(tls, &mut self.tcp);

@@ -1,4 +1,5 @@
-//! A connection of the mock: all frames of a read are appended together and answered together.
+//! A client connection of the mock broker. All sends from one read are appended together, and their responses are
+//! written together.
 
 use std::borrow::Cow;
 use std::io::{Read, Write};
@@ -18,7 +19,7 @@ use super::ring::{HOST, Placed};
 
 const READ_SIZE: usize = 256 * 1024;
 
-/// Serves a connection until the client closes it.
+/// Serves a connection until the client closes it. `ring` is the commit log, a fixed-size file that wraps around.
 pub fn serve(stream: TcpStream, ring: &Ring, hold: Option<&dyn Hold>) -> Result<()> {
     stream.set_nodelay(true)?;
     let stream = Arc::new(stream);
@@ -64,7 +65,7 @@ fn answer_all(input: &[u8], ring: &Ring, out: &mut Vec<u8>) -> Result<usize> {
                 match RequestCode(request.header.code) {
                     RequestCode::SEND_MESSAGE_V2 => sends.push(request::read_any(&request)?),
                     RequestCode::PULL_MESSAGE => answer_pull(&request, ring, out)?,
-                    // Topic creation and the like: everything exists here already.
+                    // Other requests, such as topic creation, succeed without doing anything.
                     _ => frame::encode(out, &CommandHead::answer(&request.header, 0, None), &NoFields, &[]),
                 }
             }

@@ -1,4 +1,5 @@
-//! Group commit of the mock: a thread that syncs whenever answers wait, and then sends all of them.
+//! Group commit for the mock broker: a thread that syncs the log whenever responses are pending, and then sends them
+//! all.
 
 use std::net::TcpStream;
 use std::sync::Arc;
@@ -9,7 +10,7 @@ use parking_lot::{Condvar, Mutex};
 use super::Ring;
 use super::held::{Held, Hold, send};
 
-/// Holds answers until their records are on the device.
+/// Defers responses until their records are flushed to disk.
 pub struct Flusher {
     held: Mutex<Vec<Held>>,
     arrived: Condvar,

@@ -1,7 +1,7 @@
-//! Replication in the mock, the leader's half: the ring goes to one replica as P§6.1 has it, and answers
-//! leave once the replica's report covers their records. The thread that appended also streams, all that
-//! has not gone yet in one write; a thread in between would add a wake-up to every send. One thread reads
-//! reports and sends answers.
+//! The master side of the mock broker's replication. Streams the ring to one replica with RocketMQ's classic HA
+//! protocol, and sends responses once the replica's reported offset covers their records. The appending thread also
+//! streams all unsent data, because a separate thread would add a wake-up to every send. One other thread reads the
+//! reports and sends the responses.
 
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -13,21 +13,21 @@ use parking_lot::Mutex;
 use super::Ring;
 use super::held::{Held, Hold, send};
 
-/// Bytes of log in one frame at most.
+/// Maximum number of log bytes in one frame.
 pub const MAX_BODY: usize = 256 * 1024;
-/// An offset and the size of the body.
+/// Size of a frame header: an offset and the body size.
 pub const HEAD_SIZE: usize = 12;
-/// An offset.
+/// Size of a replica's report: one offset.
 const REPORT_SIZE: usize = 8;
 
-/// Holds answers until the replica has their records.
+/// Defers responses until the replica has their records.
 pub struct Leader {
     ring: Arc<Ring>,
     link: Mutex<Option<Link>>,
     waiting: Mutex<Waiting>,
 }
 
-/// Answers with the end of their records, and how far the replica is, which may be further already.
+/// Deferred responses with the end offset of their records, and the replica's last reported offset.
 #[derive(Default)]
 struct Waiting {
     held: Vec<(u64, Held)>,
@@ -41,7 +41,7 @@ struct Link {
 }
 
 impl Leader {
-    /// Starts the thread that serves one replica after the other; it ends with the process.
+    /// Starts the thread that serves one replica at a time. It runs until the process exits.
     pub fn start(ring: Arc<Ring>, listener: TcpListener) -> Arc<Self> {
         let leader = Arc::new(Self { ring, link: Mutex::new(None), waiting: Mutex::default() });
         let handle = leader.clone();
@@ -71,7 +71,7 @@ impl Leader {
                 let stored = u64::from_be_bytes(*report);
                 let covered = self.waiting.lock().on_report(stored);
                 send(covered);
-                // The first report also says where the replica wants to begin.
+                // The first report also gives the offset to start streaming from.
                 if !linked {
                     linked = true;
                     let link = Link { replica: replica.clone(), sent: stored, frame: Vec::new() };
@@ -98,7 +98,8 @@ impl Hold for Leader {
 }
 
 impl Waiting {
-    // Another connection's thread may have streamed these records, and the replica have reported them.
+    // Another connection's thread may already have streamed these records, and the replica may already have reported
+    // them.
     fn on_held(&mut self, end: u64, held: Held) -> Vec<Held> {
         if end <= self.reported {
             return vec![held];
@@ -182,7 +183,8 @@ mod tests {
         let head = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 24];
         assert_eq!(read(&mut replica, 36), [&head[..], b"first recordother record"].concat());
 
-        // One byte short of the second record: only the first is answered. Both would leave in one write.
+        // One byte short of the second record, so only the first is acknowledged. If both were, they would arrive in
+        // one write.
         replica.write_all(&23_u64.to_be_bytes()).unwrap();
         let mut some = [0; 16];
         assert_eq!(client.far.read(&mut some).unwrap(), 3);

@@ -1,5 +1,5 @@
-//! Replication in the mock, the replica's half: writes what it gets into a ring of its own and reports how
-//! far it is, once per read.
+//! The replica side of the mock broker's replication. Writes the received data to its own ring and reports its offset
+//! once per read.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 use super::Ring;
 use super::leader::{HEAD_SIZE, MAX_BODY};
 
-/// Follows a leader until it closes the connection.
+/// Replicates from the master until it closes the connection.
 pub fn follow(mut leader: TcpStream, ring: &Ring) -> Result<()> {
     leader.set_nodelay(true)?;
     leader.write_all(&ring.end().to_be_bytes()).context("report to the leader")?;

@@ -1,6 +1,5 @@
-//! A send as the mock reads it. Binary headers are walked once, into slots, without checking texts that
-//! are only copied: the yardstick for what header parsing has to cost. Other headers go through the
-//! protocol crate.
+//! Send request parsing for the mock broker. Binary headers are parsed in one pass, without validating strings that are
+//! only copied; this is the baseline for the cost of header parsing. Other headers use the protocol crate.
 
 use std::borrow::Cow;
 
@@ -30,7 +29,7 @@ pub fn read_binary(buf: &[u8]) -> Option<(Send<'_>, usize)> {
     let frame = rest.get(..total as usize)?;
     let (word, rest) = int(frame)?;
     let (header, body) = rest.split_at_checked((word & 0x00FF_FFFF) as usize)?;
-    // Type byte, then code, language, version, opaque, flag and an empty remark (P§1.3).
+    // Type byte, then code, language, version, opaque, flag and an empty remark.
     if word >> 24 != 1 || header.get(..2)? != (RequestCode::SEND_MESSAGE_V2.0 as i16).to_be_bytes() {
         return None;
     }

@@ -1,4 +1,4 @@
-//! The mock's log: records of P§4.1 in a file that is written over and over.
+//! The mock broker's log: commit log records in a fixed-size file that wraps around.
 
 use std::fs::{File, OpenOptions};
 use std::io::Write;
@@ -19,14 +19,14 @@ const MAGIC_V1: i32 = -626_843_481;
 /// 127.0.0.1 and a port, as records and message ids carry it.
 pub const HOST: [u8; 8] = [127, 0, 0, 1, 0, 0, 0x2A, 0x9F];
 
-/// A file of fixed size and what was written to it.
+/// A fixed-size file used as a ring buffer of records.
 pub struct Ring {
     file: File,
     size: u64,
     tail: Mutex<Tail>,
 }
 
-/// Bytes of one write that fills the ring.
+/// Size in bytes of the writes that preallocate the ring.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pieces {
     /// One page.
@@ -42,19 +42,19 @@ struct Tail {
     batch: Vec<u8>,
 }
 
-/// Where a record was put.
+/// The offsets assigned to an appended record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Placed {
-    /// Position in the log, were it no ring.
+    /// Physical offset, which keeps growing when the ring wraps.
     pub physical: i64,
     /// Position in the queue.
     pub queue_offset: i64,
 }
 
 impl Ring {
-    /// Creates the file and writes all of it, so that its pages are resident and its blocks allocated.
-    /// The page cache keeps it in pieces of the size of these writes: `Large` ones are cheapest to write
-    /// to, but a sync writes back whole pieces.
+    /// Creates and fills the file, so that its pages are resident and its blocks allocated. The page cache holds it in
+    /// chunks of the size of these writes. `Large` chunks are cheapest to write to, but a sync writes back whole
+    /// chunks.
     pub fn create(path: &Path, size: u64, pieces: Pieces) -> Result<Arc<Self>> {
         let named = || format!("create the ring {}", path.display());
         let mut options = OpenOptions::new();
@@ -74,7 +74,7 @@ impl Ring {
         Ok(Arc::new(Self { file, size, tail: Mutex::new(tail) }))
     }
 
-    /// Appends the records of one read under one lock and with one write; `placed` gets one entry each.
+    /// Appends the records of one read under one lock and with one write; `offsets` gets one entry each.
     pub fn append(&self, sends: &[Send<'_>], placed: &mut Vec<Placed>) -> Result<()> {
         let mut tail = self.tail.lock();
         let tail = &mut *tail;
@@ -98,8 +98,8 @@ impl Ring {
         Ok(())
     }
 
-    /// Appends `count` neighbouring records to `out`, all of the size of the last one sent; which ones
-    /// depends on queue and offset, but they are some other queue's as well. Returns how many.
+    /// Appends up to `count` consecutive records to `out` and returns how many. Assumes that all records have the size
+    /// of the last one sent. `queue` and `offset` only select the position; the records may belong to any queue.
     pub fn read(&self, queue: i32, offset: i64, count: u64, out: &mut Vec<u8>) -> Result<u64> {
         let (size, position) = {
             let tail = self.tail.lock();
@@ -116,7 +116,7 @@ impl Ring {
         Ok(count)
     }
 
-    /// Returns where the log ends, were it no ring.
+    /// Returns the end offset of the log, which keeps growing when the ring wraps.
     pub fn end(&self) -> u64 {
         self.tail.lock().position
     }
@@ -141,7 +141,7 @@ impl Ring {
         Ok(())
     }
 
-    /// Waits until everything written so far is on the device.
+    /// Flushes everything written so far to disk.
     pub fn sync(&self) -> Result<()> {
         self.file.sync_data().context("sync the ring")
     }

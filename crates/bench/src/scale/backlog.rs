@@ -1,4 +1,5 @@
-//! What a very long backlog costs sends, pulls, memory and a start, beside one that is a hundredth as long.
+//! Measures the effect of a very long backlog on sends, pulls, memory and startup. The baseline backlog is a hundredth
+//! as long.
 
 use anyhow::{Context, Result, ensure};
 use protocol::codes::RequestCode;
@@ -15,9 +16,9 @@ use crate::options::Options;
 use crate::scenarios::{QUEUES, TOPIC};
 use crate::servers::{Place, log_end};
 
-/// Messages of one request while the backlog is written.
+/// Messages per request while the backlog is written.
 const BATCH: u64 = 125;
-/// Disk space for one of them with its index entry, rounded up.
+/// Disk space per message including its index entry, rounded up.
 const STORED_BYTES: u64 = 150;
 /// The size of a segment of the log.
 const SEGMENT: u64 = 1 << 30;
@@ -82,7 +83,7 @@ fn filled<'a>(place: &'a Place, folder: &str, messages: u64, options: &Options) 
 fn costs(broker: &Broker<'_>, from: u64, count: u64, options: &Options) -> Result<[Figure; 3]> {
     let [from, count] = [from, count].map(|messages| messages as i64 / QUEUES as i64);
     let within = vec![from..from + count; QUEUES];
-    // Brings them into the page cache: the disk has its own scenario.
+    // Load the messages into the page cache first; the `cold` benchmark covers disk reads.
     broker.read(1, &within)?;
     let before = broker.ends()?;
     let send = broker.send(Shape::pipelined(1, 64), options.sends)?;
@@ -93,7 +94,7 @@ fn costs(broker: &Broker<'_>, from: u64, count: u64, options: &Options) -> Resul
     Ok([send, newest, broker.sample(|| broker.read(1, &within))?].map(|run| run.cpu_us()))
 }
 
-/// Sends batches of the smallest messages, to the queues in turn.
+/// Sends batches of one-byte messages to the queues, round-robin.
 struct Filler {
     body: Vec<u8>,
     turn: usize,

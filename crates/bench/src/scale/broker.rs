@@ -1,4 +1,4 @@
-//! One broker with one topic, and the loads that the scenarios beside this file are made of.
+//! A single broker with one topic, and the workloads shared by the scalability benchmarks.
 
 use std::net::SocketAddr;
 use std::ops::Range;
@@ -17,9 +17,9 @@ use crate::procfs;
 use crate::scenarios::{QUEUES, TOPIC};
 use crate::servers::{self, Group, Place, Process};
 
-/// Flushing goes on after the last answer, and its CPU time belongs to the run.
+/// Time to wait after the last response, because flushing continues and its CPU time belongs to the run.
 pub const SETTLE: Duration = Duration::from_millis(300);
-/// The most sends that may be late while a rate is kept.
+/// Maximum number of sends in flight at a fixed rate.
 const LATE: usize = 1024;
 
 pub struct Broker<'a> {
@@ -30,10 +30,11 @@ pub struct Broker<'a> {
     pub messages: Messages,
 }
 
-/// A load, and what it cost the broker.
+/// The results of a load and the broker's CPU time for it.
 pub struct Sample {
     pub outcome: Outcome,
     pub cpu_seconds: f64,
+    /// Fraction of total CPU capacity used by other processes.
     foreign_cpu: f64,
 }
 
@@ -62,7 +63,7 @@ impl<'a> Broker<'a> {
         Ok(Self { process, group, address, messages })
     }
 
-    /// Kills it and starts it again, with more variables in its environment; returns the seconds until it was ready.
+    /// Kills the broker and restarts it with extra environment variables. Also returns the seconds until it was ready.
     pub fn restart(mut self, place: &Place, variables: &[(&str, &str)]) -> Result<(Self, f64)> {
         drop(self.process);
         let (begun, mut command) = (Instant::now(), Command::new(&place.program));
@@ -84,7 +85,7 @@ impl<'a> Broker<'a> {
         (0..QUEUES).map(|queue| servers::queue_end(self.address, queue)).collect()
     }
 
-    /// Runs a load of which no request may be refused.
+    /// Runs a load and measures the broker's CPU time. Fails if any request is rejected.
     pub fn sample(&self, load: impl FnOnce() -> Result<Outcome>) -> Result<Sample> {
         let before = Reading::take(&[self.pid()])?;
         let outcome = load()?.served()?;
@@ -92,7 +93,7 @@ impl<'a> Broker<'a> {
         Ok(Sample { outcome, cpu_seconds: used.members[0].cpu_seconds, foreign_cpu: used.foreign_cpu })
     }
 
-    /// Sends `count` messages as fast as the broker answers, and at least one to each queue.
+    /// Sends `count` messages as fast as the broker responds, and at least one to each queue.
     pub fn send(&self, shape: Shape, count: u64) -> Result<Sample> {
         let goal = Goal::Requests(count.div_ceil(shape.connections as u64).max(QUEUES as u64));
         self.sample(|| {
@@ -108,7 +109,7 @@ impl<'a> Broker<'a> {
         load::run(self.address, shape, goal, |group| Reader::new(group, ranges), || Ok(()))?.served()
     }
 
-    /// Sends at a fixed rate, with nothing beside it.
+    /// Sends at a fixed rate with no other load.
     pub fn send_alone(&self, rate: u32, time: Duration) -> Result<Sample> {
         self.send_during(rate, || {
             std::thread::sleep(time);
@@ -116,7 +117,7 @@ impl<'a> Broker<'a> {
         })
     }
 
-    /// Sends at a fixed rate for as long as `other` works.
+    /// Sends at a fixed rate until the background workload `other` returns.
     pub fn send_during(&self, rate: u32, other: impl FnOnce() -> Result<()> + Send) -> Result<Sample> {
         let shape = Shape { pace: Pace::PerSecond(rate), ..Shape::pipelined(1, LATE) };
         let sender = Sender::new(&self.messages, 0);
@@ -124,7 +125,8 @@ impl<'a> Broker<'a> {
     }
 }
 
-/// Readers share the sender's CPU. They must not delay it there, or the broker would be blamed for it.
+/// Runs `work` at the lowest priority. Readers share the sender's CPU, and any delay they caused there would be counted
+/// as broker latency.
 fn at_lowest_priority(work: impl FnOnce() -> Result<()> + Send) -> Result<()> {
     std::thread::scope(|scope| {
         let thread = scope.spawn(|| {

@@ -1,5 +1,5 @@
-//! A consumer reads a backlog that is in no cache of this machine: how fast beside a plain sequential read of the same
-//! files, and what a steady producer notices.
+//! Measures a consumer reading an uncached backlog: its speed relative to a sequential read of the same files, and its
+//! effect on a fixed-rate producer.
 
 use std::fs::{self, File};
 use std::io::Read;
@@ -20,9 +20,9 @@ use crate::report::median;
 use crate::scenarios::Bar;
 use crate::servers::{Place, log_end};
 
-/// Written behind the backlog, to push it out of the broker's own cache of 64 MiB.
+/// Written after the backlog, to push it out of the broker's own 64 MiB cache.
 const NEWER_MIB: u64 = 80;
-/// What counts as the speed of the disk.
+/// Minimum read speed relative to a sequential read.
 const DISK_SPEED: Option<Bar> = Some(Bar::Throughput(0.8));
 
 /// Writes the backlog once, and evicts it before every read.
@@ -65,7 +65,7 @@ pub fn measure(place: &Place, options: &Options) -> Result<Findings> {
     Ok(Findings { name: "cold", comparisons, facts })
 }
 
-/// Drops this store's pages from the page cache, and nobody else's.
+/// Evicts only this store's pages from the page cache.
 pub(super) fn evict(store: &Path) -> Result<()> {
     for path in [files(&store.join("commitlog"))?, files(&store.join("index"))?].concat() {
         // The broker renames files while it seals a segment.

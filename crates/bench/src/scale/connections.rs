@@ -1,5 +1,5 @@
-//! What very many open connections cost a send and the broker's memory. Each has sent one message and is idle; one in a
-//! hundred then asks for megabytes of messages and never reads them.
+//! Measures the effect of many open connections on sends and on the broker's memory. Each connection sends one message
+//! and then idles. One in a hundred then pulls megabytes of messages and never reads the responses.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -19,7 +19,7 @@ use crate::scenarios::TOPIC;
 use crate::servers::Place;
 
 const STALLED_ONE_IN: usize = 100;
-/// Their answers are more than the kernel buffers for a socket.
+/// Enough for the responses to exceed the kernel's socket buffer.
 const UNREAD_PULLS: usize = 256;
 /// Open files that a process needs for other things.
 const OTHER_FILES: u64 = 512;
@@ -85,7 +85,7 @@ fn allow_open_files(needed: u64) -> Result<()> {
 
 fn connect(broker: &Broker<'_>, sender: &mut Sender) -> Result<TcpStream> {
     let mut stream = TcpStream::connect(broker.address).context("open an idle connection")?;
-    // Without TIME_WAIT, in which a few pairs would use up the machine's ports.
+    // Avoid TIME_WAIT, which would exhaust the machine's ports after a few pairs.
     set_socket_linger(&stream, Some(Duration::ZERO))?;
     stream.set_read_timeout(Some(ANSWER_LIMIT))?;
     stream.set_write_timeout(Some(ANSWER_LIMIT))?;
@@ -101,7 +101,7 @@ fn stall(broker: &Broker<'_>, streams: &mut [TcpStream]) -> Result<()> {
     Puller::new(TOPIC, broker.messages.header, 1).request(Call::at(0), &mut pull);
     let pulls = pull.repeat(UNREAD_PULLS);
     streams.iter_mut().try_for_each(|stream| stream.write_all(&pulls)).context("write pulls")?;
-    // Answering them until the sockets are full is not part of the sends that follow.
+    // Wait until the broker has filled the sockets, so that this work is not attributed to the following sends.
     for _ in 0..ANSWER_LIMIT.as_millis() / SETTLE.as_millis() {
         let before = procfs::usage(broker.pid())?;
         std::thread::sleep(SETTLE);

@@ -1,4 +1,4 @@
-//! What a steady producer notices when many consumer groups follow its topic with long polls.
+//! Measures the latency of a fixed-rate producer while many consumer groups consume its topic with long polling.
 
 use anyhow::Result;
 
@@ -8,12 +8,12 @@ use crate::options::Options;
 use crate::scenarios::QUEUES;
 use crate::servers::Place;
 
-/// Measures sends alone, with one group and with all, in turn.
+/// Measures sends without consumers, with one group and with all groups, in each round.
 pub fn measure(place: &Place, options: &Options) -> Result<Findings> {
     let (groups, rate) = (usize::from(options.groups), options.catch_up.rate);
     println!("\ngroups: {groups} follow one topic, send body={} rate={rate}", options.body);
     let broker = Broker::start(place, "groups", options)?;
-    // Ends when every group has every message of so many seconds.
+    // Sends until every group has received `seconds` worth of messages.
     let followed = |groups, seconds: u64| {
         let each = (u64::from(rate) * seconds / QUEUES as u64).max(1) as i64;
         let ranges: Vec<_> = broker.ends()?.into_iter().map(|end| end..end + each).collect();

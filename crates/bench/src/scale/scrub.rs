@@ -1,4 +1,4 @@
-//! What a steady producer notices while the scrub reads a backlog from the disk at its default rate.
+//! Measures the latency of a fixed-rate producer while the scrub reads a backlog from disk at its default rate.
 
 use std::time::Instant;
 

@@ -1,4 +1,4 @@
-//! One request to a server and its answer, apart from any load.
+//! Single requests that set up or query a benchmarked server.
 
 use std::net::SocketAddr;
 
@@ -16,7 +16,7 @@ use super::protection::administrator;
 use crate::load::{Stream, Target};
 use crate::scenarios::{QUEUES, TOPIC};
 
-/// Creates the topic that is loaded.
+/// Creates the benchmark topic.
 pub fn create_topic(address: SocketAddr) -> Result<()> {
     let header = CreateTopic {
         topic: TOPIC.into(),
@@ -33,12 +33,12 @@ pub fn create_topic(address: SocketAddr) -> Result<()> {
     Ok(())
 }
 
-/// Sends a request that is all in its body.
+/// Sends a request with a JSON body and no header fields.
 pub fn put(address: SocketAddr, code: RequestCode, body: &impl JsonBody) -> Result<()> {
     ask(address, code, &NoFields, &body.encode()).map(drop)
 }
 
-/// Returns where a broker's log ends.
+/// Returns the end offset of a broker's commit log.
 pub fn log_end(address: SocketAddr) -> Result<u64> {
     let body = ask(address, RequestCode::GET_BROKER_RUNTIME_INFO, &NoFields, b"")?;
     let facts = KvTable::decode(&body).context("read what the broker says of itself")?;
@@ -46,7 +46,7 @@ pub fn log_end(address: SocketAddr) -> Result<u64> {
     end.parse().with_context(|| format!("read where the log ends from {end:?}"))
 }
 
-/// Returns the next offset of a queue of the topic that is loaded.
+/// Returns the next offset of a queue of the benchmark topic.
 pub fn queue_end(address: SocketAddr, queue: usize) -> Result<i64> {
     let mut stream = Target::from(address).connect(START_LIMIT)?;
     let fields = QueueBound { topic: TOPIC.into(), queue_id: queue as i32 };
@@ -54,7 +54,8 @@ pub fn queue_end(address: SocketAddr, queue: usize) -> Result<i64> {
     Ok(OffsetReply::decode(&answer.view().header.ext).context("read where a queue ends")?.offset)
 }
 
-/// Returns the body of the answer. Signed, which a server without rights ignores.
+/// Sends a request and returns the body of a successful response. The request is always signed; a server without ACLs
+/// ignores the signature.
 pub(super) fn ask(
     address: SocketAddr,
     code: RequestCode,
@@ -70,7 +71,7 @@ pub(super) fn ask(
     Ok(answer.body.to_vec())
 }
 
-/// Returns the answer to one request, whatever it is.
+/// Sends one request and returns the response without checking its code.
 pub fn exchange(
     stream: &mut Stream,
     user: Option<&Credentials>,

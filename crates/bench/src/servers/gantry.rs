@@ -1,5 +1,4 @@
-//! Gantry's side: a name server, a master and where asked for a slave, with the settings that are
-//! measured.
+//! Starts Gantry for a benchmark: a name server, a master and optionally a slave.
 
 use std::fs::{self, File};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -13,7 +12,7 @@ use super::ports::{BrokerPorts, FreePorts};
 use super::{Directory, Place, Process, Server};
 use crate::mock::Ack;
 
-/// Starts the servers, the master's command line behind what `command` holds already.
+/// Starts the servers, appending the master's arguments to `command`.
 pub fn start(ack: Ack, place: &Place, command: Command) -> Result<Server> {
     let group = Group::start(place)?;
     let mut members = vec![group.start_master(ack, command)?];
@@ -29,13 +28,13 @@ pub fn start(ack: Ack, place: &Place, command: Command) -> Result<Server> {
     Ok(Server { target, replica, members, name_server: Some(group.name_server), directory: group.directory })
 }
 
-/// A name server, and the files and ports of a broker group whose members start when they are asked to.
+/// A running name server, and the files and ports of a broker group whose members are started separately.
 pub struct Group<'a> {
     place: &'a Place,
     ports: FreePorts,
     name_server: Process,
     directory: Directory,
-    /// What the master allows a slave that is behind; `None` is all that there is.
+    /// The master's throttle for a slave that is catching up, or `None` for no limit.
     pub catch_up_bytes_per_second: Option<u64>,
 }
 
@@ -47,7 +46,7 @@ impl<'a> Group<'a> {
         Self::start_in(place, "gantry")
     }
 
-    /// The same in a folder with another name, so that two groups can run at once.
+    /// Starts the name server in a directory with the given name, so that two groups can run at once.
     pub fn start_in(place: &'a Place, folder: &str) -> Result<Self> {
         let directory = Directory(place.fresh_directory(folder)?);
         place.protection.write_files(&directory.0)?;
@@ -80,7 +79,7 @@ impl<'a> Group<'a> {
         Ok(master)
     }
 
-    /// Starts the slave. It is ready once it has nearly all that the master has.
+    /// Starts the slave. It becomes ready once it has nearly caught up with the master.
     pub fn start_slave(&self) -> Result<Process> {
         let mut settings = self.broker("slave-store", self.ports.slave);
         let master = SocketAddr::from((Ipv4Addr::LOCALHOST, self.ports.master.replicas()));
@@ -91,7 +90,7 @@ impl<'a> Group<'a> {
         self.start_broker("slave", self.ports.slave, settings, Command::new(&self.place.program))
     }
 
-    /// Returns the folder of the master's store.
+    /// Returns the master's store directory.
     pub fn store(&self) -> PathBuf {
         self.directory.0.join("store")
     }

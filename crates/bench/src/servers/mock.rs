@@ -1,4 +1,4 @@
-//! The mock's side: this program's hidden commands.
+//! Starts the mock broker through hidden subcommands of the current executable.
 
 use std::net::Ipv4Addr;
 use std::process::{Command, Stdio};
@@ -28,7 +28,7 @@ pub fn start(ack: Ack, place: &Place) -> Result<Server> {
     Ok(Server { target: address.into(), replica: None, members, name_server: None, directory })
 }
 
-// Returns the ports it says it listens on, too.
+// Returns the process and the ports that it printed.
 fn start_one(place: &Place, directory: &Directory, arguments: &[&str]) -> Result<(Process, Vec<u16>)> {
     let mut command = Command::new(&place.program);
     command.arg("bench").args(arguments).arg("--data").arg(&directory.0).stdout(Stdio::piped());

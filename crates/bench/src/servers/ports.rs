@@ -4,7 +4,7 @@ use std::net::{Ipv4Addr, TcpListener};
 
 use anyhow::{Result, anyhow};
 
-/// Ports of a name server, which takes the next one as well, and of two brokers.
+/// Ports of a name server (which also uses the next port) and of two brokers.
 pub struct FreePorts {
     pub name_server: u16,
     pub master: BrokerPorts,
@@ -16,7 +16,7 @@ pub struct FreePorts {
 pub struct BrokerPorts(u16);
 
 impl FreePorts {
-    /// Finds ports below those the system gives away by itself, so that they are still free when used.
+    /// Finds free ports below the ephemeral range, so that they are still free when used.
     pub fn find() -> Result<Self> {
         let first = 20_000 + (std::process::id() % 500) as u16 * 20;
         let is_free = |port: u16| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok();
@@ -33,7 +33,7 @@ impl FreePorts {
 }
 
 impl BrokerPorts {
-    /// Returns where clients connect; the second port for clients is two below.
+    /// Returns where clients connect; the VIP channel uses this port minus 2.
     pub fn clients(self) -> u16 {
         self.0 + 2
     }

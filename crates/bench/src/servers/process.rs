@@ -1,4 +1,4 @@
-//! A server's process: it starts, says that it is ready, and ends with whoever started it.
+//! A server's child process: waits for readiness, stops it, and ensures that it exits with its parent.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -13,7 +13,7 @@ use anyhow::{Context, Result, bail, ensure};
 pub const START_LIMIT: Duration = Duration::from_secs(120);
 /// How long it may take to stop, before it is killed.
 const STOP_LIMIT: Duration = Duration::from_secs(120);
-/// Between two looks at a server that starts or stops.
+/// Poll interval while a server starts or stops.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
 /// A child that ends when its standard input does, and is killed when it is dropped.
@@ -23,7 +23,7 @@ pub struct Process {
     health: Option<Health>,
 }
 
-/// Where to ask whether it is ready, and what to show if it never is.
+/// The readiness probe's port, and the log to show if startup fails.
 struct Health {
     port: u16,
     log: PathBuf,
@@ -35,7 +35,7 @@ impl Process {
         Self { stdin: child.stdin.take(), child, health: None }
     }
 
-    /// Adds a health port, and the log to show if it never says that the process is ready.
+    /// Sets the health port, and the log file to show if the process never becomes ready.
     pub fn with_health(mut self, port: u16, log: PathBuf) -> Self {
         self.health = Some(Health { port, log });
         self
@@ -59,7 +59,7 @@ impl Process {
         self.health.as_ref().and_then(|health| fs::read_to_string(&health.log).ok()).unwrap_or_default()
     }
 
-    /// Waits until its health port says that it is ready.
+    /// Waits until the readiness probe succeeds.
     pub fn wait_until_ready(&mut self) -> Result<()> {
         let port = self.health.as_ref().context("wait for a server without a health port")?.port;
         let deadline = Instant::now() + START_LIMIT;
@@ -76,7 +76,7 @@ impl Process {
         Ok(())
     }
 
-    /// Asks it to end and waits for that.
+    /// Closes the process's standard input and waits for it to exit.
     pub fn stop(&mut self) -> Result<()> {
         self.stdin.take();
         let deadline = Instant::now() + STOP_LIMIT;
@@ -98,7 +98,7 @@ impl Drop for Process {
     }
 }
 
-// What is wrong is said in the answer's last line.
+// On failure, the last line of the response gives the reason.
 fn ask_ready(health_port: u16) -> Result<()> {
     let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, health_port))?;
     stream.set_read_timeout(Some(START_LIMIT))?;

@@ -1,4 +1,5 @@
-//! Certificates, users and rights of servers that are measured with them. All of it goes with the servers' folder.
+//! Certificates, users and ACLs for benchmarks with TLS or access control. The files are removed with the servers' data
+//! directory.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -17,19 +18,19 @@ use super::ask::ask;
 use crate::load::Target;
 use crate::scenarios::TOPIC;
 
-/// What Gantry is measured with.
+/// Security features to enable in Gantry.
 #[derive(clap::Args, Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Protection {
     /// For a to e: encrypt Gantry's connections, to the load and to its replica
     #[arg(long)]
     pub tls: bool,
-    /// For a to e: enforce rights, and sign each request as an ordinary user
+    /// For a to e: enforce ACLs, and sign each request as an ordinary user
     // Its own id, because the global `--user NAME` of `bench cluster` is passed up to this command.
     #[arg(id = "signed", long = "user")]
     pub user: bool,
 }
 
-/// Who prepares a measurement. The servers listen on loopback only.
+/// Returns the credentials used to set up a benchmark. They are fixed, because the servers listen on loopback only.
 pub(super) fn administrator() -> Credentials {
     Credentials::new("bench-admin", "bench-admin-secret")
 }
@@ -39,7 +40,7 @@ fn user() -> Credentials {
 }
 
 impl Protection {
-    /// Writes the files that [`Protection::settings`] names.
+    /// Writes the files that [`Security::settings`] names.
     pub(super) fn write_files(self, folder: &Path) -> Result<()> {
         if self.tls {
             issue(folder, "member", MEMBER_NAME)?;
@@ -77,7 +78,7 @@ impl Protection {
         settings
     }
 
-    /// Creates the load's user at a master, and returns how the load reaches it.
+    /// Creates the load's user on the master if ACLs are enabled, and returns the load's connection settings.
     pub(super) fn admit_load(self, address: SocketAddr, folder: &Path) -> Result<Target> {
         if self.user {
             let Credentials { user: username, secret } = user();
@@ -90,7 +91,7 @@ impl Protection {
     }
 }
 
-/// Allows or denies the load's user what it does.
+/// Sets the ACL that allows or denies sends and pulls for the load's user.
 pub fn set_rights(master: SocketAddr, decision: &str) -> Result<()> {
     let entry = |resource| EntryInfo {
         resource,
@@ -108,7 +109,7 @@ pub fn set_rights(master: SocketAddr, decision: &str) -> Result<()> {
         .map(drop)
 }
 
-/// Replaces the servers' certificate, and returns a client that believes only the new one.
+/// Replaces the servers' certificate, and returns a client that trusts only the new one.
 pub(super) fn replace_certificate(folder: &Path) -> Result<ClientSide> {
     issue(folder, "server", "127.0.0.1")?;
     client(folder)
