@@ -1,4 +1,4 @@
-//! As whom a command speaks and whom it trusts: from flags, then the environment, then a profile.
+//! Credentials and TLS settings of a command. Flags take precedence over the environment, and that over a profile.
 
 use std::path::{Path, PathBuf};
 
@@ -10,7 +10,7 @@ use client::{ClientOptions, Credentials, Signer};
 use crate::manifest_file;
 
 const HEADING: &str = "Access";
-/// No flag takes the secret itself: every user of a machine can read command lines.
+/// No flag takes the secret itself, because command lines are visible to all users of a machine.
 const SECRET: &str = "GANTRY_SECRET";
 
 #[derive(Args, Default)]
@@ -39,7 +39,7 @@ pub struct Arguments {
     profile: Option<PathBuf>,
 }
 
-/// The settings of one source, or of all together.
+/// Credentials and TLS settings from one source, or merged from all.
 #[derive(Default, Clone)]
 pub struct Login {
     pub user: Option<String>,
@@ -66,7 +66,7 @@ impl Arguments {
         ]
     }
 
-    /// Returns the options of connections, from all three sources.
+    /// Returns the connection options, merged from flags, environment and profile.
     ///
     /// # Errors
     /// A file cannot be used, or one of two settings that belong together is missing.
@@ -103,10 +103,10 @@ impl Arguments {
 }
 
 impl Login {
-    /// Reads a profile; paths in it are relative to its folder.
+    /// Reads a profile. Paths in it are relative to its directory.
     ///
     /// # Errors
-    /// It cannot be read, or a line is no setting.
+    /// The file cannot be read, or a line is not a valid setting.
     pub fn from_file(file: &Path) -> anyhow::Result<Login> {
         let mut login = Login::default();
         let text = manifest_file::text(file).with_context(|| format!("read profile {}", file.display()))?;
@@ -131,7 +131,7 @@ impl Login {
                 "cert" => login.cert = path,
                 "certKey" => login.key = path,
                 "tlsServerName" => login.server_name = text,
-                // The line may be a password, so it is not repeated.
+                // The line may be a password, so the error does not quote it.
                 _ => bail!(
                     "profile {}, line {number}: expected key=value with user, secret, secretFile, ca, cert, certKey or tlsServerName",
                     file.display()
@@ -141,10 +141,10 @@ impl Login {
         Ok(login)
     }
 
-    /// Returns the options of connections.
+    /// Builds the connection options.
     ///
     /// # Errors
-    /// As [`Arguments::options`].
+    /// A file cannot be used, or one of two settings that belong together is missing.
     pub fn options(&self) -> anyhow::Result<ClientOptions> {
         Ok(ClientOptions {
             signer: Signer::new(self.credentials()?),
@@ -153,7 +153,7 @@ impl Login {
         })
     }
 
-    /// Fills the gaps from a weaker source, but not with the password of another user.
+    /// Fills unset values from `fallback`, except for another user's password.
     fn over(mut self, weaker: Login) -> Login {
         let is_another = self.user.is_some() && weaker.user.is_some() && self.user != weaker.user;
         if self.secret.is_none() && self.secret_file.is_none() && !is_another {

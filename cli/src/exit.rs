@@ -1,4 +1,4 @@
-//! What the exit status means, in one place.
+//! Exit statuses, and the reporting of errors with their remedies.
 
 use std::fmt;
 use std::process::ExitCode;
@@ -23,7 +23,7 @@ Exit status:
 
 plan: 0 nothing to do, 2 changes, 1 refused or failed";
 
-/// A failure with a status of its own. Any other error ends with status 1.
+/// An error with a specific exit status. Any other error exits with status 1.
 #[derive(Debug)]
 pub struct Failure {
     pub status: u8,
@@ -31,7 +31,7 @@ pub struct Failure {
 }
 
 impl Failure {
-    /// Makes a failure as an error.
+    /// Creates an error that exits with `status`.
     pub fn because(status: u8, text: impl fmt::Display) -> anyhow::Error {
         anyhow::Error::new(Failure { status, text: text.to_string() })
     }
@@ -49,10 +49,10 @@ impl std::error::Error for Failure {}
 pub const BAD_MANIFEST: u8 = 3;
 /// The cluster cannot start here.
 pub const CANNOT_START: u8 = 4;
-/// A member was given up.
+/// A member crashed too often to be restarted again.
 pub const MEMBER_FAILED: u8 = 5;
 
-/// The cluster answers, but not all is as it should be.
+/// The cluster responds, but is degraded.
 pub const DEGRADED: u8 = 6;
 
 /// Says how the command is used.
@@ -62,7 +62,7 @@ pub fn wrong_use(wrong: &clap::Error) -> ExitCode {
     let of_plan = std::env::args_os().nth(1).is_some_and(|command| command == "plan");
     match wrong.exit_code() {
         0 => ExitCode::SUCCESS,
-        // There 2 are changes.
+        // For `plan`, status 2 means that there are changes.
         _ if of_plan => ExitCode::FAILURE,
         _ => ExitCode::from(2),
     }
@@ -79,7 +79,7 @@ pub fn report_status(result: anyhow::Result<u8>) -> ExitCode {
         Ok(status) => return ExitCode::from(status),
         Err(error) => error,
     };
-    // A reader that went away, as in `gantry topic list | head`, is nobody's failure.
+    // A closed pipe, as in `gantry topic list | head`, is not a failure.
     let broken_pipe = error
         .downcast_ref::<std::io::Error>()
         .is_some_and(|error| error.kind() == std::io::ErrorKind::BrokenPipe);
@@ -94,7 +94,7 @@ pub fn report_status(result: anyhow::Result<u8>) -> ExitCode {
     ExitCode::from(status)
 }
 
-/// The error and its causes, without those that are in its words already.
+/// Formats an error and its causes, skipping causes that the text already contains.
 pub fn in_words(error: &anyhow::Error) -> String {
     let mut words = String::new();
     for cause in error.chain().map(ToString::to_string) {
@@ -107,7 +107,7 @@ pub fn in_words(error: &anyhow::Error) -> String {
     words
 }
 
-/// Remedies by the brokers' words, because a refusal comes wrapped in many kinds of error.
+/// Remedies keyed by a part of the broker's remark, because an error response is wrapped in many error types.
 const REFUSALS: [(&str, &str); 5] = [
     ("username cannot be null.", "the cluster wants to know who is asking: give --user and --secret-file"),
     ("check signature failed.", "the password is wrong; check --secret-file, GANTRY_SECRET or the profile"),
@@ -133,7 +133,7 @@ fn remedy(cause: &(dyn std::error::Error + 'static)) -> Option<String> {
         return create(topic);
     }
     let route = match cause.downcast_ref::<AdminError>() {
-        // Transparent: in a chain of causes it stands for the route error in it.
+        // This variant is transparent, so the route error does not appear separately in the chain of causes.
         Some(AdminError::Route(route)) => route,
         _ => cause.downcast_ref::<RouteError>()?,
     };

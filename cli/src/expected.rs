@@ -1,4 +1,5 @@
-//! What should exist of a cluster, by the operator or `gantry up`, for commands that otherwise only ask name servers.
+//! The brokers that a cluster should have, according to the operator or `gantry up`. For commands that otherwise only
+//! query name servers.
 
 use std::time::Duration;
 
@@ -12,9 +13,9 @@ use crate::operated::Operated;
 use crate::output;
 use crate::whom::{self, Whom};
 
-/// How long `gantry up` may take for a fresh status; it asks its members first, and some may hang.
+/// Timeout for a fresh status from `gantry up`, which first queries its members. Some of them may hang.
 const FRESH_STATUS_TIMEOUT: Duration = Duration::from_secs(10);
-/// The same for its last status, which it has at hand.
+/// Timeout for the cached status from `gantry up`.
 const LATEST_STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Returns the present status of the cluster behind these routes, if `gantry up` runs it.
@@ -23,7 +24,7 @@ pub async fn of_runner(routes: &Routes) -> Option<ClusterStatus> {
     Some(timeout(FRESH_STATUS_TIMEOUT, runner.read()).await.ok()?.ok()?.status)
 }
 
-/// Returns what a status says should exist, and what it says is wrong.
+/// Extracts the expected broker groups and the known problems from a status.
 pub fn by(status: &ClusterStatus) -> Expected {
     // Groups that join or leave are not registered all the time.
     let groups = status.brokers.group_statuses.iter();

@@ -1,5 +1,5 @@
-//! How a command reaches Kubernetes: as kubectl does, by the kubeconfig. Nothing of it is touched by commands that need
-//! none, and all of it can be left out of a build (the feature `kubernetes`).
+//! Access to Kubernetes through the kubeconfig, as in kubectl. Commands that do not need it never touch it, and builds
+//! without the `kubernetes` feature exclude it.
 
 use clap::Args;
 use kube::core::params::ListParams;
@@ -18,28 +18,28 @@ pub use api::Kubernetes;
 #[cfg(not(feature = "kubernetes"))]
 pub use left_out::{Kubernetes, forward};
 
-/// Objects that one list has at most; a cluster has a few hundred.
+/// Maximum number of objects per list request. A cluster has a few hundred.
 const MOST_OBJECTS: u32 = 5_000;
 
-/// Whether kubectl runs this command as its own: `kubectl gantry` runs a file `kubectl-gantry`.
+/// Returns whether this runs as a kubectl plugin: `kubectl gantry` executes a file named `kubectl-gantry`.
 pub fn is_plugin() -> bool {
     let file = std::env::args_os().next().map(std::path::PathBuf::from);
     file.and_then(|file| Some(file.file_name()?.to_str()?.starts_with("kubectl-"))).unwrap_or(false)
 }
 
-/// Where in Kubernetes.
+/// The Kubernetes namespace and context.
 #[derive(Debug, Args, Clone, PartialEq, Eq, Default)]
 pub struct Place {
-    /// The namespace; without it that of the kubeconfig's context
+    /// The namespace; by default that of the kubeconfig's context
     #[arg(short, long, value_name = "NAMESPACE")]
     pub namespace: Option<String>,
-    /// The context of the kubeconfig; without it the current one
+    /// The kubeconfig context; by default the current one
     #[arg(long, value_name = "NAME")]
     pub context: Option<String>,
 }
 
 impl Place {
-    /// Returns the address that was given instead of a namespace, which cannot have a colon.
+    /// Returns the value of `-n` if it is a name server address. A namespace cannot contain a colon.
     pub fn name_server(&self) -> Option<&str> {
         self.namespace.as_deref().filter(|given| given.contains(':'))
     }

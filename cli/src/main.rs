@@ -1,40 +1,18 @@
-//! The command `gantry`: one file per command group.
+//! The `gantry` command-line tool. `commands/` has one module per subcommand; the other modules are shared by them.
 //!
-//! | File | Idea |
+//! | File | Purpose |
 //! |---|---|
-//! | `up.rs`, `up/lines.rs` | `gantry up`: a manifest as a cluster on this machine, and what it writes |
-//! | `console.rs`, `console/` | `gantry console`: the web console |
-//! | `produce.rs` | `gantry produce`: sends messages |
-//! | `consume.rs` | `gantry consume`: shows messages |
-//! | `message.rs`, `message/` | `gantry message`: finds single messages, says who has consumed them, sends them again |
-//! | `dead_letters.rs`, `dead_letters/` | `gantry dead-letters`: shows what consumer groups gave up, and sends it again |
-//! | `plan.rs`, `plan/` | `gantry plan`: what a manifest would do, before it is applied |
-//! | `status.rs`, `status/` | `gantry status`: every broker, and how far its slaves are; a cluster in Kubernetes |
-//! | `explain.rs` | `gantry explain`: why a cluster is not ready, and what to do |
-//! | `requests.rs` | `gantry restart`, `approve`, `replace-store`: what a person asks of the operator |
-//! | `switchover.rs` | `gantry switchover`: has another member of a group lead |
-//! | `controllers.rs` | `gantry controllers`: shows them and their elections, and rebuilds them |
-//! | `topic.rs` | `gantry topic`: lists, creates, deletes, describes |
-//! | `group.rs`, `group/` | `gantry group`: consumer groups, their members, and having them go on elsewhere |
-//! | `access.rs`, `access/` | `gantry access`: users and rights, documents applied once, the import of a `plain_acl.yml` |
-//! | `transaction.rs` | `gantry transaction`: those that wait for their producers, and those given up |
-//! | `migrate.rs`, `migrate/` | `gantry migrate`: replaces a running RocketMQ cluster |
-//! | `store.rs` | `gantry store`: checks and shows a stopped broker's files |
-//! | `bench.rs` | `gantry bench`: measures a broker |
-//! | `completions.rs`, `manual.rs` | `gantry completions`, `gantry man`: what shells and `man` know of the command |
-//! | `member.rs` | hidden: one member of a local cluster |
-//! | `scan.rs` | all a topic holds at one moment, in the order in which it was stored |
-//! | `whom.rs` | whom a command asks: a name server, or a cluster in Kubernetes |
-//! | `login.rs` | as whom it asks, and whom it trusts |
-//! | `operated.rs` | status and annotations of a cluster, in Kubernetes or at `gantry up` |
-//! | `expected.rs` | which brokers should exist, by the same |
-//! | `name_server.rs` | what a command waits for at name servers |
-//! | `kubernetes.rs`, `kubernetes/` | how a command reaches Kubernetes, what it reads there, and members from outside |
-//! | `exit.rs` | what the exit status means; errors with their remedies |
-//! | `manifest_file.rs` | the text of a manifest, whatever its encoding |
-//! | `output.rs` | lines for people, JSON for scripts |
-//! | `table.rs` | a table for people |
-//! | `utc.rs` | a time as people read it |
+//! | `target.rs` | selects what a command connects to: a name server, or a cluster in Kubernetes |
+//! | `credentials.rs` | credentials and TLS settings |
+//! | `managed_cluster.rs` | status and annotations of a cluster, in Kubernetes or under `gantry up` |
+//! | `expected.rs` | the brokers that should exist, according to that status |
+//! | `name_server.rs` | waits for changes to reach the name servers |
+//! | `kubernetes.rs`, `kubernetes/` | the Kubernetes client, and port forwarding to members |
+//! | `scan.rs` | reads all messages of a topic, ordered by store time |
+//! | `exit.rs` | exit statuses, and errors with their remedies |
+//! | `manifest_file.rs` | reads a manifest in any supported encoding |
+//! | `output.rs`, `table.rs` | text, table and JSON output |
+//! | `time.rs` | parses and formats times |
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 use std::process::ExitCode;

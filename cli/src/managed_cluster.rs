@@ -1,5 +1,5 @@
-//! A cluster at whoever operates it, Kubernetes or `gantry up`. Both show its status and take requests as
-//! annotations, so commands are the same for both.
+//! A cluster managed by the Kubernetes operator or by `gantry up`. Both report its status and accept requests as
+//! annotations, so commands work the same with either.
 
 use std::io::ErrorKind;
 use std::time::{Duration, Instant};
@@ -12,16 +12,16 @@ use planner::facts::ClusterFacts;
 use crate::kubernetes::{Kubernetes, Place};
 use crate::whom::{self, Whom};
 
-/// How often the status is read while a request is carried out.
+/// Interval between status reads while a request is in progress.
 const LOOK_AGAIN: Duration = Duration::from_millis(250);
 
-/// Where a cluster is read and annotated.
+/// Handle for reading and annotating a cluster.
 pub enum Operated {
     Kubernetes {
         kubernetes: Box<Kubernetes>,
         name: String,
     },
-    /// By the port of its first name server.
+    /// A cluster of `gantry up`, identified by the port of its first name server.
     Here(u16),
 }
 
@@ -29,7 +29,7 @@ impl Operated {
     /// Finds the cluster that the arguments name, and reads it.
     ///
     /// # Errors
-    /// Also that it has no controllers.
+    /// Also fails if the cluster has no controllers.
     pub async fn find(arguments: &whom::Arguments) -> anyhow::Result<(Operated, ClusterFacts)> {
         let (operated, cluster) = Operated::reach(whom::whom(arguments, None)?).await?;
         anyhow::ensure!(
@@ -50,7 +50,7 @@ impl Operated {
         Operated::reach(whom).await
     }
 
-    /// Names the cluster of `gantry up` that has these name servers.
+    /// Returns a handle to the cluster of `gantry up` that has these name servers.
     pub fn here(addresses: &str) -> anyhow::Result<Operated> {
         local_port(addresses).map(Operated::Here)
     }
@@ -106,7 +106,7 @@ impl Operated {
         }
     }
 
-    /// Reads the cluster until it meets a condition or the time is over, and returns it as it was last.
+    /// Polls the cluster until `is_done` holds or `limit` expires, and returns its last state.
     pub async fn wait(
         &self,
         limit: Duration,

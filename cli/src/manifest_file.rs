@@ -1,21 +1,21 @@
-//! The text of a manifest, in whichever encoding an editor or a shell has written it.
+//! Reads a manifest in any encoding that an editor or shell may have written.
 
 use std::path::Path;
 
 use anyhow::Context;
 
-/// The manifest of whoever has none yet: one name server, one broker, topics made by the first send.
+/// The built-in manifest: one name server, one broker, and topics that the first send creates.
 pub const QUICKSTART: &str = include_str!("../../deploy/quickstart.yaml");
 
 /// Reads a manifest's text.
 ///
 /// # Errors
-/// The file cannot be read, or is no text.
+/// The file cannot be read, or is not text.
 pub fn read(file: &Path) -> anyhow::Result<String> {
     text(file).with_context(|| format!("read manifest {}", file.display()))
 }
 
-/// The same for any file that a person has written; the caller says which.
+/// Reads and decodes any text file. The caller adds the file's name to errors.
 pub fn text(file: &Path) -> anyhow::Result<String> {
     manifest::encoding::decode(&std::fs::read(file)?).map_err(anyhow::Error::msg)
 }

@@ -1,4 +1,4 @@
-//! What a command waits for at name servers, which hear of everything a moment later than brokers.
+//! Waits for changes to reach the name servers, which learn of them shortly after the brokers.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -43,7 +43,7 @@ async fn shown(routes: &Routes, topic: &str, is_so: impl Fn(&Route) -> bool) {
     }
 }
 
-/// Says of which groups only slaves are there: what is shown of them is what these have.
+/// Warns about broker groups without a master, whose data comes from slaves.
 pub fn masters_away<'a>(groups: impl IntoIterator<Item = &'a str>) {
     let groups: BTreeSet<&str> = groups.into_iter().collect();
     if !groups.is_empty() {
@@ -55,11 +55,11 @@ pub fn masters_away<'a>(groups: impl IntoIterator<Item = &'a str>) {
     }
 }
 
-/// Makes sure that there is a topic. A name server that has just started knows only what brokers have told it since, and
-/// "it does not exist" would have people make it anew: brokers have the last word.
+/// Checks that a topic exists. The brokers decide: a name server that has just started knows only what they have
+/// registered since, and a false "does not exist" would lead users to recreate the topic.
 ///
 /// # Errors
-/// Also that no broker is registered at all.
+/// Also fails if no broker is registered.
 pub async fn find_topic(routes: &Routes, topic: &str) -> anyhow::Result<()> {
     match routes.refresh(topic).await {
         Err(RouteError::NoTopic(_)) => {}

@@ -1,4 +1,4 @@
-//! Tables for people, JSON for scripts.
+//! Text and JSON output.
 
 use std::io::{self, Write};
 
@@ -8,20 +8,20 @@ use serde::Serialize;
 /// How a command writes its result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Format {
-    /// For people
+    /// Human-readable text
     Text,
-    /// For scripts
+    /// JSON, for scripts
     Json,
 }
 
-/// Writes one line to standard output at once, also when it is a pipe.
+/// Writes one line to standard output and flushes it, even if it is a pipe.
 pub fn line(text: &str) -> io::Result<()> {
     let mut out = io::stdout().lock();
     writeln!(out, "{text}")?;
     out.flush()
 }
 
-/// Writes one line for people to standard error. That it cannot be written, as on a full disk, is nobody's failure.
+/// Writes one line to standard error. Ignores write errors, such as a full disk.
 pub fn note(text: &str) {
     let _ = writeln!(io::stderr(), "{text}");
 }

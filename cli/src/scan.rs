@@ -1,4 +1,4 @@
-//! All messages a topic holds at one moment, over all its queues, in the order in which they were stored.
+//! Reads all messages of a topic across its queues, ordered by store time.
 
 use std::borrow::Cow;
 use std::collections::{BTreeSet, VecDeque};
@@ -16,7 +16,7 @@ use crate::output;
 const BATCH: i32 = 32;
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 
-/// A reading of a topic from its first message to the last one it had when the reading began.
+/// Reads a topic from its first message to the last one that existed when the scan started.
 pub struct Scan {
     routes: Routes,
     topic: String,
@@ -31,7 +31,7 @@ struct Queue {
 }
 
 impl Scan {
-    /// Asks where the topic begins and ends.
+    /// Starts a scan by fetching the offset range of each queue.
     pub async fn start(routes: Routes, topic: &str, tags: &str) -> anyhow::Result<Scan> {
         let bounds = Admin::new(routes.clone()).queue_bounds(topic).await?;
         let queue =
@@ -44,7 +44,7 @@ impl Scan {
         })
     }
 
-    /// Leaves out all but the newest messages of each queue.
+    /// Restricts the scan to the newest `max` messages of each queue.
     pub fn newest(mut self, most: u32) -> Scan {
         for queue in &mut self.queues {
             queue.next_offset = queue.next_offset.max(queue.place.max_offset - i64::from(most));
@@ -52,10 +52,10 @@ impl Scan {
         self
     }
 
-    /// Leaves out all but the message at one place.
+    /// Restricts the scan to the message at one queue offset.
     ///
     /// # Errors
-    /// There is no such place now; says which there are.
+    /// The broker, queue or offset does not exist. The error lists the valid ones.
     pub fn only(mut self, broker_name: &str, queue_id: i32, offset: i64) -> anyhow::Result<Scan> {
         let topic = &self.topic;
         let brokers: BTreeSet<&str> =
@@ -97,13 +97,13 @@ impl Scan {
         for index in 0..self.queues.len() {
             self.fill(index).await?;
         }
-        // Its place in the log orders what a broker stored in one millisecond.
+        // The physical offset orders messages that a broker stored in the same millisecond.
         let order = |queue: &Queue| queue.read.front().map(|first| (first.store_timestamp, first.log_offset));
         let waiting = self.queues.iter_mut().filter(|queue| !queue.read.is_empty());
         Ok(waiting.min_by_key(|queue| order(queue)).and_then(|queue| queue.read.pop_front()))
     }
 
-    /// Returns the next messages, at most so many; none at the end.
+    /// Returns up to `max` further messages, or an empty list at the end.
     pub async fn up_to(&mut self, most: usize) -> anyhow::Result<Vec<Received>> {
         let mut some = Vec::new();
         while some.len() < most {
@@ -113,13 +113,13 @@ impl Scan {
         Ok(some)
     }
 
-    /// Reads on in a queue until it has a message to offer or is at its end.
+    /// Pulls from a queue until it has a buffered message or reaches its end.
     async fn fill(&mut self, index: usize) -> anyhow::Result<()> {
         let queue = &mut self.queues[index];
         while queue.read.is_empty() && queue.next_offset < queue.place.max_offset {
             let request = &request(&self.topic, &self.tags, queue);
             let pull = |client| async move { broker::pull(&client, request, ANSWER_WITHIN).await };
-            // A master that goes away on the way leaves its slaves.
+            // If the master fails during the scan, its slaves are used.
             let mut readers = queue.place.readers.clone();
             let pulled = readers.ask(self.routes.connections(), pull).await?;
             queue.place.readers = readers;

@@ -1,9 +1,9 @@
-//! A table for people, without lines.
+//! Borderless tables for text output.
 
 use comfy_table::presets::NOTHING;
 use comfy_table::{CellAlignment, Table};
 
-/// Makes one; from the given column on numbers, aligned to the right.
+/// Creates a table. Columns from index `first_number` on are right-aligned.
 pub fn table<const COLUMNS: usize>(header: [&str; COLUMNS], first_number: usize) -> Table {
     let mut table = Table::new();
     table.load_style(NOTHING).set_header(header);

@@ -1,4 +1,4 @@
-//! Whom a command asks: a name server, or a cluster in Kubernetes. The same words in all commands. But for `routes` pure.
+//! Selects what a command connects to: a name server, or a cluster in Kubernetes. All commands share these options.
 
 use clap::Args;
 use client::Connections;
@@ -15,41 +15,41 @@ pub struct Arguments {
     /// [default: NAMESRV_ADDR, or 127.0.0.1:9876]
     #[arg(short = 'n', value_name = "HOST:PORT|NAMESPACE", global = true, value_parser = place)]
     place: Option<String>,
-    /// The name server, in full
+    /// The name server (long form of -n)
     #[arg(long, value_name = "HOST:PORT", global = true, value_parser = addresses)]
     name_server: Option<String>,
-    /// The cluster: in Kubernetes that of this name, of a name server only what is in this one
+    /// The cluster: in Kubernetes its name; with a name server, limits the command to this cluster
     #[arg(long, value_name = "NAME", global = true)]
     cluster: Option<String>,
-    /// The namespace in Kubernetes, in full; without it that of the kubeconfig's context
+    /// The Kubernetes namespace (long form of -n); by default that of the kubeconfig's context
     #[arg(long, value_name = "NAMESPACE", global = true)]
     namespace: Option<String>,
-    /// The context of the kubeconfig; without it the current one
+    /// The kubeconfig context; by default the current one
     #[arg(long, value_name = "NAME", global = true)]
     context: Option<String>,
     #[command(flatten)]
     pub login: login::Arguments,
 }
 
-/// Who is asked.
+/// What a command connects to.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Whom {
-    /// At an address; about all clusters it knows, or one.
+    /// A name server address, optionally limited to one of its clusters.
     NameServer { address: String, cluster: Option<String> },
-    /// About one cluster, or all of the namespace.
+    /// One cluster, or all clusters in the namespace.
     Kubernetes { name: Option<String>, place: Place },
 }
 
-/// RocketMQ's usual address.
+/// RocketMQ's default name server address.
 const USUAL: &str = "127.0.0.1:9876";
-/// The variable that names the name server where no argument does.
+/// Environment variable that names the name server if no argument does.
 const VARIABLE: &str = "NAMESRV_ADDR";
 
-/// What of its surroundings a command looks at.
+/// The parts of the process environment that affect the target.
 struct Surroundings {
     /// Whether it runs as `kubectl gantry`.
     is_plugin: bool,
-    /// The value of [`VARIABLE`].
+    /// The value of [`NAMESRV_ENV`].
     variable: Option<String>,
 }
 
@@ -60,16 +60,16 @@ impl Surroundings {
     }
 }
 
-/// What a command is about.
+/// The scope of a command, which determines its default target.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum About {
-    /// A cluster as a whole: `kubectl gantry` asks Kubernetes.
+    /// A cluster as a whole: `kubectl gantry` defaults to Kubernetes.
     Cluster,
-    /// Messages and topics: `kubectl gantry` asks Kubernetes only with `--cluster`, and where no variable names another.
+    /// Messages and topics: `kubectl gantry` defaults to Kubernetes only with `--cluster` and without `NAMESRV_ADDR`.
     Topics,
 }
 
-/// Decides whom a command asks about a cluster as a whole, by its name in Kubernetes or not.
+/// Resolves the target of a command about a whole cluster. `name` is the cluster's name in Kubernetes, if given.
 pub fn whom(arguments: &Arguments, name: Option<&String>) -> anyhow::Result<Whom> {
     decide(arguments, name, About::Cluster, Surroundings::look())
 }
@@ -103,17 +103,17 @@ impl Arguments {
     /// Returns the routes to a cluster's topics.
     ///
     /// # Errors
-    /// Both a name server and Kubernetes are named, or who is named has no such cluster.
+    /// Both a name server and Kubernetes are given, or the target has no such cluster.
     pub async fn routes(&self) -> anyhow::Result<Routes> {
         self.routes_for(About::Topics).await
     }
 
-    /// Returns whom [`Arguments::routes`] asks.
+    /// Returns the target that [`Arguments::routes`] connects to.
     pub fn of_topics(&self) -> anyhow::Result<Whom> {
         decide(self, None, About::Topics, Surroundings::look())
     }
 
-    /// Returns the routes for a command about the cluster as a whole; see [`whom`].
+    /// Returns the routes for a command about the cluster as a whole; see [`resolve`].
     pub async fn routes_of_cluster(&self) -> anyhow::Result<Routes> {
         self.routes_for(About::Cluster).await
     }

@@ -1,9 +1,10 @@
-//! A time as people read and write it: `2026-11-21T13:27:45.123Z`. Pure.
+//! Parses and formats times such as `2026-11-21T13:27:45.123Z`.
 
 pub use client::words::utc as format;
 use planner::Timestamp;
 
-/// Reads a time as ms since 1970: one as [`format()`] writes it, also shorter or with another zone, or how long ago it is: `90m`.
+/// Parses a time into Unix milliseconds: a timestamp as [`format()`] writes it, optionally shortened or with another
+/// zone, or a duration ago such as `90m`.
 pub fn parse(text: &str, now_ms: i64) -> Result<i64, String> {
     if let Some(ms) = span(text) {
         return Ok(now_ms.saturating_sub(ms));

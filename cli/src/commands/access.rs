@@ -1,4 +1,4 @@
-//! `gantry access`: users and their rights, on every master.
+//! `gantry access`: manages users and their ACLs on every master.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
@@ -25,19 +25,19 @@ mod list;
 
 const PASSWORD_LENGTH: usize = 32;
 const ACTIONS: [&str; 8] = ["All", "Pub", "Sub", "Create", "Update", "Delete", "Get", "List"];
-/// The exit status of an import that could not carry everything over.
+/// Exit status of an import that could not convert everything.
 const INCOMPLETE: u8 = 2;
 
-/// Shows and changes users and their rights
+/// Shows and changes users and their permissions
 ///
-/// Changes go to every master. A user that a RocketMQUser manages is set back to what that says.
+/// Changes are sent to every master. A user managed by a RocketMQUser is reset to match that resource.
 #[derive(Args)]
 pub struct Arguments {
     #[command(subcommand)]
     command: Command,
     #[command(flatten)]
     whom: whom::Arguments,
-    /// Writes for people, or one JSON object per line
+    /// Output format: text, or one JSON object per line
     #[arg(long, value_enum, default_value_t = Format::Text, global = true)]
     output: Format,
 }
@@ -46,25 +46,25 @@ pub struct Arguments {
 enum Command {
     /// Lists users, and the broker groups that have them
     Users,
-    /// Lists the rights of one user, or of all
+    /// Lists the permissions of one user, or of all users
     Rights { name: Option<String> },
-    /// Creates a user without rights; prints its password unless one is given
+    /// Creates a user without permissions; prints its password unless one is given
     Create {
         name: String,
         /// The file with its password
         #[arg(long, value_name = "FILE")]
         password_file: Option<PathBuf>,
-        /// Lets it do everything
+        /// Makes it a super user, with all permissions
         #[arg(long = "super")]
         is_super: bool,
     },
     /// Changes a user's password, type or state
     Update(Update),
-    /// Deletes a user with its rights
+    /// Deletes a user and its permissions
     Delete { name: String },
-    /// Allows actions on a resource, in place of the user's policy for it
+    /// Allows actions on a resource, replacing the user's policy for it
     Allow(Policy),
-    /// Denies actions on a resource, in place of the user's policy for it
+    /// Denies actions on a resource, replacing the user's policy for it
     Deny(Policy),
     /// Removes a user's policies for a resource
     Revoke { name: String, resource: String },
@@ -98,10 +98,10 @@ struct Update {
     /// Keeps the previous password valid for this long, such as 1h; without it, that ends at once
     #[arg(long, value_name = "DURATION", requires = "password", value_parser = duration)]
     overlap: Option<Duration>,
-    /// Whether it may do everything
+    /// Whether it is a super user, with all permissions
     #[arg(long = "super", value_name = "BOOL", group = "change")]
     is_super: Option<bool>,
-    /// Whether it is admitted
+    /// Whether it can authenticate
     #[arg(long, value_name = "BOOL", group = "change")]
     enabled: Option<bool>,
 }
@@ -162,7 +162,8 @@ struct Subject<'a> {
 }
 
 impl Subject<'_> {
-    /// A user that only some masters have is what a failed attempt leaves, so the command can be repeated.
+    /// Creates the user unless every master has it. A failed attempt can leave it on only some masters, so the command
+    /// can be repeated.
     async fn create(&self, file: Option<&Path>, is_super: bool) -> anyhow::Result<()> {
         let (name, password) = (self.name, password(file)?);
         let mut lacking = false;
@@ -247,8 +248,8 @@ impl Subject<'_> {
         self.say(&format!("policy for {resource} removed"), &on, None)
     }
 
-    /// Tells every master, also after one has failed: a withdrawal is to hold wherever it can. Returns the groups on which
-    /// something changed.
+    /// Applies `change` on every master, even after one fails, so that a revocation takes effect wherever it can.
+    /// Returns the broker groups on which something changed.
     async fn tell(
         &self,
         change: impl AsyncFn(&Client) -> Result<bool, RequestError>,

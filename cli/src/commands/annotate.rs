@@ -1,4 +1,4 @@
-//! What a person asks of the operator by an annotation of the cluster: `gantry restart`, `approve`, `replace-store`.
+//! Commands that instruct the operator by annotating the cluster: `gantry restart`, `approve` and `replace-store`.
 
 use clap::Args;
 use manifest::Validated;
@@ -21,7 +21,7 @@ pub struct Restart {
     place: Place,
 }
 
-/// Lets the masters of a rollout restart that waits for approval.
+/// Approves a waiting rollout, so that it restarts the masters.
 #[derive(Args)]
 pub struct Approve {
     /// The cluster
@@ -30,10 +30,10 @@ pub struct Approve {
     place: Place,
 }
 
-/// Gives up what was on the volume of a broker: it begins anew, a slave as a copy of its master.
+/// Discards a broker's store. The broker starts empty, and a slave replicates from its master.
 ///
-/// For a volume that is lost, or has the store of another member. Of a master what only it had is lost. The cluster
-/// remembers the wish until --clear takes it back. With -n HOST:PORT it is the cluster of gantry up.
+/// Use it when a volume is lost or holds the store of another member. Messages that only a master had are lost. The
+/// request stays on the cluster until --clear removes it. With -n HOST:PORT it targets the cluster of gantry up.
 #[derive(Args)]
 pub struct ReplaceStore {
     /// The cluster
@@ -41,10 +41,10 @@ pub struct ReplaceStore {
     /// The broker's pod
     #[arg(required_unless_present = "clear")]
     pod: Option<String>,
-    /// Takes all such wishes back; what is under way goes on
+    /// Removes all replacement requests; replacements in progress continue
     #[arg(long, conflicts_with = "pod")]
     clear: bool,
-    /// Yes, what was on the volume may go
+    /// Confirms that the data on the volume may be discarded
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
@@ -65,7 +65,7 @@ pub fn restart(arguments: &Restart) -> anyhow::Result<()> {
     })
 }
 
-/// Returns for what its members wait before they restart, or some of them.
+/// Describes what delays the restart of some or all members, if anything does.
 pub fn restart_waits(manifest: &Validated, now: Timestamp) -> Option<String> {
     let spec = &manifest.cluster().spec;
     let rollout = &spec.brokers.rollout;
@@ -116,7 +116,7 @@ fn done(cluster: &ClusterFacts, text: &str) -> anyhow::Result<()> {
     Ok(output::line(&format!("{}: {text}", cluster.name))?)
 }
 
-/// Returns the rollout that waits.
+/// Returns the id of the rollout that awaits approval.
 pub fn rollout_to_approve(cluster: &ClusterFacts) -> anyhow::Result<String> {
     let waits = |reason: &str| cluster.status.conditions.iter().any(|condition| condition.reason == reason);
     match &cluster.status.rollout {
@@ -133,7 +133,7 @@ pub fn rollout_to_approve(cluster: &ClusterFacts) -> anyhow::Result<String> {
     }
 }
 
-/// Returns the stores that are given up, each as `POD=STORE`, with one more.
+/// Returns the value of the `REPLACE` annotation, a list of `POD=STORE` entries, with the store of `pod` added.
 fn named(cluster: &ClusterFacts, pod: &str, is_sure: bool) -> anyhow::Result<String> {
     let groups = &cluster.status.brokers.group_statuses;
     let members: Vec<_> = groups.iter().flat_map(|group| &group.members).collect();
@@ -154,7 +154,7 @@ fn named(cluster: &ClusterFacts, pod: &str, is_sure: bool) -> anyhow::Result<Str
         anyhow::bail!("what was on the volume of {pod} is given up: {lost}; say so with --yes");
     }
     let before = cluster.annotations.get(REPLACE).map(String::as_str).unwrap_or_default();
-    // What was said of a former store of this member is over.
+    // Drop any entry for a previous store of this member.
     let of_others = |entry: &&str| !entry.is_empty() && entry.split('=').next() != Some(pod);
     let mut stores: Vec<&str> = before.split(',').map(str::trim).filter(of_others).collect();
     let entry = format!("{pod}={store}");

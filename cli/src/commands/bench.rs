@@ -1,4 +1,4 @@
-//! `gantry bench`: how fast a broker is on this machine, or a running cluster. The crate `bench` does the work.
+//! `gantry bench`: benchmarks a local broker or a running cluster, using the `bench` crate.
 
 use std::fs::{self, File};
 use std::io;
@@ -36,14 +36,14 @@ struct Cluster {
     /// Also writes the latency plots as a web page
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
-    /// Writes a plot and totals for people, or one JSON object with every second
+    /// Output format: a plot and totals, or one JSON object with per-second samples
     #[arg(long, value_enum, default_value_t = Format::Text)]
     output: Format,
     #[command(flatten)]
     whom: whom::Arguments,
 }
 
-/// Measures what was asked for.
+/// Runs the selected benchmark.
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let Some(Command::Cluster(arguments)) = &arguments.command else {
         return ::bench::run(&arguments.options);
@@ -64,7 +64,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     cleanup.and(reported)
 }
 
-/// Leaves the file as it is, or absent: the run may yet be refused.
+/// Checks that `path` is writable without leaving it created or changed, because the run may still be rejected.
 fn check_writable(path: &Path) -> io::Result<()> {
     match File::create_new(path) {
         Ok(_) => fs::remove_file(path),
@@ -75,7 +75,8 @@ fn check_writable(path: &Path) -> io::Result<()> {
     }
 }
 
-/// From this call on, none of the three signals ends the process before it has tried to clean up.
+/// Installs handlers for SIGINT, SIGTERM and SIGHUP, so that the process can clean up before it exits. The returned
+/// function waits for one of them.
 fn interrupt() -> io::Result<impl AsyncFnMut()> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;

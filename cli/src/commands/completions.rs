@@ -1,9 +1,9 @@
-//! `gantry completions`: what a shell needs to complete commands, options and their values.
+//! `gantry completions`: generates shell completion scripts.
 
 use clap::Args;
 use clap_complete::Shell;
 
-/// Writes a script by which a shell completes this command.
+/// Prints a shell completion script.
 ///
 /// For bash: gantry completions bash > ~/.local/share/bash-completion/completions/gantry
 #[derive(Args)]
@@ -16,9 +16,9 @@ pub struct Arguments {
 /// Writes the script to standard output.
 ///
 /// # Errors
-/// It cannot be written.
+/// Standard output cannot be written.
 pub fn run(arguments: &Arguments, command: &mut clap::Command) -> anyhow::Result<()> {
-    // Into memory first: written straight to a pipe that somebody closed, it would panic.
+    // Buffer first: `generate` panics when it writes to a closed pipe.
     let mut script = Vec::new();
     clap_complete::generate(arguments.shell, command, "gantry", &mut script);
     Ok(std::io::Write::write_all(&mut std::io::stdout(), &script)?)

@@ -24,10 +24,10 @@ mod resource;
 /// On loopback the link has a key that logs you in. Any other address needs --password-file or --login users.
 #[derive(Args)]
 pub struct Arguments {
-    /// Opens the console that this cluster has in Kubernetes, through a forwarded port
+    /// Opens the console of this cluster in Kubernetes, through port forwarding
     #[arg(conflicts_with_all = ["viewers", "host", "read_only", "sample", "owners_file", "kubernetes"])]
     name: Option<String>,
-    /// Where it listens; port 0 takes a free one
+    /// Address to listen on; port 0 picks a free one
     #[arg(long, value_name = "IP:PORT", default_value = "127.0.0.1:9875")]
     listen: SocketAddr,
     /// Takes the key of the link from this file, and prints the link without it
@@ -36,19 +36,19 @@ pub struct Arguments {
     /// Viewers log in with the password in this file
     #[arg(long, value_name = "FILE", group = "viewers")]
     password_file: Option<PathBuf>,
-    /// Viewers log in as users of the cluster, and have their rights
+    /// Viewers log in as users of the cluster, with those users' permissions
     #[arg(long = "login", value_name = "AS", value_enum, group = "viewers")]
     login_as: Option<LoginAs>,
-    /// A name under which it is opened, besides localhost and IP addresses; can be repeated
+    /// An allowed host name, besides localhost and IP addresses; can be repeated
     #[arg(long, value_name = "NAME")]
     host: Vec<String>,
-    /// Refuses all changes
+    /// Rejects all changes
     #[arg(long)]
     read_only: bool,
-    /// Samples the brokers' rates every 10 s while nobody looks, so that their chart shows the last hour
+    /// Samples the brokers' rates every 10 s even without viewers, so that their chart shows the last hour
     #[arg(long)]
     sample: bool,
-    /// Says which topics and users are managed by documents; those are not changed here
+    /// File that lists the topics and users managed by documents; the console does not change those
     #[arg(long, value_name = "FILE")]
     owners_file: Option<PathBuf>,
     /// Also shows this RocketMQCluster's conditions and events, and can restart it

@@ -24,7 +24,7 @@ const LONGEST_BODY: usize = 300;
 pub struct Arguments {
     /// The topic
     topic: String,
-    /// Ends after this many messages
+    /// Exits after this many messages
     #[arg(long, value_name = "N")]
     count: Option<u64>,
     /// Where to begin; latest waits for new messages, as --follow does
@@ -38,7 +38,7 @@ pub struct Arguments {
     tags: String,
     #[command(flatten)]
     whom: whom::Arguments,
-    /// Writes lines for people, or one JSON object per message
+    /// Output format: text, or one JSON object per message
     #[arg(long, value_enum, default_value_t = Format::Text)]
     output: Format,
 }
@@ -69,7 +69,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     })
 }
 
-/// Shows what is there now, over all queues in the order in which it was stored.
+/// Prints the existing messages of all queues, ordered by store time.
 async fn scan(arguments: &Arguments, routes: Routes) -> anyhow::Result<()> {
     let mut scan = Scan::start(routes, &arguments.topic, &arguments.tags).await?;
     let mut shown = 0;
@@ -104,7 +104,7 @@ async fn follow(arguments: &Arguments, routes: Routes) -> anyhow::Result<()> {
     loop {
         let batch = match consumer.next().await {
             Ok(batch) => batch,
-            // The consumer goes on trying, and so do we.
+            // The consumer retries by itself.
             Err(error) => {
                 output::note(&format!("gantry: {error}"));
                 continue;
@@ -139,7 +139,7 @@ fn text(message: &Received) -> String {
     )
 }
 
-/// What can be shown in one line: control characters escaped, the rest cut.
+/// Formats a body as one line, with control characters escaped and long text truncated.
 fn body_text(body: &[u8]) -> String {
     let Ok(text) = std::str::from_utf8(body) else { return format!("({} bytes)", body.len()) };
     let mut shown: String = text.chars().take(LONGEST_BODY).flat_map(escaped).collect();

@@ -1,4 +1,5 @@
-//! `gantry controllers`: who they are and whom they have elected; rebuilding them when all have lost their state.
+//! `gantry controllers`: shows the controllers and the elected masters, and rebuilds controllers that have all lost
+//! their state.
 
 use std::time::Duration;
 
@@ -18,32 +19,31 @@ use crate::whom;
 
 /// Shows a cluster's controllers and the masters they have elected, or rebuilds them.
 ///
-/// It is the cluster of gantry up at that name server, or one in Kubernetes where a namespace or a context is given, and as
-/// `kubectl gantry`.
+/// Targets the cluster of gantry up at the given name server. Targets a cluster in Kubernetes when a namespace or
+/// context is given, or when run as `kubectl gantry`.
 #[derive(Args)]
 pub struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
     #[command(flatten)]
     whom: whom::Arguments,
-    /// Writes tables for people, or one JSON object
+    /// Output format: tables, or one JSON object
     #[arg(long, value_enum, default_value_t = Format::Text, global = true)]
     output: Format,
 }
 
 #[derive(Subcommand)]
 enum Command {
-    /// Shows them, which is the default; ends with status 6 when one is not ready or a group has no master
+    /// Shows the controllers (default); exits with status 6 when one is not ready or a group has no master
     Show,
-    /// Begins anew after the controllers have lost their volumes
+    /// Rebuilds the controllers' state after they have lost their volumes
     ///
     /// Each group elects the member with the longest log, once all of its members run.
     Rebuild,
 }
 
-/// The reason of the condition that asks for a rebuild.
+/// Condition reason that indicates that a rebuild is needed.
 const STATE_LOST: &str = "StateLost";
-/// How long a rebuild is waited for.
 const REBUILT_WITHIN: Duration = Duration::from_secs(120);
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
@@ -65,7 +65,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     }
 }
 
-/// Returns a row for each controller.
+/// Formats a table with one row per controller.
 pub fn members(controllers: &ControllersStatus) -> String {
     let mut table = table(["CONTROLLER", "ROLE", "READY", "NODE ID"], usize::MAX);
     for member in &controllers.members {
@@ -74,7 +74,7 @@ pub fn members(controllers: &ControllersStatus) -> String {
     table.trim_fmt()
 }
 
-/// Returns a change of master in one line.
+/// Formats a failover as one line.
 pub fn last_failover(last: &LastFailover) -> String {
     let LastFailover { group, to, cause, at, elected, .. } = last;
     let from = if last.from.is_empty() { String::new() } else { format!(" from {}", last.from) };

@@ -1,4 +1,4 @@
-//! `gantry dead-letters`: what consumer groups gave up, and how it is sent again.
+//! `gantry dead-letters`: lists and resends the messages in consumer groups' dead letter queues.
 
 use std::collections::BTreeSet;
 
@@ -25,20 +25,20 @@ mod resend;
 
 use copies::Copies;
 
-/// From so many letters of each queue, the newest, the list says which topics they are from and whether they were sent again.
+/// Number of newest dead letters per queue that `list` reads to find their topics and whether they were resent.
 const READ_FOR_LIST: u32 = 1_000;
-/// Letters that are handled at the same time.
+/// Number of dead letters processed concurrently.
 const AT_ONCE: usize = 32;
 
-/// Shows the messages that consumer groups gave up, and sends them again.
+/// Shows and resends the dead letters of consumer groups.
 ///
-/// A message that a group fails on too often goes to the dead letters of the group and is not consumed any more. Why it failed,
-/// only the log of the consumer says, at the time when the letter was stored.
+/// A message that a group fails to consume too often moves to the group's dead letter queue and is not delivered again.
+/// For the cause, see the consumer's log at the time the dead letter was stored.
 #[derive(Args)]
 pub struct Arguments {
     #[command(subcommand)]
     command: Command,
-    /// Writes text for people, or JSON
+    /// Output format: text or JSON
     #[arg(long, value_enum, default_value_t = Format::Text, global = true)]
     output: Format,
     #[command(flatten, next_help_heading = "Which cluster")]
@@ -49,24 +49,24 @@ pub struct Arguments {
 enum Command {
     /// Lists the consumer groups that have dead letters
     ///
-    /// TOPICS and SENT AGAIN are those of the newest 1000 letters on each broker.
+    /// TOPICS and SENT AGAIN cover the newest 1000 dead letters on each broker.
     List,
-    /// Shows the dead letters of a group; gantry message show ID has everything about one
+    /// Shows the dead letters of a group; gantry message show ID prints the details of one
     Show {
         /// The consumer group
         #[arg(value_parser = group_name)]
         group: String,
-        /// Only so many, the newest
+        /// Shows only the newest N
         #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..))]
         max: u32,
     },
     /// Sends dead letters of a group again, each as a new message to the topic it was first sent to
     ///
-    /// Every consumer group of the topic gets them, also those that have consumed them before. They count as never tried.
+    /// Every consumer group of the topic receives them, including groups that consumed them before. Their retry count
+    /// is reset.
     ///
-    /// A letter is sent once: those that were sent before are passed over, as long as the message that was made of them is kept.
-    /// So the command can be interrupted at any time and given again. No letter is lost; of those that were on their way, some may
-    /// come twice, with the same id.
+    /// Dead letters that were already resent are skipped, as long as the resent message is retained, so the command can
+    /// be interrupted and repeated. None is lost; those in flight may be delivered twice, with the same id.
     Resend(resend::Resend),
 }
 
@@ -83,7 +83,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     })
 }
 
-/// Takes the name of the topic for that of its group.
+/// Parses a group name. Also accepts the name of the group's dead letter topic.
 fn group_name(text: &str) -> Result<String, String> {
     match text.strip_prefix(DLQ_PREFIX).unwrap_or(text) {
         "" => Err("must be the name of a consumer group".to_owned()),
@@ -91,10 +91,10 @@ fn group_name(text: &str) -> Result<String, String> {
     }
 }
 
-/// Opens the letters of a group, the oldest first.
+/// Starts a scan of a group's dead letters, oldest first.
 ///
 /// # Errors
-/// Also that it never had any: the name may be misspelt.
+/// Also fails if the group never had dead letters, since the name may be misspelled.
 async fn open(routes: &Routes, group: &str) -> anyhow::Result<Scan> {
     match Scan::start(routes.clone(), &dlq_topic(group), "*").await {
         Err(error) if is_no_topic(&error) => {
@@ -110,13 +110,13 @@ fn is_no_topic(error: &anyhow::Error) -> bool {
     matches!(error.downcast_ref(), Some(AdminError::Route(RouteError::NoTopic(_))))
 }
 
-/// What is said of all letters of a group.
+/// Statistics of a group's dead letters.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Summary {
     letters: u64,
     oldest_ms: i64,
     newest_ms: i64,
-    /// Of how many, the newest, the rest is known.
+    /// Number of newest dead letters that `topics` and `sent_again` cover.
     read: u64,
     topics: BTreeSet<String>,
     sent_again: u64,
@@ -129,11 +129,11 @@ async fn list(routes: &Routes, format: Format) -> anyhow::Result<()> {
     let mut away = BTreeSet::new();
     for group in topics.iter().filter_map(|topic| topic.strip_prefix(DLQ_PREFIX)) {
         let route = match routes.get(&dlq_topic(group)).await {
-            // Deleted while we looked.
+            // Deleted since the topics were listed.
             Err(RouteError::NoTopic(_)) => continue,
             route => route?,
         };
-        // Of another cluster than the one that was asked for.
+        // The topic belongs to another cluster.
         if route.members.is_empty() && routes.cluster().is_some() {
             continue;
         }
@@ -184,7 +184,7 @@ impl Summary {
     }
 }
 
-/// Returns `None` when all letters are gone.
+/// Summarizes a group's dead letters. Returns `None` if none is retained.
 async fn summary(routes: &Routes, copies: &Copies, group: &str) -> anyhow::Result<Option<Summary>> {
     let topic = dlq_topic(group);
     let open = || Scan::start(routes.clone(), &topic, "*");
@@ -209,7 +209,7 @@ async fn show(routes: &Routes, group: &str, max: u32, format: Format) -> anyhow:
     masters_away(routes.get(&dlq_topic(group)).await?.without_master());
     let copies = Copies::start(routes).await?;
     let all = scan.left();
-    // Of each queue as many: together they may have more.
+    // The limit applies per queue, so the total may exceed it.
     let mut letters = scan.newest(max).up_to(usize::MAX).await?;
     let letters = letters.split_off(letters.len().saturating_sub(max as usize));
     let mut sent = Vec::new();

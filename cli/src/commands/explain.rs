@@ -1,4 +1,4 @@
-//! `gantry explain`: says in words why a cluster is not ready, and what to do about it.
+//! `gantry explain`: reports why a cluster is not ready, and how to fix it.
 
 use std::path::{Path, PathBuf};
 
@@ -21,26 +21,26 @@ use crate::name_server::runtime;
 use crate::operated::Operated;
 use crate::output::{self, Format};
 
-/// Says in words why a cluster in Kubernetes is not ready and what to do; ends with status 6 when it is not.
+/// Explains why a cluster in Kubernetes is not ready and how to fix it; exits with status 6 when it is not ready.
 ///
-/// With -n HOST:PORT it is the cluster of gantry up.
+/// With -n HOST:PORT it targets the cluster of gantry up.
 #[derive(Args)]
 pub struct Arguments {
-    /// The cluster; without it the only one of the namespace
+    /// The cluster; by default the only one in the namespace
     name: Option<String>,
-    /// A manifest instead: says why it would not be accepted, and asks nobody
+    /// Validates a manifest offline instead, and reports why it would be rejected
     #[arg(short, long, value_name = "FILE", conflicts_with = "name")]
     file: Option<PathBuf>,
     #[command(flatten)]
     place: Place,
-    /// Writes text for people, or one JSON object
+    /// Output format: text, or one JSON object
     #[arg(long, value_enum, default_value_t = Format::Text)]
     output: Format,
 }
 
-/// Events that are looked through.
+/// Maximum number of events fetched.
 const MOST_EVENTS: u32 = 2_000;
-/// The operator's lease where it has no label: of an operator of before, by the name that the chart usually gives it.
+/// Default name of the operator's Lease in the Helm chart. Used for older operators, whose Lease has no label.
 const LEASE: &str = "gantry-operator";
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
@@ -101,16 +101,16 @@ async fn look(place: &Place, name: Option<&str>) -> anyhow::Result<Explanation> 
     Ok(examine(&kubernetes, name).await?.explanation)
 }
 
-/// A cluster in Kubernetes, and why it is as it is.
+/// A cluster in Kubernetes, with the explanation of its state.
 pub struct Examined {
     pub json: serde_json::Value,
     pub cluster: ClusterFacts,
     pub explanation: Explanation,
-    /// Of the cluster, its pods and its volume claims.
+    /// Events of the cluster, its pods and its PVCs.
     pub events: Vec<Event>,
 }
 
-/// Reads a cluster and what belongs to it.
+/// Fetches a cluster and its related objects, and explains its state.
 pub async fn examine(kubernetes: &Kubernetes, name: &str) -> anyhow::Result<Examined> {
     let json = kubernetes.the_cluster(name).await?;
     let cluster = ClusterFacts::read(&json).context(
@@ -126,7 +126,8 @@ pub async fn examine(kubernetes: &Kubernetes, name: &str) -> anyhow::Result<Exam
         true => kubernetes.clusters_where_allowed().await?,
         false => Vec::new(),
     };
-    // One that another version of the operator wrote is no reason to say nothing of this one.
+    // Skip unreadable clusters, such as those written by another operator version: they must not prevent this
+    // explanation.
     let others: Vec<ClusterFacts> =
         others.iter().filter_map(|other| ClusterFacts::read(other).ok()).collect();
     let seen = Seen {
@@ -147,8 +148,8 @@ pub async fn examine(kubernetes: &Kubernetes, name: &str) -> anyhow::Result<Exam
     Ok(Examined { json, cluster, explanation, events })
 }
 
-/// The lease of the operator, wherever it runs; not known where the user may not look. The last renewed one: some may be
-/// left of operators that were uninstalled.
+/// Finds the operator's Lease in any namespace that the user may list. Picks the most recently renewed one, because
+/// uninstalled operators may have left theirs.
 async fn lease(kubernetes: &Kubernetes) -> anyhow::Result<Option<Lease>> {
     let (label, value) = OPERATOR;
     let ours = ListParams::default().labels(&format!("{label}={value}"));

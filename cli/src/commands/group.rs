@@ -4,6 +4,10 @@
 //! - `settings.rs`: create, delete
 
 use std::time::{SystemTime, UNIX_EPOCH};
+//! `gantry group`: shows and manages consumer groups and their offsets.
+//!
+//! - `reset_target.rs`: parsing of `--to`; `offsets.rs`: reset, skip, copy; `clients.rs`: a group's members
+//! - `settings.rs`: create, delete
 
 use anyhow::bail;
 use clap::{Args, Subcommand};
@@ -34,16 +38,16 @@ pub struct Arguments {
     command: Command,
     #[command(flatten)]
     whom: whom::Arguments,
-    /// Writes a table for people, or JSON
+    /// Output format: a table or JSON
     #[arg(long, value_enum, default_value_t = Format::Text, global = true)]
     output: Format,
 }
 
 #[derive(Subcommand)]
 enum Command {
-    /// Lists consumer groups: what they read, who is connected, how many messages are unread
+    /// Lists consumer groups with their topics, connected members and lag
     List {
-        /// Lists the brokers' own groups too
+        /// Includes system groups
         #[arg(long)]
         all: bool,
     },
@@ -55,29 +59,29 @@ enum Command {
     },
     /// Deletes a group that has no members, with its offsets
     Delete { group: String },
-    /// Shows how far a group is in each queue, and its settings
+    /// Shows a group's offset in each queue, and its settings
     Describe { group: String },
     /// Shows the members of a group and what each subscribes to
     Clients { group: String },
-    /// Has a group go on elsewhere, also while its consumers run
+    /// Resets a group's offsets, even while its consumers run
     Reset {
         group: String,
-        /// Where: earliest, latest, a time (2026-12-21T07:30:00Z), so long ago (90s, 10m, 2h, 3d), or an offset
+        /// Target: earliest, latest, a time (2026-12-21T07:30:00Z), a duration ago (90s, 10m, 2h, 3d), or an offset
         #[arg(long, value_name = "WHERE", value_parser = goal::parse)]
         to: Goal,
-        /// Only in this topic; without it in all that the group reads, but for messages it has failed on
+        /// Only in this topic; by default in all topics that the group reads, except retry topics
         #[arg(long)]
         topic: Option<String>,
         /// Only on this broker group
         #[arg(long, value_name = "NAME")]
         broker: Option<String>,
-        /// Only in the queue of this number
+        /// Only in the queue with this id
         #[arg(long, value_name = "N", requires = "topic", value_parser = clap::value_parser!(i32).range(0..))]
         queue: Option<i32>,
         #[command(flatten)]
         preview: Preview,
     },
-    /// Has a group skip every message that is there now, also those it has failed on
+    /// Skips all of a group's unread messages, including retries
     Skip {
         group: String,
         /// Only in this topic
@@ -86,7 +90,7 @@ enum Command {
         #[command(flatten)]
         preview: Preview,
     },
-    /// Gives a group the offsets of another one; makes it like the other where it does not exist
+    /// Copies one group's offsets to another; creates the target with the source's settings if needed
     Copy {
         from: String,
         to: String,
@@ -227,7 +231,7 @@ async fn describe(groups: &Groups, group: &str, format: Format) -> anyhow::Resul
     Ok(())
 }
 
-/// Says who is there and how the group is set, with one line for all brokers that have it the same way.
+/// Describes a group's members and settings. Brokers with identical settings share one line.
 fn about(described: &Described, members: &Members) -> Vec<String> {
     let mut lines = vec![clients::who(members)];
     let mut said: Vec<(String, Vec<&str>)> = Vec::new();

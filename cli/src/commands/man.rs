@@ -1,23 +1,23 @@
-//! `gantry man`: the manual of this command as `man` reads it.
+//! `gantry man`: generates manual pages.
 
 use std::path::PathBuf;
 
 use anyhow::Context;
 use clap::Args;
 
-/// Writes manual pages into a folder: gantry.1, and one for each command such as gantry-up.1.
+/// Writes manual pages to a directory: gantry.1, and one per command, such as gantry-up.1.
 ///
-/// Where man finds them: gantry man ~/.local/share/man/man1
+/// To install them for man: gantry man ~/.local/share/man/man1
 #[derive(Args)]
 pub struct Arguments {
-    /// The folder; made if it is not there
+    /// The directory; created if missing
     folder: PathBuf,
 }
 
 /// Writes the pages.
 ///
 /// # Errors
-/// The folder cannot be made or written to.
+/// The directory cannot be created or written to.
 pub fn run(arguments: &Arguments, command: clap::Command) -> anyhow::Result<()> {
     let folder = &arguments.folder;
     let written = std::fs::create_dir_all(folder).and_then(|()| clap_mangen::generate_to(command, folder));

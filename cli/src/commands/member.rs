@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 
-/// Runs one member of a local cluster. `gantry up` starts it; it ends when its standard input does.
+/// Runs one member of a local cluster. `gantry up` starts it; it exits when its standard input closes.
 #[derive(Args, Clone)]
 pub struct Arguments {
     role: Role,

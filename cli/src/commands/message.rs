@@ -1,4 +1,4 @@
-//! `gantry message`: finds single messages, says who has consumed them, sends one again.
+//! `gantry message`: finds individual messages, shows their consumption state, and resends them.
 
 use clap::{Args, Subcommand};
 use client::again::{again, check, first_topic, is_on_its_way};
@@ -23,12 +23,12 @@ pub use target::Targets;
 pub use text::one_line;
 use which::Which;
 
-/// Finds messages by id, key or place, says who has consumed them, and sends them again.
+/// Finds messages by id, key or offset, shows which groups have consumed them, and resends them.
 #[derive(Args)]
 pub struct Arguments {
     #[command(subcommand)]
     command: Command,
-    /// Writes text for people, or JSON
+    /// Output format: text or JSON
     #[arg(long, value_enum, default_value_t = Format::Text, global = true)]
     output: Format,
     #[command(flatten, next_help_heading = "Which cluster")]
@@ -37,26 +37,26 @@ pub struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Lists messages, one a line
+    /// Lists messages, one per line
     ///
-    /// Those by which a message waited, was tried again or was given up have its id too.
+    /// Scheduled, retry and dead letter records of a message have the same id, and are listed too.
     Find(Which),
-    /// Shows everything about messages: content, properties, when and where they were sent and stored
+    /// Shows the details of messages: body, properties, and when and where they were sent and stored
     Show(Which),
-    /// Says for each consumer group of the topic whether it has consumed a message
+    /// Shows whether each consumer group of the topic has consumed a message
     ///
-    /// Consumers say how far they are every 5 seconds: what they have just consumed is "not yet" so long.
+    /// Consumers commit their offsets every 5 seconds, so a consumed message can show as "not yet" for that long.
     Consumers(Which),
     /// Sends a message again, as a new one with the same content, tag, keys and properties
     ///
-    /// Every consumer group of the topic gets it, also those that have consumed it before.
+    /// Every consumer group of the topic receives it, including groups that consumed it before.
     Resend {
         #[command(flatten)]
         which: Which,
         /// Sends it to this topic instead of the one it was first sent to
         #[arg(long, value_name = "TOPIC")]
         to: Option<String>,
-        /// Only says what would be sent
+        /// Shows what would be sent, and sends nothing
         #[arg(long)]
         dry_run: bool,
     },
@@ -126,7 +126,7 @@ async fn consumers(search: &Search, found: &[Received], format: Format) -> anyho
     Ok(())
 }
 
-/// Leaves out the records by which a message waits or is tried again, unless there are no others.
+/// Filters out scheduled, half and retry records, unless there are no others.
 fn sent_ones(found: &[Received]) -> Vec<&Received> {
     let sent: Vec<&Received> = found.iter().filter(|message| !is_on_its_way(message)).collect();
     if sent.is_empty() { found.iter().collect() } else { sent }
@@ -222,7 +222,7 @@ impl Sending<'_> {
     }
 }
 
-/// Names whoever sends messages again, in the brokers' lists of producers.
+/// Producer group of resent messages, as shown in the brokers' producer lists.
 pub const PRODUCER_GROUP: &str = "gantry-resend";
 
 fn in_words(message: &Received, new: &Message, doing: &str) -> String {
@@ -239,7 +239,7 @@ fn in_words(message: &Received, new: &Message, doing: &str) -> String {
     )
 }
 
-/// Returns the message that was meant: all that was found has to be the same one.
+/// Returns the message to resend. Fails unless all found records have the same id.
 fn the_one(found: &[Received]) -> anyhow::Result<&Received> {
     let message = sent_ones(found)[0];
     let mut ids: Vec<&str> = found.iter().map(|message| message.id.as_str()).collect();

@@ -2,13 +2,13 @@
 //!
 //! A stage is a loop: observe both clusters, decide, act. It keeps no state, so it can be killed and repeated.
 //!
-//! | File | Does |
+//! | File | Purpose |
 //! |---|---|
-//! | `facts.rs`, `observe.rs`, `consumers.rs` | what is known of both clusters, and how it is asked |
-//! | `step.rs`, `runner.rs` | what a stage may decide, and the loop that carries it out |
-//! | `check.rs`, `copy.rs`, `join.rs`, `drain.rs`, `ordered.rs`, `rights.rs`, `status.rs` | the decisions, pure; `cases.rs` has their tests |
+//! | `snapshot.rs`, `observe.rs`, `consumers.rs` | the observed state of both clusters, and the queries that collect it |
+//! | `step.rs`, `runner.rs` | the steps that a stage can return, and the loop that executes them |
+//! | `check.rs`, `copy.rs`, `join.rs`, `drain.rs`, `ordered.rs`, `acl.rs`, `status.rs` | the decisions, without I/O; `cases.rs` has their tests |
 //! | `reopen.rs` | `drain --undo`, which needs only the old cluster |
-//! | `declare.rs` | the edit of the manifest, in Kubernetes or in a file |
+//! | `declare.rs` | edits the manifest, in Kubernetes or in a file |
 
 #[cfg(test)]
 mod cases;
@@ -64,7 +64,7 @@ pub struct Arguments {
     /// Topics that look ordered but may move like any other
     #[arg(long, value_name = "TOPIC", global = true, value_delimiter = ',')]
     unordered: Vec<String>,
-    /// Problems found by check, or consumer groups that join waits for, to go on despite
+    /// Problems found by check, or consumer groups that join waits for, to ignore
     #[arg(long, value_name = "NAME", global = true, value_delimiter = ',')]
     accept: Vec<String>,
     /// Consumer groups or topics whose unread messages are left behind
@@ -82,7 +82,7 @@ pub struct Arguments {
 
 #[derive(Subcommand)]
 enum Stage {
-    /// Reports what stands in the way; changes nothing
+    /// Reports what blocks the migration; changes nothing
     Check,
     /// Creates the old cluster's topics, consumer groups and users on the new one
     Copy {
@@ -104,13 +104,13 @@ enum Stage {
     },
     /// Routes producers away from the old brokers, and waits until everything there is consumed
     Drain {
-        /// Lets the old brokers take messages again; with --ordered, moves those topics back
+        /// Makes the old brokers writable again; with --ordered, moves those topics back
         #[arg(long)]
         undo: bool,
     },
     /// Confirms that the old brokers can be switched off, and lists what remains to be done
     Finish,
-    /// Shows how far the migration is
+    /// Shows the migration's progress
     Status,
 }
 
@@ -135,7 +135,8 @@ async fn run_stage(arguments: &Arguments) -> anyhow::Result<()> {
         }
         Stage::Join { undo, manifest, print } => {
             runner.manifest = Manifest::find(&arguments.whom, manifest.as_deref(), *print).await?;
-            // Declared at the end in any case: an interrupted run may have left an edit that brokers have yet to see.
+            // Always declare the final registration: an interrupted run may have left an edit that the brokers have not
+            // applied yet.
             runner.ends_with = Some(if *undo { Membership::Outside } else { Membership::ReadWrite });
             match undo {
                 false => runner.run(&[], join::decide).await,

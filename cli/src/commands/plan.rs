@@ -1,5 +1,4 @@
-//! `gantry plan`: what a manifest would do, before it is applied: what changes, what restarts in which order, which groups
-//! stop taking messages.
+//! `gantry plan`: previews the effect of a manifest: changed objects, the order of restarts, and write pauses.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -30,37 +29,37 @@ mod text;
 
 /// Shows what a manifest would do: objects, restarts in order, write pauses, and what each changed field does.
 ///
-/// Without --from and --live it is a new cluster. Ends with status 0 where nothing would be done, 2 with changes, 1 where
-/// the manifest is refused.
+/// Without --from and --live it plans a new cluster. Exit status: 0 without changes, 2 with changes, 1 if the manifest
+/// is rejected.
 #[derive(Args)]
 pub struct Arguments {
     /// The manifest, a YAML file with one RocketMQCluster and any topics, groups, users and Secrets
     file: PathBuf,
-    /// Compares with a cluster that runs as this manifest says, without asking anybody
+    /// Compares with a cluster that runs this manifest, offline
     #[arg(long, value_name = "OLD", conflicts_with_all = ["live", "effective"])]
     from: Option<PathBuf>,
     /// Compares with the cluster of this name in Kubernetes; nothing is written
     #[arg(long, conflicts_with = "effective")]
     live: bool,
-    /// Shows the manifest with everything decided that it leaves open, and plans nothing
+    /// Shows the manifest with all defaults filled in, and plans nothing
     #[arg(long)]
     effective: bool,
     #[command(flatten)]
     place: Place,
-    /// Writes text for people, or one JSON object
+    /// Output format: text, or one JSON object
     #[arg(long, value_enum, default_value_t = Format::Text)]
     output: Format,
 }
 
-/// There are changes.
+/// Exit status when there are changes.
 const CHANGES: u8 = 2;
-/// The manifest is refused, as it is or as a change.
+/// Exit status when the manifest, or the change to it, is invalid.
 const REFUSED: u8 = 1;
 
 /// Returns the exit status.
 ///
 /// # Errors
-/// It could not be planned; who asked for JSON has it in JSON too.
+/// Planning failed. With JSON output, the error is also printed as JSON.
 pub fn run(arguments: &Arguments) -> anyhow::Result<u8> {
     let planned = plan(arguments);
     if let (Format::Json, Err(error)) = (arguments.output, &planned) {
@@ -158,7 +157,7 @@ fn anew(after: &Validated, now: Timestamp) -> Report {
     without_kubernetes(finish(after, Report::of(&facts, &rehearsal, Vec::new(), objects)))
 }
 
-/// A cluster that runs as another manifest says.
+/// Plans the change from a cluster that runs the manifest `before`.
 fn from(before: &Validated, after: &Validated, now: Timestamp) -> anyhow::Result<Report> {
     if before.name() != after.name() {
         anyhow::bail!(
@@ -183,7 +182,7 @@ fn from(before: &Validated, after: &Validated, now: Timestamp) -> anyhow::Result
     Ok(without_kubernetes(finish(after, Report::of(&facts, &rehearsal, fields, objects))))
 }
 
-/// Says so where something is shown that only Kubernetes decides.
+/// Adds notes about values that only Kubernetes can determine.
 fn without_kubernetes(mut report: Report) -> Report {
     let made_up = |value: &Value| {
         let text = value.to_string();
@@ -202,7 +201,7 @@ fn without_kubernetes(mut report: Report) -> Report {
     report
 }
 
-/// A paused cluster came to be before it was paused, a stopped one before it was stopped.
+/// Returns the manifest with `paused` and `stopped` unset: such a cluster was running before.
 fn running(before: &Validated) -> anyhow::Result<Validated> {
     let mut json = json!(before.cluster());
     json["spec"]["paused"] = json!(false);
@@ -210,7 +209,7 @@ fn running(before: &Validated) -> anyhow::Result<Validated> {
     manifest::read(&json).map_err(|problems| anyhow::anyhow!("{problems}"))
 }
 
-/// A cluster in Kubernetes.
+/// Plans the change to a cluster in Kubernetes.
 async fn live(arguments: &Arguments, after: Validated, now: Timestamp) -> anyhow::Result<Report> {
     let named = after.cluster().metadata.namespace.clone();
     let kubernetes = arguments.place.kubernetes(named.as_deref()).await;
@@ -264,7 +263,8 @@ fn in_namespace(manifest: &Validated, namespace: &str) -> anyhow::Result<Validat
     manifest::read(&json).map_err(|problems| anyhow::anyhow!("{problems}"))
 }
 
-/// Objects of someone else that have names of ours: they lack our label, and so are in no list.
+/// Finds objects with a planned name but another owner, and returns whether there are any. They lack the cluster's
+/// label, so lists do not include them.
 async fn find_foreign(
     kubernetes: &Kubernetes,
     facts: &mut Facts,
@@ -300,7 +300,7 @@ fn changed(
     objects::changes(&facts.objects, &rehearsal.after.objects, owned)
 }
 
-/// Adds what has to be known besides.
+/// Adds notes about settings that affect how the plan is carried out.
 fn finish(after: &Validated, mut report: Report) -> Report {
     let spec = &after.cluster().spec;
     if spec.paused {

@@ -1,4 +1,4 @@
-//! `gantry produce`: sends messages, one after the other, and says where each one went.
+//! `gantry produce`: sends messages sequentially and prints where each was stored.
 
 use std::time::Instant;
 
@@ -13,7 +13,7 @@ use crate::name_server::{runtime, wait_until_known};
 use crate::output::{self, Format};
 use crate::{utc, whom};
 
-/// From this many messages on, people read only the sum.
+/// Above this many messages, text output shows only the total.
 const MOST_LINES: u64 = 20;
 
 /// Sends messages to a topic.
@@ -24,19 +24,19 @@ pub struct Arguments {
     /// How many messages
     #[arg(long, value_name = "N", default_value_t = 1)]
     count: u64,
-    /// What they say; n in braces stands for the number of the message, from 1
+    /// The message body; n in braces is replaced by the message number, from 1
     #[arg(long, value_name = "TEXT", default_value = "message {n}")]
     body: String,
     /// Fills each message to this many bytes, instead of a text
     #[arg(long, value_name = "BYTES", conflicts_with = "body", value_parser = clap::value_parser!(u32).range(0..=64 << 20))]
     size: Option<u32>,
-    /// What consumers can filter by
+    /// The tag, which consumers can filter by
     #[arg(long, value_name = "TAG")]
     tag: Option<String>,
-    /// What the messages can be looked up by; may be given several times
+    /// A key to look the messages up by; can be repeated
     #[arg(long = "key", value_name = "KEY")]
     keys: Vec<String>,
-    /// Anything else to carry; may be given several times
+    /// A user property; can be repeated
     #[arg(long = "property", value_name = "NAME=VALUE", value_parser = property)]
     properties: Vec<(String, String)>,
     /// Delivers each message this long after it was sent: 30s, 90m, 2h, 3d
@@ -47,7 +47,7 @@ pub struct Arguments {
     deliver_at: Option<i64>,
     #[command(flatten)]
     whom: whom::Arguments,
-    /// Writes lines for people, or one JSON object per message
+    /// Output format: text, or one JSON object per message
     #[arg(long, value_enum, default_value_t = Format::Text)]
     output: Format,
 }

@@ -1,5 +1,5 @@
-//! `gantry status`: how a cluster is, and whether that is as it should be. By a name server here: every broker, how far
-//! its slaves are; in Kubernetes in `status/cluster.rs`.
+//! `gantry status`: reports a cluster's health. This file queries a name server for every broker and its replication
+//! lag; `status/cluster.rs` handles Kubernetes.
 
 use clap::Args;
 use client::health::{Expected, Row, Status, assess, observe};
@@ -16,21 +16,21 @@ use crate::whom::{self, Whom};
 
 mod cluster;
 
-/// Shows how a cluster is; ends with status 6 when not all is as it should be.
+/// Shows a cluster's status; exits with status 6 when it is degraded.
 ///
-/// By a name server: every broker, how far its slaves are, and what is missing. In Kubernetes: conditions, groups and members of the
-/// cluster of that NAME, or all clusters of the namespace. It is Kubernetes where a NAME, a namespace or a context is
-/// given, and as `kubectl gantry`; otherwise a name server.
+/// Through a name server: every broker, the lag of its slaves, and what is missing. In Kubernetes: conditions, groups
+/// and members of the cluster NAME, or all clusters in the namespace. Kubernetes is used when a NAME, namespace or
+/// context is given, or when run as `kubectl gantry`; otherwise a name server.
 #[derive(Args)]
 pub struct Arguments {
     /// A cluster in Kubernetes
     name: Option<String>,
     #[command(flatten)]
     whom: whom::Arguments,
-    /// In Kubernetes: goes on and writes again when something changes
+    /// In Kubernetes: keeps running and prints again on every change
     #[arg(short, long)]
     watch: bool,
-    /// Writes a table for people, or one JSON object per broker, in Kubernetes per cluster
+    /// Output format: a table, or one JSON object per broker (in Kubernetes, per cluster)
     #[arg(long, value_enum, default_value_t = Format::Text)]
     output: Format,
 }

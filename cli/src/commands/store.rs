@@ -1,4 +1,4 @@
-//! `gantry store`: what is in the files of a broker that is stopped.
+//! `gantry store`: inspects the files of a stopped broker.
 
 use std::path::{Path, PathBuf};
 
@@ -49,7 +49,7 @@ pub struct Dump {
     output: Format,
 }
 
-/// Runs one of them.
+/// Runs a `store` subcommand.
 pub fn run(command: &Command) -> anyhow::Result<()> {
     match command {
         Command::Check(arguments) => check(arguments),
@@ -57,12 +57,12 @@ pub fn run(command: &Command) -> anyhow::Result<()> {
     }
 }
 
-/// Keeps a broker from starting while its files are read, and refuses when one runs.
+/// Locks the store, so that no broker starts while its files are read. Fails if a broker is running.
 fn lock(dir: &Path) -> anyhow::Result<Box<dyn Send + Sync>> {
     if !dir.join("commitlog").is_dir() {
         bail!("{} is not the storePathRootDir of a broker: it has no folder commitlog", dir.display());
     }
-    // One that is not there is of the first format, and whatever else is wrong shows in what is read.
+    // A missing store.json means the first format. Other I/O problems show up when the store is read.
     if let Ok(text) = std::fs::read(dir.join("store.json")) {
         store::format::check(&text).with_context(|| format!("read {}", dir.display()))?;
     }
@@ -100,7 +100,7 @@ fn check(arguments: &Check) -> anyhow::Result<()> {
     }
 }
 
-/// One record as it is shown.
+/// Output for one record.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Line<'a> {

@@ -1,4 +1,4 @@
-//! `gantry switchover`: has another member of a group lead, and waits until it does.
+//! `gantry switchover`: makes another member of a broker group the master, and waits for the result.
 
 use std::time::Duration;
 
@@ -16,22 +16,22 @@ use crate::operated::{Operated, condition};
 use crate::output::{self, Format};
 use crate::whom;
 
-/// Has the master of a broker group hand over to another member, in a cluster with controllers.
+/// Moves the master role of a broker group to another member, in a cluster with controllers.
 ///
-/// Writes pause for a moment, and nothing is lost. It is the cluster of gantry up at that name server, or one in Kubernetes
-/// where a namespace or a context is given, and as `kubectl gantry`.
+/// Writes pause briefly, and no messages are lost. Targets the cluster of gantry up at the given name server, or a
+/// cluster in Kubernetes when a namespace or context is given, or when run as `kubectl gantry`.
 #[derive(Args)]
 pub struct Arguments {
     /// The broker group, by number or name
     group: String,
-    /// The member that is to lead; without it any that is in sync
+    /// The member to become master; by default any that is in sync
     #[arg(long, value_name = "ORDINAL")]
     to: Option<u32>,
-    /// Elects a member that is not in sync, when all that are have failed: messages that it lacks are lost. Needs
+    /// Elects an out-of-sync member when all in-sync members have failed: messages that it lacks are lost. Needs
     /// spec.controllers.failover.unclean: Manual
     #[arg(long, requires = "to")]
     unclean: bool,
-    /// Yes, acknowledged messages may be lost
+    /// Confirms that acknowledged messages may be lost
     #[arg(long, requires = "unclean")]
     yes: bool,
     /// Withdraws the request when it is not carried out within this time, or on Ctrl-C
@@ -39,12 +39,12 @@ pub struct Arguments {
     timeout: u64,
     #[command(flatten)]
     whom: whom::Arguments,
-    /// Writes a line for people, or one JSON object
+    /// Output format: text, or one JSON object
     #[arg(long, value_enum, default_value_t = Format::Text)]
     output: Format,
 }
 
-/// The result, as scripts get it.
+/// JSON output of a switchover.
 #[derive(Serialize)]
 struct Outcome<'a> {
     group: &'a str,
@@ -75,7 +75,7 @@ fn find_group<'a>(cluster: &'a ClusterFacts, given: &str) -> anyhow::Result<&'a 
     })
 }
 
-/// Returns what to ask for; nothing when the wanted member leads already.
+/// Builds the switchover request. Returns `None` if the requested member is already the master.
 fn decide_request(group: &GroupStatus, arguments: &Arguments) -> anyhow::Result<Option<Request>> {
     let name = &group.name;
     let epoch = group
@@ -103,7 +103,7 @@ fn decide_request(group: &GroupStatus, arguments: &Arguments) -> anyhow::Result<
     Ok(Some(Request { group: group.index.unsigned_abs(), epoch: epoch.unsigned_abs(), to: arguments.to }))
 }
 
-/// Returns the group with its new master.
+/// Submits the request, waits for it, and returns the group with its new master.
 async fn carry_out(
     operated: &Operated,
     cluster: &ClusterFacts,
@@ -119,7 +119,7 @@ async fn carry_out(
         _ = interrupt.recv() => (operated.read().await, "yet".to_owned()),
         _ = terminate.recv() => (operated.read().await, "yet".to_owned()),
     };
-    // A request that stayed would be carried out at some time when nobody expects it.
+    // Always withdraw the request: left in place, it could be executed unexpectedly later.
     let others = annotation(last.as_ref().unwrap_or(cluster), key, request.group, None);
     let withdrawn = operated.annotate(key, others.as_deref()).await;
     withdrawn.with_context(|| format!("withdraw {key}={request}, which may still be carried out"))?;
@@ -131,7 +131,7 @@ async fn carry_out(
     })?
 }
 
-/// Returns the annotation with another request for one group, or with none; those for other groups stay.
+/// Returns the annotation with the request for one group replaced or removed. Requests for other groups are kept.
 fn annotation(cluster: &ClusterFacts, key: &str, group: u32, request: Option<Request>) -> Option<String> {
     let present =
         cluster.annotations.get(key).into_iter().flat_map(|list| list.split(',')).filter_map(Request::read);
@@ -140,7 +140,7 @@ fn annotation(cluster: &ClusterFacts, key: &str, group: u32, request: Option<Req
     (!entries.is_empty()).then(|| entries.join(","))
 }
 
-/// Returns what became of a request, once that is known.
+/// Returns the result of a request, or `None` while it is pending.
 fn outcome(cluster: &ClusterFacts, request: Request) -> Option<anyhow::Result<GroupStatus>> {
     let group = cluster.group(request.group)?;
     if group.epoch?.unsigned_abs() <= request.epoch {
@@ -184,7 +184,7 @@ mod tests {
         arguments: Arguments,
     }
 
-    /// Group 4 in epoch 7: member 0 leads, 1 is in sync, 2 is not.
+    /// Group 4 in epoch 7: member 0 is the master, 1 is in sync, 2 is not.
     fn cluster() -> ClusterFacts {
         let members = [0, 1, 2]
             .map(|ordinal| json!({ "ordinal": ordinal, "pod": format!("g-{ordinal}"), "ready": true }));

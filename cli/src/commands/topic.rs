@@ -24,7 +24,7 @@ pub struct Arguments {
     command: Command,
     #[command(flatten)]
     whom: whom::Arguments,
-    /// Writes a table for people, or JSON
+    /// Output format: a table or JSON
     #[arg(long, value_enum, default_value_t = Format::Text, global = true)]
     output: Format,
 }
@@ -33,11 +33,11 @@ pub struct Arguments {
 enum Command {
     /// Lists topics with their queues
     List {
-        /// Lists the brokers' own topics too
+        /// Includes system topics
         #[arg(long)]
         all: bool,
     },
-    /// Creates a topic; of one that exists it changes the number of queues, if that is given, and nothing else
+    /// Creates a topic; for an existing topic, changes only the number of queues, if given
     Create {
         #[arg(value_parser = topic_name)]
         topic: String,
@@ -79,10 +79,10 @@ async fn list(routes: &Routes, all: bool, format: Format) -> anyhow::Result<()> 
     let mut rows = Vec::new();
     for topic in topics {
         match routes.refresh(&topic).await {
-            // Of another cluster than the one that was asked for.
+            // The topic belongs to another cluster.
             Ok(route) if route.members.is_empty() && routes.cluster().is_some() => {}
             Ok(route) => rows.push((topic, route)),
-            // Deleted while we looked, or known to a name server without a broker that has it.
+            // Deleted since the topics were listed, or known to a name server but on no broker.
             Err(RouteError::NoTopic(_)) => {}
             Err(error) => return Err(error.into()),
         }
@@ -110,7 +110,8 @@ async fn create(routes: &Routes, wish: &TopicWish, format: Format) -> anyhow::Re
     let put = Admin::new(routes.clone()).put_topic(wish, &scope(routes)).await?;
     let topic = &wish.topic;
     wait_until_known(routes, topic).await.with_context(|| format!("topic {topic} is on its brokers"))?;
-    // A group that joins, or that nobody may write to now, is shown otherwise or not at all: its clients come later.
+    // Best effort: a joining or read-only group appears differently in the route, or not at all, and gets its clients
+    // later.
     wait_until_shown(routes, topic, |route| put.on.iter().all(|on| is_shown(route, on))).await;
     match format {
         Format::Text => lines(topic, &put).iter().try_for_each(|line| output::line(line))?,
@@ -135,7 +136,7 @@ fn is_shown(route: &Route, on: &TopicOn) -> bool {
     i32::try_from(queues) == Ok(on.after.write_queue_nums) || !perm::is_writeable(on.after.perm)
 }
 
-/// In one word for all brokers.
+/// Summarizes the result on all brokers in one word.
 fn result(put: &TopicPut) -> &'static str {
     if put.on.iter().any(|on| on.before.is_none()) {
         "created"
@@ -146,7 +147,7 @@ fn result(put: &TopicPut) -> &'static str {
     }
 }
 
-/// Says what was found and done, a line for all brokers with the same.
+/// Describes the result. Brokers with the same result share one line.
 fn lines(topic: &str, put: &TopicPut) -> Vec<String> {
     let mut said: Vec<(String, &str, Vec<&str>)> = Vec::new();
     for on in &put.on {
@@ -172,7 +173,7 @@ fn queues(config: &TopicConfig) -> String {
     let plural = if *write == 1 { "" } else { "s" };
     let queues = match write == read {
         true => format!("{write} queue{plural}"),
-        // Messages are left in those that are no longer written.
+        // Queues that are no longer written may still hold messages.
         false => format!("{write} queue{plural} to write and {read} to read"),
     };
     match (perm::is_readable(config.perm), perm::is_writeable(config.perm)) {
@@ -184,7 +185,7 @@ fn queues(config: &TopicConfig) -> String {
 }
 
 async fn delete(routes: &Routes, topic: &str, format: Format) -> anyhow::Result<()> {
-    // A misspelt name is better refused than "deleted".
+    // Fail on a misspelled name instead of reporting it as deleted.
     find_topic(routes, topic).await?;
     let unreached = Admin::new(routes.clone()).delete_topic(topic, &scope(routes)).await?;
     match format {

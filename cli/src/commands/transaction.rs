@@ -1,4 +1,4 @@
-//! `gantry transaction`: transactions that wait for their producers' verdict, and those that were given up.
+//! `gantry transaction`: shows open transactions, and those that the broker discarded after too many checks.
 
 use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -17,17 +17,17 @@ use crate::output::{self, Format};
 use crate::table::table;
 use crate::{utc, whom};
 
-/// Transactions of each broker group that are looked through for one, or for those of a producer group.
+/// Maximum number of transactions scanned per broker group.
 const LOOKED_THROUGH: usize = 10_000;
 
-/// Shows transactions that wait for their producers, and those given up; has producers asked again.
+/// Shows open and discarded transactions, and triggers transaction checks.
 #[derive(Args)]
 pub struct Arguments {
     #[command(subcommand)]
     command: Command,
     #[command(flatten)]
     whom: whom::Arguments,
-    /// Writes a table for people, or JSON
+    /// Output format: a table or JSON
     #[arg(long, value_enum, default_value_t = Format::Text, global = true)]
     output: Format,
 }
@@ -38,7 +38,7 @@ enum Command {
     List {
         /// The producer group whose transactions are listed
         group: Option<String>,
-        /// Lists so many at most
+        /// Lists at most N
         #[arg(long, value_name = "N", default_value_t = 50, requires = "group")]
         count: usize,
     },
@@ -47,7 +47,7 @@ enum Command {
         /// Its id, or that of its half message
         id: String,
     },
-    /// Has the producer asked about a transaction now; one that was given up is open again
+    /// Checks a transaction with its producer now; reopens it if it was discarded
     Check {
         /// Its id, or that of its half message
         id: String,
@@ -69,7 +69,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     })
 }
 
-/// A transaction as it is now.
+/// A transaction and its current state.
 struct Found {
     broker_name: String,
     state: State,
@@ -80,13 +80,13 @@ enum State {
     GivenUp(GivenUp),
 }
 
-/// What is known of a transaction whatever its state.
+/// Fields common to open and discarded transactions.
 struct Facts<'a> {
     offset_msg_id: &'a str,
     msg_id: &'a str,
     producer_group: &'a str,
     topic: &'a str,
-    /// ms since 1970.
+    /// Unix time in milliseconds.
     since: i64,
 }
 
@@ -143,7 +143,7 @@ impl Found {
         shown
     }
 
-    /// Says how it is going on.
+    /// Describes the transaction's state.
     fn state(&self, now_ms: i64) -> String {
         match &self.state {
             State::Open { one, check_max, producers: 0 } => {
@@ -161,7 +161,8 @@ impl Found {
     }
 }
 
-/// Everything there is, as far as it is looked through: open ones first, oldest first. What is not known is told.
+/// Returns the transactions up to the scan limit: open ones first, oldest first. Warns about broker groups whose open
+/// transactions are unknown.
 async fn find(transactions: &Transactions, group: Option<&str>) -> anyhow::Result<Vec<Found>> {
     let open = transactions.open(group, LOOKED_THROUGH).await?;
     not_known(&open).iter().for_each(|note| output::note(&format!("gantry: {note}")));
@@ -183,7 +184,7 @@ async fn find(transactions: &Transactions, group: Option<&str>) -> anyhow::Resul
     Ok(found)
 }
 
-/// Says of which broker groups it is not known what is open.
+/// Returns a warning for each broker group whose open transactions are unknown.
 fn not_known(open: &BTreeMap<String, Open>) -> Vec<String> {
     let note = |(name, open): (&String, &Open)| match open {
         Open::Known(_) | Open::AtMost(0) => None,
@@ -284,7 +285,7 @@ async fn list(transactions: &Transactions, group: &str, count: usize, format: Fo
 }
 
 async fn find_one(transactions: &Transactions, id: &str) -> anyhow::Result<Found> {
-    // An open one comes first: it may be one that was given up and brought back.
+    // Open transactions come first, because a discarded one may have been reopened.
     match find(transactions, None).await?.into_iter().find(|one| one.is_called(id)) {
         Some(found) => Ok(found),
         None => bail!(
@@ -328,7 +329,7 @@ async fn check(transactions: &Transactions, id: &str, format: Format) -> anyhow:
     let found = find_one(transactions, id).await?;
     let (facts, was_open) = (found.facts(), found.is_open());
     if !was_open && !facts.msg_id.is_empty() {
-        // Brought back a second time, consumers would get it a second time.
+        // Reopening it again would deliver the message twice.
         let delivered = transactions.is_delivered(&found.broker_name, facts.topic, facts.msg_id).await?;
         if delivered {
             bail!(

@@ -1,4 +1,4 @@
-//! `gantry up`: a manifest as a cluster on this machine, until it is told to stop.
+//! `gantry up`: runs a manifest as a local cluster until it receives a signal to stop.
 
 use std::future::pending;
 use std::path::PathBuf;
@@ -28,36 +28,36 @@ mod watched;
 
 /// Runs a RocketMQCluster manifest as processes on this machine, until Ctrl-C or SIGTERM.
 ///
-/// Edits of the manifest are followed while it runs, by the same plan as on Kubernetes; with --data also those made between
-/// two runs.
+/// Edits of the manifest are applied while it runs, with the same plan as on Kubernetes; with --data, so are edits made
+/// between runs.
 #[derive(Args)]
 pub struct Arguments {
     /// The manifest, a YAML file with one RocketMQCluster and any topics, groups, users and Secrets; without it a quickstart, one name server, broker, proxy and gateway
     file: Option<PathBuf>,
-    /// Keeps data and logs in this folder, also for the next run; without it they go at the end
+    /// Keeps data and logs in this directory across runs; without it they are deleted on exit
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
     /// Adds this to every port
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u16).range(0..=i64::from(local::ports::LARGEST_OFFSET)))]
     port_offset: u16,
-    /// Makes the files of a folder the keys of a Secret that the manifest refers to; changes are followed
+    /// Uses the files in a directory as the keys of a Secret that the manifest refers to; changes are applied
     #[arg(long = "secret", value_name = "NAME=DIR", value_parser = named_folder)]
     secrets: Vec<(String, PathBuf)>,
     /// Does not serve the web console
     #[arg(long)]
     no_console: bool,
-    /// Writes lines for people, or one JSON object per line
+    /// Output format: text, or one JSON object per line
     #[arg(long, value_enum, default_value_t = Format::Text)]
     output: Format,
 }
 
-/// Signals that come this soon after the first one mean the same.
+/// Signals within this time of the first one count as a single stop request.
 const ONE_WISH: Duration = Duration::from_secs(1);
-/// How many lines wait for a standard output that stands still; further ones are dropped.
+/// Lines buffered while standard output is blocked. Further lines are dropped.
 const MOST_LINES: usize = 1_000;
-/// What is said where no manifest was given.
+/// Note printed when no manifest is given.
 const BUILT_IN: &str = "no manifest was given: this is the quickstart; gantry up FILE runs what a file says";
-/// The status of a process that was told twice to stop.
+/// Exit status after a second stop signal.
 const INTERRUPTED: i32 = 130;
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
@@ -90,7 +90,7 @@ fn read_manifest(which: &str, text: &str) -> anyhow::Result<Bundle> {
     })
 }
 
-/// What the manifest asks for that has no meaning here.
+/// Returns a note listing the manifest fields that apply only on Kubernetes.
 fn ignored(manifest: &Validated) -> Option<String> {
     let fields = manifest.only_on_kubernetes();
     (!fields.is_empty())
@@ -113,7 +113,7 @@ async fn run_cluster(
     let cluster = Cluster::launch(manifest, options, move |event| tell(&told, Line::Event(event)))
         .map_err(|error| Failure::because(status_of(&error), error))?;
     let failed = {
-        // From the start: an edit may be what makes it ready.
+        // Watch for edits from the start: an edit may be needed to make the cluster ready.
         let mut following = pin!(follow(&mut file, &cluster, &lines));
         let mut failed = tokio::select! {
             ready = cluster.ready() => ready.err(),
@@ -139,15 +139,15 @@ async fn run_cluster(
         }
     }
     drop(lines);
-    // A reader of our lines that went away before the end is no reason to fail.
+    // A closed standard output is not a failure.
     let _ = writer.join();
     failed.map_or(Ok(()), |failed| Err(Failure::because(MEMBER_FAILED, failed)))
 }
 
-/// Returns why masters take no messages though they run.
+/// Returns the running masters that are not writable, each with the reason.
 async fn closed(cluster: &Cluster) -> Vec<String> {
     let routes = Routes::new(Connections::new(cluster.caller().options()), &cluster.name_server_address());
-    // Who does not answer now is heard of by other lines.
+    // Unresponsive members are reported by other events.
     let Ok(observed) = observe(&routes, None).await else { return Vec::new() };
     let masters = judge(observed).rows.into_iter().filter(|row| row.takes_messages == Some(false));
     let why = |row: Row| row.problem.unwrap_or_else(|| "takes no messages: it is only to be read".to_owned());
@@ -161,7 +161,7 @@ fn status_of(error: &StartError) -> u8 {
     }
 }
 
-/// Hands every edit of the file to the cluster; never returns.
+/// Passes every edit of the file to the cluster. Never returns.
 async fn follow<T>(file: &mut Option<Watched>, cluster: &Cluster, lines: &SyncSender<Line>) -> T {
     let Some(file) = file else { return pending().await };
     loop {
@@ -177,19 +177,19 @@ async fn follow<T>(file: &mut Option<Watched>, cluster: &Cluster, lines: &SyncSe
     }
 }
 
-/// Lines are written by a thread of its own: a terminal that stands still holds up no member.
+/// Starts the thread that writes output, so that a blocked terminal does not stall any member.
 fn start_writer(format: Format, width: usize) -> (SyncSender<Line>, JoinHandle<std::io::Result<()>>) {
     let (lines, heard) = mpsc::sync_channel::<Line>(MOST_LINES);
     let writer = std::thread::spawn(move || heard.iter().try_for_each(|line| line.write(format, width)));
     (lines, writer)
 }
 
-/// Hands a line to the writer; without one, or with one that stands still, the cluster goes on.
+/// Queues a line for the writer. Drops it if the writer has exited or is blocked.
 fn tell(lines: &SyncSender<Line>, line: Line) {
     let _ = lines.try_send(line);
 }
 
-/// The wish to stop, by Ctrl-C or SIGTERM.
+/// Listens for stop signals: Ctrl-C or SIGTERM.
 struct Stop {
     interrupt: Signal,
     terminate: Signal,
@@ -213,8 +213,8 @@ impl Stop {
         self.asked_at.get_or_insert_with(Instant::now);
     }
 
-    /// Waits for another signal, or for the first one where the stop has another reason. Two at once are one
-    /// wish: a shell or `timeout` signals the process and then its group.
+    /// Waits for a second signal, or for the first one if the stop has another cause. Two signals in quick succession
+    /// count as one, because a shell or `timeout` signals the process and then its group.
     async fn asked_again(&mut self) {
         loop {
             let before = self.asked_at;

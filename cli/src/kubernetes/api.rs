@@ -1,4 +1,4 @@
-//! An API server, by the client of the crate `kube`.
+//! Client of the Kubernetes API server, based on the `kube` crate.
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -15,16 +15,14 @@ use serde_json::Value;
 
 use super::{Place, of_cluster};
 
-/// How long the API server may take to answer.
 const ANSWER_WITHIN: Duration = Duration::from_secs(15);
-/// How long a connection to it may take.
 const CONNECT_WITHIN: Duration = Duration::from_secs(5);
-/// What the API server notes as the author of what is written.
+/// Field manager name used for writes.
 const MANAGER: &str = "gantry-cli";
-/// What to do where no kubeconfig can be used.
+/// Remedy shown when no kubeconfig is usable.
 const REMEDY: &str = "set KUBECONFIG to a kubeconfig, or choose one of its contexts with --context";
 
-/// An API server and a namespace.
+/// An API server client, bound to a namespace.
 #[derive(Clone)]
 pub struct Kubernetes {
     pub client: Client,
@@ -34,17 +32,17 @@ pub struct Kubernetes {
 }
 
 impl Place {
-    /// Reads the kubeconfig; nothing is asked yet. `usual` is the namespace where none was given.
+    /// Loads the kubeconfig without sending a request. `default_namespace` is used if no namespace was given.
     ///
     /// # Errors
     /// There is no configuration, or it cannot be used.
     pub async fn kubernetes(&self, usual: Option<&str>) -> anyhow::Result<Kubernetes> {
-        // A second time it is there already.
+        // Fails only if a provider is already installed.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let mut config = match &self.context {
             Some(context) => of_context(context).await?,
             None => Config::infer().await.map_err(|error| {
-                // What is wrong with the kubeconfig says more than that this is no pod either.
+                // The kubeconfig error is more useful than the in-cluster error.
                 let why =
                     std::error::Error::source(&error).map_or_else(|| error.to_string(), ToString::to_string);
                 anyhow::anyhow!("find a Kubernetes: {why}; {REMEDY}")
@@ -92,7 +90,7 @@ impl Kubernetes {
         Ok(clusters.iter().filter_map(name).collect())
     }
 
-    /// Returns the pods of the namespace, over connections that may be silent for as long as they like.
+    /// Returns the pod API without a read timeout, because forwarded connections may be idle indefinitely.
     pub fn pods(&self) -> anyhow::Result<Api<Pod>> {
         let mut config = self.config.clone();
         config.read_timeout = None;
@@ -118,20 +116,20 @@ impl Kubernetes {
         list.items.iter().map(|object| serde_json::to_value(object).context("read a cluster")).collect()
     }
 
-    /// Returns a cluster as it is; `None`: there is none of that name.
+    /// Fetches a cluster. Returns `None` if it does not exist.
     pub async fn cluster(&self, name: &str) -> anyhow::Result<Option<Value>> {
         match self.api(&clusters()).get(name).await {
             Ok(object) => Ok(Some(serde_json::to_value(object).context("read the cluster")?)),
-            // The API server says the same of a kind that it does not know, without a name in its details.
+            // An unknown kind also gives 404, but without a name in the details.
             Err(kube::Error::Api(status)) if status.code == 404 && knows_kind(&status) => Ok(None),
             Err(error) => Err(self.in_words(&format!("read cluster {name}"), error)),
         }
     }
 
-    /// Returns a cluster as it is.
+    /// Fetches a cluster that must exist.
     ///
     /// # Errors
-    /// Also that there is none of that name.
+    /// Also fails if it does not exist, and then lists the clusters that do.
     pub async fn the_cluster(&self, name: &str) -> anyhow::Result<Value> {
         match self.cluster(name).await? {
             Some(cluster) => Ok(cluster),
@@ -162,7 +160,7 @@ impl Kubernetes {
         done.map(|_| ()).map_err(|error| self.in_words(&format!("edit cluster {name}"), error))
     }
 
-    /// Lists children of a cluster; `None`: this Kubernetes does not know the kind.
+    /// Lists a cluster's owned objects of one kind. Returns `None` if the API server does not know the kind.
     pub async fn children(&self, kind: Kind, cluster: &str) -> anyhow::Result<Option<Vec<Value>>> {
         let resource = resource(kind.api_version(), kind.as_str(), kind.plural());
         let (api, params) = (self.api(&resource), of_cluster(cluster));
@@ -178,13 +176,14 @@ impl Kubernetes {
         match listed {
             Ok(objects) => Ok(Some(objects.into_iter().map(to_json).collect::<Result<_, _>>()?)),
             Err(kube::Error::Api(status)) if status.code == 404 => Ok(None),
-            // Few clusters have one, and roles for this command need not know cert-manager.
+            // Few clusters have a Certificate, and the user's RBAC role need not cover cert-manager.
             Err(kube::Error::Api(status)) if status.code == 403 && kind == Kind::Certificate => Ok(None),
             Err(error) => Err(self.in_words(&format!("list {}", kind.plural()), error)),
         }
     }
 
-    /// Returns the uid of a child's controller, if there is an object of that name; `Some("")`: it has none.
+    /// Returns the uid of an object's controller: `None` if the object does not exist or may not be read, `Some("")` if
+    /// it has no controller.
     pub async fn controller_of(&self, reference: &ObjectRef) -> anyhow::Result<Option<String>> {
         let kind = reference.kind;
         let resource = resource(kind.api_version(), kind.as_str(), kind.plural());
@@ -199,7 +198,7 @@ impl Kubernetes {
         }
     }
 
-    /// Lists what Kubernetes itself has in the namespace.
+    /// Lists objects of a built-in kind in the namespace.
     pub async fn list<K>(&self, what: &str, params: &ListParams) -> anyhow::Result<Vec<K>>
     where
         K: kube::Resource<DynamicType = (), Scope = NamespaceResourceScope>
@@ -212,7 +211,7 @@ impl Kubernetes {
         listed.map(|list| list.items).map_err(|error| self.in_words(&format!("list {what}"), error))
     }
 
-    /// Lists what belongs to no namespace, or is in any; nothing where the user may not.
+    /// Lists objects cluster-wide. Returns `None` if that is forbidden.
     pub async fn list_everywhere<K>(&self, what: &str, params: &ListParams) -> anyhow::Result<Option<Vec<K>>>
     where
         K: kube::Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug,
@@ -220,7 +219,7 @@ impl Kubernetes {
         self.list_if_allowed(Api::all(self.client.clone()), what, params).await
     }
 
-    /// Lists what is in any namespace, or in this one where the user may see no other; nothing where not even that.
+    /// Lists objects in all namespaces, or in this one if that is forbidden. Returns an empty list if both are.
     pub async fn list_where_allowed<K>(&self, what: &str, params: &ListParams) -> anyhow::Result<Vec<K>>
     where
         K: kube::Resource<DynamicType = (), Scope = NamespaceResourceScope>
@@ -255,7 +254,7 @@ impl Kubernetes {
         Api::namespaced_with(self.client.clone(), &self.namespace, resource)
     }
 
-    /// Says what was asked and what can be done.
+    /// Adds the failed operation and a remedy to an error.
     fn in_words(&self, what: &str, error: kube::Error) -> anyhow::Error {
         let what = format!("{what} in namespace {}", self.namespace);
         match error {
@@ -280,7 +279,7 @@ impl Kubernetes {
     }
 }
 
-/// Whether a 404 is about the name, and not about the kind.
+/// Returns whether a 404 refers to the object's name and not to its kind.
 fn knows_kind(status: &kube::core::Status) -> bool {
     status.details.as_ref().is_some_and(|details| !details.name.is_empty())
 }
@@ -289,7 +288,7 @@ fn clusters() -> ApiResource {
     resource(manifest::API_VERSION, manifest::KIND, "rocketmqclusters")
 }
 
-/// Returns where a kind is found.
+/// Builds the API resource of a kind.
 fn resource(api_version: &str, kind: &str, plural: &str) -> ApiResource {
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
     ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(group, version, kind), plural)

@@ -1,5 +1,5 @@
-//! Members of a cluster as they are reached from outside Kubernetes: through the API server, as `kubectl port-forward` does.
-//! Nothing has to be opened, and who may is Kubernetes' decision.
+//! Connects to a cluster's members from outside Kubernetes through the API server, like `kubectl port-forward`. No port
+//! has to be exposed, and Kubernetes RBAC controls access.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -27,12 +27,12 @@ use tokio::time::timeout;
 use super::{Kubernetes, of_cluster};
 use crate::output;
 
-/// How long our own connection may take to the port that was opened for it.
+/// Timeout for this process to connect to the local port opened for it.
 const TAKEN_WITHIN: Duration = Duration::from_secs(5);
-/// What brokers call the port for clients.
+/// Name of the brokers' container port for clients.
 const REMOTING: &str = "remoting";
 
-/// Returns the routes of a cluster; its members are reached when they are asked.
+/// Returns the routes of a cluster. Ports are forwarded on demand.
 ///
 /// # Errors
 /// There is no such cluster, or none of its name servers has an address yet.
@@ -64,7 +64,7 @@ pub async fn routes(
     Ok(Routes::new(Connections::by(Arc::new(forward), options), &name_servers))
 }
 
-/// Trusts what the operator has published for the cluster's clients.
+/// Builds a TLS connector that trusts the CA published by the operator for the cluster's clients.
 async fn published_authority(kubernetes: &Kubernetes, cluster: &str) -> anyhow::Result<Connector> {
     let name = Names { cluster: cluster.to_owned(), namespace: String::new(), domain: String::new() }
         .client_config();
@@ -83,7 +83,7 @@ struct Forward {
     cluster: String,
     name_servers: Vec<String>,
     options: ClientOptions,
-    /// By the addresses that name servers tell clients.
+    /// Pod ports, by the broker addresses that name servers advertise.
     brokers: Mutex<BTreeMap<String, Port>>,
 }
 
@@ -117,7 +117,7 @@ impl Forward {
         known().with_context(|| format!("no broker of cluster {} is at {addr} now", self.cluster))
     }
 
-    /// Asks a name server who is at which address, and Kubernetes which pods these are.
+    /// Maps the brokers' advertised addresses to pod ports, by querying a name server and Kubernetes.
     async fn look(&self) -> anyhow::Result<BTreeMap<String, Port>> {
         let cluster = ClusterFacts::read(&self.kubernetes.the_cluster(&self.cluster).await?)?;
         let pods: Vec<Pod> = self.kubernetes.list("pods", &of_cluster(&self.cluster)).await?;
@@ -136,7 +136,7 @@ impl Forward {
         Err(failed.context("ask a name server for the brokers"))
     }
 
-    /// Opens a port here that leads to one of a pod, for one connection.
+    /// Opens a local port that forwards one connection to a pod's port, and returns its address.
     async fn forward(&self, port: &Port) -> io::Result<String> {
         let Port { pod, number } = port.clone();
         let opened = self.pods.portforward(&pod, &[number]).await;
@@ -152,7 +152,7 @@ impl Forward {
             drop(listener);
             let _ = socket.set_nodelay(true);
             let copied = copy_bidirectional(&mut socket, &mut stream);
-            // The client hears that its connection is lost; why, only Kubernetes knows.
+            // The client only sees a lost connection. The reason comes from Kubernetes.
             tokio::select! {
                 _ = copied => {}
                 Some(why) = trouble => output::note(&format!("gantry: pod {pod}: {}", why.trim())),
@@ -162,20 +162,20 @@ impl Forward {
     }
 }
 
-/// A name server's address begins with the name of its pod; its port is the pod's.
+/// Returns the pod port of a name server. Its address begins with the name of its pod; its port is the pod's.
 fn name_server(addr: &str) -> anyhow::Result<Port> {
     let (host, port) = addr.rsplit_once(':').with_context(|| format!("{addr} has no port"))?;
     let pod = host.split('.').next().unwrap_or(host).to_owned();
     Ok(Port { pod, number: port.parse().with_context(|| format!("{addr} has no port"))? })
 }
 
-/// Returns the pods behind the brokers' addresses. Pure.
+/// Maps the brokers' addresses to pod ports.
 fn brokers(info: &ClusterInfo, groups: &[GroupStatus], pods: &[Pod]) -> BTreeMap<String, Port> {
     let pod = |group: &str, id: i64| {
         let group = groups.iter().find(|known| known.name == group)?;
         let ordinal = match (group.epoch, id) {
             (None, id) => id,
-            // Where the status is late and names a former master, that one passes requests on.
+            // If the status is stale and names a former master, that member forwards the requests.
             (Some(_), MASTER_ID) => return group.master.clone(),
             (Some(_), id) => id - 1,
         };
@@ -200,7 +200,7 @@ fn brokers(info: &ClusterInfo, groups: &[GroupStatus], pods: &[Pod]) -> BTreeMap
     found.collect()
 }
 
-/// Says why a port of a pod is not forwarded.
+/// Describes why port forwarding to a pod failed.
 pub fn in_words(pod: &str, error: &kube::Error) -> String {
     let doing = format!("reach pod {pod} through the API server");
     match error {
@@ -245,7 +245,7 @@ mod tests {
         let found = brokers(&info, &groups, &[pod("mq-broker-3-0"), pod("mq-broker-3-1")]);
         let expected = [("10.96.0.7:30911", "mq-broker-3-0"), ("10.96.0.8:30911", "mq-broker-3-1")];
         assert_eq!(found, expected.map(|(addr, pod)| (addr.to_owned(), port(pod, 10_911))).into());
-        // With controllers id 0 is whoever leads, and id 1 is the first pod.
+        // With controllers, id 0 is the current master and id 1 is the first pod.
         (groups[0].epoch, groups[0].master) = (Some(2), Some("mq-broker-3-1".to_owned()));
         let found = brokers(&info, &groups, &[pod("mq-broker-3-0"), pod("mq-broker-3-1")]);
         assert_eq!(

@@ -1,5 +1,5 @@
-//! What the operator was started with, as far as it shows in what it has made: whoever plans for it needs no right to look
-//! at the operator itself. Pure.
+//! Infers the operator's settings from the objects that it created, so that planning needs no permission to read the
+//! operator itself. No I/O.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use planner::facts::{Observed, OperatorSettings};
 use planner::object::{Kind, ObjectRef};
 use serde_json::Value;
 
-/// Returns the settings; what does not show is the default.
+/// Returns the inferred settings, with defaults for those that cannot be inferred.
 pub fn operator_settings(
     objects: &BTreeMap<ObjectRef, Observed>,
     status: &ClusterStatus,
@@ -33,7 +33,7 @@ pub fn operator_settings(
     }
 }
 
-/// Only an image that is not given in full has the prefix.
+/// Extracts the image prefix. An image that the manifest names in full has none.
 fn image_prefix(set: &Value) -> Option<String> {
     let image = set.pointer("/spec/template/spec/containers/0/image")?.as_str()?;
     let component = set.pointer("/spec/template/spec/containers/0/name")?.as_str()?;
@@ -47,7 +47,7 @@ fn pull_secrets(set: &Value) -> Vec<String> {
     names.map(str::to_owned).collect()
 }
 
-/// Finds the one who may ask from another namespace for the admin port.
+/// Finds the operator's namespace and pod labels in the NetworkPolicy rule that admits it to the admin port.
 fn operator_peer(policy: &Value) -> Option<(String, BTreeMap<String, String>)> {
     const NAMESPACE: &str = "kubernetes.io/metadata.name";
     let rules = policy.pointer("/spec/ingress")?.as_array()?;

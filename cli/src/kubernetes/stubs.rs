@@ -1,5 +1,5 @@
-//! What stands for `api.rs` and `forward.rs` where the command is compiled without them, as `make run` does to be ready
-//! sooner. Every command is there, and one that needs an API server says how to get one that can.
+//! Stubs for `api.rs` and `forward.rs` in builds without the `kubernetes` feature, which `make run` uses to compile
+//! faster. All commands exist, and those that need an API server explain how to get a full build.
 
 use std::convert::Infallible;
 
@@ -9,14 +9,14 @@ use serde_json::Value;
 
 use super::Place;
 
-/// An API server that nobody can have.
+/// An API server client that cannot be constructed.
 pub struct Kubernetes {
     pub namespace: String,
     never: Infallible,
 }
 
 impl Place {
-    /// Says how to get a command that can.
+    /// Always fails, explaining how to build with Kubernetes support.
     pub async fn kubernetes(&self, _usual: Option<&str>) -> anyhow::Result<Kubernetes> {
         anyhow::bail!(
             "this gantry was built without the feature `kubernetes`; build it with `cargo install --locked --path cli`"

@@ -1,5 +1,4 @@
-//! Everything that the API server says of one cluster, read once, and the facts in it. Only read; of secrets only that
-//! they are there.
+//! A read-only snapshot of one cluster's objects on the API server. Of Secrets, only metadata is read.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! The manifest of a running cluster is edited, or that of a stopped one: groups come and go with their messages, settings
-//! change with and without a restart, and what cannot be is refused while the cluster goes on.
+//! Tests of manifest edits on a running or stopped cluster: adding and removing groups, changing settings with and
+//! without a restart, and rejecting invalid edits.
 
 mod benchmarks;
 mod documents;
@@ -16,7 +16,7 @@ use testkit::wait::{DEADLINE, until};
 
 use crate::place::{Place, Up, gantry, outcome, pid};
 
-/// A group that is to be read only refuses messages at once: nobody waits for senders with an old route.
+/// Makes a read-only group reject sends immediately, without a grace period for producers with a stale route.
 const AT_ONCE: &str = ", config: { writeGraceMillis: \"0\" }";
 
 fn manifest(groups: u32, replicas: u32, more: &str) -> String {
@@ -40,7 +40,7 @@ impl Place {
         assert_eq!(done.0, Some(0), "{}", done.1);
     }
 
-    /// Waits until producers are led to a group.
+    /// Waits until producers are routed to a group.
     fn wait_until_written_to(&self, group: &str) {
         let written_to = async || {
             let routes = Routes::new(Connections::default(), &self.name_server());
@@ -50,7 +50,7 @@ impl Place {
         until(&format!("producers to be led to {group}"), || block_on(written_to()));
     }
 
-    /// Reads so many messages for the group `readers` and notes that it has.
+    /// Consumes `count` messages as group `readers` and commits the offsets.
     fn read(&self, count: usize) -> BTreeSet<String> {
         let reading = async {
             let routes = Routes::new(Connections::default(), &self.name_server());

@@ -1,4 +1,4 @@
-//! A user's first minute: the quickstart cluster, a topic, messages in and out, all by the command.
+//! Tests of the quickstart: starting the cluster, creating a topic, and producing and consuming with the CLI.
 
 use std::io::{BufRead, BufReader, Read};
 use std::process::{Child, Command, Stdio};
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use testkit::ports::Slot;
 
-/// The quickstart cluster on ports of its own; killed when a test fails.
+/// The quickstart cluster on its own ports. Killed on drop if a test fails.
 struct Quickstart {
     up: Child,
     address: String,
@@ -55,7 +55,7 @@ impl Quickstart {
         text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
     }
 
-    /// Runs a command that fails and returns what it complained about.
+    /// Runs a command that must fail and returns its standard error.
     fn refused(&self, arguments: &[&str]) -> String {
         let output = self.command(arguments).output().unwrap();
         assert_eq!(output.status.code(), Some(1), "gantry {arguments:?}");
@@ -181,7 +181,7 @@ fn following_a_topic_shows_messages_as_they_come() {
     let mut lines = BufReader::new(following.stdout.take().unwrap());
     let mut line = String::new();
     lines.read_line(&mut line).unwrap();
-    // It waits at the end by now.
+    // The consumer is waiting at the end of the topic.
     cluster.gantry(&["produce", "orders", "--body", "second"]);
     lines.read_to_string(&mut line).unwrap();
     assert!(following.wait().unwrap().success());

@@ -1,4 +1,4 @@
-//! A folder with a manifest, and `gantry up` that runs it.
+//! Test fixtures: a directory with a manifest, and the `gantry up` process that runs it.
 
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
@@ -26,7 +26,7 @@ pub fn manifest(name_servers: u32) -> String {
     )
 }
 
-/// A folder with a manifest, and ports that nobody uses.
+/// A temporary directory with a manifest, and a reserved port range.
 pub struct Place {
     folder: TempDir,
     pub offset: u16,
@@ -41,7 +41,7 @@ impl Place {
         place
     }
 
-    /// Writes the manifest as an editor does: another file takes its place.
+    /// Replaces the manifest atomically, as an editor does.
     pub fn edit(&self, text: &str) {
         let new = self.folder.path().join("cluster.yaml.new");
         std::fs::write(&new, text).unwrap();
@@ -72,7 +72,8 @@ impl Place {
     }
 }
 
-/// Runs the quickstart that is built into a command: a message goes in and comes out, and the folder stays empty.
+/// Runs a binary's built-in quickstart, and checks that a message can be produced and consumed and that the directory
+/// stays empty.
 pub fn serves_in_an_empty_folder(program: &Path) {
     let slot = Slot::take();
     let offset = slot.offset;

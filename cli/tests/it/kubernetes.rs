@@ -1,4 +1,4 @@
-//! The commands that ask Kubernetes, against an API server that has one cluster.
+//! Tests of the commands that use Kubernetes, against a mock API server with one cluster.
 
 mod api_server;
 mod in_console;
@@ -26,7 +26,7 @@ fn document(edits: &[(&str, Value)]) -> Value {
     document
 }
 
-/// A complete cluster, made by an operator with a registry of its own.
+/// A fully reconciled cluster, created by an operator with a custom image registry.
 fn complete() -> Facts {
     let operator = OperatorSettings {
         image_prefix: "registry.example.com/".to_owned(),
@@ -220,7 +220,7 @@ fn a_cluster_that_is_not_ready_is_shown_and_explained_and_ends_with_6() {
 
 #[test]
 fn a_cluster_that_is_well_is_said_to_be() {
-    // It is the only one.
+    // The name is optional, because it is the only cluster.
     for arguments in [&["explain", "mq"][..], &["explain"]] {
         let output = server().gantry(arguments);
         assert_eq!(output.status.code(), Some(0), "{}", said(&output));

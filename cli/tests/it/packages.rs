@@ -1,5 +1,5 @@
-//! What `make dist` hands out, made of the tests' own command: all that belongs to it is there, and what comes out of each
-//! package serves messages in an empty folder.
+//! Tests of the `make dist` packages, built from the test binary: each has all its files, and its command serves
+//! messages from an empty directory.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -7,7 +7,7 @@ use std::process::Command;
 
 use crate::place::serves_in_an_empty_folder;
 
-/// Below `usr`, beside a page for each command.
+/// Expected files under `usr`, besides one manual page per command.
 const FILES: [&str; 7] = [
     "bin/gantry",
     "bin/kubectl-gantry",

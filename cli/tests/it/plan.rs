@@ -1,5 +1,5 @@
-//! `gantry plan` without a Kubernetes: what it says of a day's edits, as committed text and JSON. After a change that is
-//! meant: `GOLDEN=write make test ONLY='package(gantry) & test(/^plan::/)'`, then read the difference.
+//! Golden tests of offline `gantry plan` for common edits, as text and JSON. After an intended change, run
+//! `GOLDEN=write make test ONLY='package(gantry) & test(/^plan::/)'` and review the diff.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -123,11 +123,11 @@ impl Files {
         path
     }
 
-    /// Runs the command in the folder, so that no path of this machine is in what it says.
+    /// Runs the command in the temporary directory, so that its output contains no local path.
     fn plan(&self, arguments: &[&str]) -> Output {
         let mut command = Command::new(env!("CARGO_BIN_EXE_gantry"));
         command.arg("plan").args(arguments).current_dir(self.0.path());
-        // No Kubernetes of whoever runs the tests.
+        // Ignore the developer's own Kubernetes configuration.
         command.env("KUBECONFIG", "none").env_remove("KUBERNETES_SERVICE_HOST");
         command.output().unwrap()
     }
@@ -141,7 +141,7 @@ fn said(output: &Output) -> String {
     format!("{}{}", text(&output.stdout), text(&output.stderr))
 }
 
-/// Hashes of settings and templates change with every default; what is said here does not.
+/// Masks hashes of settings and templates, which change with every default.
 fn without_hashes(text: &str) -> String {
     let mut out = String::new();
     let mut rest = text;
@@ -164,7 +164,7 @@ fn golden(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/plan").join(name)
 }
 
-/// Returns the name of a file that is stale.
+/// Compares output with a golden file, and returns the file's name if it is stale.
 fn compare(name: &str, said: &str) -> Option<String> {
     let (path, said) = (golden(name), without_hashes(said));
     if std::env::var("GOLDEN").as_deref() == Ok("write") {
@@ -208,7 +208,7 @@ fn a_new_cluster_is_all_objects() {
     assert_eq!(stale, None, "run: GOLDEN=write make test ONLY='package(gantry) & test(/^plan::/)'");
 }
 
-/// As it is applied and taken back.
+/// An edit and its revert both show changes, and an unchanged manifest shows none.
 #[test]
 fn an_edit_and_back_is_no_edit() {
     let files = Files::new();
@@ -255,7 +255,7 @@ fn whatever_cannot_be_planned_ends_with_1_and_says_why() {
              '\"none\"': No such file or directory (os error 2); set KUBECONFIG to a kubeconfig, or choose one of its contexts \
              with --context\n",
         ),
-        // 2 would be changes.
+        // Status 2 would mean changes.
         (
             &["mq.yaml", "--from", "mq.yaml", "--live"],
             "error: the argument '--from <OLD>' cannot be used with '--live'",

@@ -1,4 +1,4 @@
-//! `gantry status` where not all is well: name servers that know brokers which do not answer.
+//! Tests of `gantry status` on a degraded cluster: name servers that list unreachable brokers.
 
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Output, Stdio};
@@ -48,7 +48,7 @@ impl NameServer {
         NameServer { up, address, registered: Vec::new(), _folder: folder, _slot: slot }
     }
 
-    /// Registers a broker at an address at which nobody listens, and returns the address.
+    /// Registers a broker at an address with no listener, and returns the address.
     fn register(&mut self, group: &str, id: i64) -> String {
         let addr = testkit::ports::reserve().to_string();
         let header = RegisterBroker {

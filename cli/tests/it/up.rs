@@ -1,5 +1,5 @@
-//! `gantry up` as a user has it: the command, its lines, its exit status, and what remains of it. A
-//! cluster of name servers alone starts in milliseconds; whole clusters are tested in `tests`.
+//! End-to-end tests of `gantry up`: its output, exit status and cleanup. They use clusters of only name servers, which
+//! start in milliseconds; full clusters are tested in `tests`.
 
 mod stateless;
 
@@ -140,7 +140,7 @@ fn a_second_cluster_on_the_same_data_is_refused() {
 fn a_member_that_cannot_run_ends_the_cluster_with_its_last_words() {
     let place = Place::new(&manifest(1));
     let mut command = place.command();
-    // The environment holds for settings that the manifest leaves open.
+    // The environment applies to settings that the manifest leaves unset.
     command.env("GANTRY_MAX_CONNECTIONS", "none");
     let (status, words) = outcome(command.output().unwrap());
     assert_eq!(status, Some(5));

@@ -1,4 +1,5 @@
-//! Every command about topics, messages and members on a cluster with slaves: whole, and with each kind of member away.
+//! Tests of the topic, message and member commands on a cluster with slaves: healthy, and with each kind of member
+//! down.
 
 mod group_commands;
 mod with_controllers;
@@ -18,11 +19,11 @@ const B: &str = "two-slaves-sync-broker-1";
 struct Cluster {
     place: Place,
     up: Up,
-    /// By name.
+    /// Process ids by member name.
     processes: BTreeMap<String, u64>,
 }
 
-/// What a command left.
+/// Exit status and output of a command.
 struct Left {
     status: i32,
     said: String,
@@ -65,14 +66,14 @@ impl Cluster {
         said.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
     }
 
-    /// The messages that a topic holds, by what shows them and by what counts them.
+    /// Returns a topic's message count twice: from `consume` and from `topic describe`.
     fn held(&self, topic: &str) -> (usize, i64) {
         let queues = self.json(&format!("topic describe {topic}"));
         let counted = queues.iter().map(|queue| queue["messages"].as_i64().unwrap()).sum();
         (self.json(&format!("consume {topic}")).len(), counted)
     }
 
-    /// Kills a member, and keeps the runner from starting it again while `then` looks around.
+    /// Kills a member, and keeps the runner from restarting it while `then` runs.
     fn without(&mut self, member: &str, then: impl FnOnce(&Cluster)) {
         kill_process(self.up.pid(), Signal::STOP).unwrap();
         kill_process(pid(self.processes[member]), Signal::KILL).unwrap();
@@ -147,7 +148,7 @@ fn whole(cluster: &Cluster) {
     assert_eq!(created, format!("topic orders created with 4 queues on {A}, {B}\n"));
     cluster.good("produce orders --count 16");
     assert_eq!(cluster.held("orders"), (16, 16));
-    // Typed a second time it changes nothing that was not asked for.
+    // Repeating the command changes only what it specifies.
     let exists = format!("topic orders exists with 4 queues on {A}, {B}; nothing is changed\n");
     assert_eq!(cluster.good("topic create orders").said, exists);
     let fewer = format!("topic orders changed from 4 queues to 1 queue to write and 4 to read on {A}, {B}\n");
@@ -155,7 +156,7 @@ fn whole(cluster: &Cluster) {
     assert_eq!(cluster.held("orders"), (16, 16), "no message is hidden");
     cluster.good("topic create orders --queues 4");
     assert_eq!(cluster.json("consume orders --follow --from earliest --count 16").len(), 16);
-    // A topic that is made anew is empty everywhere.
+    // A recreated topic is empty on every broker.
     let refused = cluster.run("produce gone");
     assert_eq!(
         (refused.status, refused.notes.lines().last()),

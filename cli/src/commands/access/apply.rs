@@ -1,4 +1,4 @@
-//! `gantry access apply`: one look of the operator's, for a cluster that nothing watches over. It keeps no state.
+//! `gantry access apply`: runs one stateless reconcile of documents against a cluster that has no operator.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -15,7 +15,7 @@ use serde_json::json;
 use crate::exit::{BAD_MANIFEST, Failure};
 use crate::output::{self, Format};
 
-/// Reads a file and refuses what cannot be applied in one go.
+/// Loads documents from a file, and rejects those that need an operator.
 pub fn read(file: &Path) -> anyhow::Result<Documents> {
     let problems: Vec<String> = match manifest::documents::load(&super::input(file)?) {
         Err(problems) => problems.0.iter().map(ToString::to_string).collect(),

@@ -1,4 +1,5 @@
-//! `gantry access users` and `rights`. Each row names the broker groups that have it, so disagreement shows.
+//! `gantry access users` and `rights`. Each row lists the broker groups that have it, which shows differences between
+//! them.
 
 use std::collections::BTreeMap;
 
@@ -43,7 +44,7 @@ pub async fn users(routes: &Routes, format: Format) -> anyhow::Result<()> {
 }
 
 pub async fn rights(routes: &Routes, of: Option<&str>, format: Format) -> anyhow::Result<()> {
-    // An empty list would read as "has no rights".
+    // Fail for an unknown user: an empty list would suggest a user without permissions.
     if let Some(name) = of {
         let exists = gather(routes, "look for the user", async |client| {
             Ok(vec![users::get_user(client, name, TIMEOUT).await?.is_some()])
@@ -92,7 +93,7 @@ pub async fn rights(routes: &Routes, of: Option<&str>, format: Format) -> anyhow
     Ok(())
 }
 
-/// Asks every broker group, and returns each row with the groups that gave it.
+/// Queries every broker group, and returns each row with the groups that reported it.
 async fn gather<Row: Ord>(
     routes: &Routes,
     doing: &str,

@@ -1,4 +1,4 @@
-//! `kubectl gantry console NAME`: a local port that leads through the API server to the console's pod.
+//! `kubectl gantry console NAME`: forwards a local port through the API server to the console's pod.
 
 use std::net::SocketAddr;
 use std::time::SystemTime;
@@ -19,7 +19,7 @@ use crate::kubernetes::forward::in_words;
 use crate::kubernetes::{Kubernetes, of_cluster};
 use crate::output;
 
-/// Further connections wait; a browser opens six.
+/// Further connections wait to be accepted. A browser opens six.
 const MOST_CONNECTIONS: usize = 64;
 
 /// Prints the link and forwards until Ctrl-C or SIGTERM.
@@ -51,7 +51,7 @@ pub async fn serve(kubernetes: Kubernetes, name: &str, address: SocketAddr) -> a
     }
 }
 
-/// Looks for the pod each time, so that the port outlives a rollout.
+/// Forwards one connection. Looks up the pod each time, so that the local port survives a rollout.
 async fn forward(kubernetes: Kubernetes, cluster: String, mut socket: TcpStream) -> anyhow::Result<()> {
     let pod = ready_pod(&kubernetes, &cluster).await?;
     let name = pod.metadata.name.as_deref().unwrap_or_default();
@@ -61,7 +61,7 @@ async fn forward(kubernetes: Kubernetes, cluster: String, mut socket: TcpStream)
     let mut stream =
         forwarder.take_stream(port).with_context(|| format!("port {port} of pod {name} is not forwarded"))?;
     let _ = socket.set_nodelay(true);
-    // Browsers hang up as they like.
+    // Browsers close connections at any time, so errors are ignored.
     let _ = copy_bidirectional(&mut socket, &mut stream).await;
     forwarder.abort();
     Ok(())

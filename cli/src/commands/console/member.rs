@@ -1,4 +1,5 @@
-//! How a console that is part of its cluster connects: with the members' certificate, which is renewed while it runs.
+//! Connections of a console that runs as part of its cluster. They use the members' certificate, which is reloaded when
+//! renewed.
 
 use std::path::Path;
 
@@ -8,7 +9,7 @@ use daemon::metrics::Metrics;
 
 use crate::whom::{self, Whom};
 
-/// Returns routes without a user: requests are signed by whoever has logged in.
+/// Returns routes without credentials: requests are signed as the logged-in user.
 pub fn routes(whom: &whom::Arguments, tls_file: &Path) -> anyhow::Result<Routes> {
     let Whom::NameServer { address, .. } = whom::whom(whom, None)? else {
         anyhow::bail!("--member-tls needs a name server; give -n HOST:PORT");

@@ -1,4 +1,4 @@
-//! Kubernetes for the console: what `gantry explain`, `restart` and `approve` do.
+//! The console's access to Kubernetes: the equivalents of `gantry explain`, `restart` and `approve`.
 
 use anyhow::Context;
 use console::kubernetes::{Answer, Event, Resource};
@@ -19,7 +19,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Reads the kubeconfig or the pod's account; nothing is asked yet.
+    /// Loads the kubeconfig or the pod's service account. Sends no request.
     pub async fn find(path: &str, context: Option<String>) -> anyhow::Result<Cluster> {
         let (namespace, name) =
             path.split_once('/').with_context(|| format!("--kubernetes is {path}; write NAMESPACE/NAME"))?;

@@ -1,5 +1,5 @@
-//! Whether a dead letter was sent again. The message that is made of it gets a unique key that follows from the letter's place in its
-//! broker's log, so the brokers can be asked for it. Nothing else has to be kept, and nothing can disagree with what was sent.
+//! Detects whether a dead letter was resent. The copy gets a unique key derived from the dead letter's position in the
+//! commit log, so the brokers can be queried for it and no separate state is needed.
 
 pub use client::again::copy_id as id;
 use client::again::first_topic;

@@ -1,4 +1,4 @@
-//! `gantry dead-letters resend`: letters become messages again, a few at a time, so that it can end between any two of them.
+//! `gantry dead-letters resend`: resends dead letters in small batches, so that it can be interrupted between them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ use crate::name_server::masters_away;
 use crate::output::{self, Format};
 use crate::scan::Scan;
 
-/// From more letters on, people see how far it is instead of a line for each.
+/// Above this many dead letters, a progress bar replaces the line per message.
 const MOST_LINES: u64 = 20;
 
 #[derive(Args)]
@@ -31,18 +31,18 @@ pub struct Resend {
     /// The consumer group
     #[arg(value_parser = group_name)]
     group: String,
-    /// Only the letters with these ids; without any all letters, the oldest first
+    /// Only the dead letters with these ids; by default all, oldest first
     #[arg(value_name = "ID")]
     ids: Vec<String>,
-    /// Sends at most so many; the same command goes on behind them
+    /// Sends at most N; repeating the command continues with the next ones
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     limit: Option<u64>,
-    /// Only says what would be sent
+    /// Shows what would be sent, and sends nothing
     #[arg(long)]
     dry_run: bool,
 }
 
-/// Where letters come from.
+/// Source of the dead letters to resend.
 enum Letters {
     All(Scan),
     Chosen(Vec<Received>),
@@ -64,13 +64,13 @@ impl Letters {
     }
 }
 
-/// What became of letters.
+/// Counts of dead letters by outcome.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Sum {
-    /// By topic.
+    /// Number resent, by topic.
     sent: BTreeMap<String, u64>,
     sent_before: u64,
-    /// Those that cannot be sent: why, and how many.
+    /// Number that cannot be sent, by reason.
     left_out: BTreeMap<String, u64>,
 }
 
@@ -185,7 +185,7 @@ struct Run<'a> {
     targets: Targets,
     producer: Producer,
     copies: Copies,
-    /// Whether each letter has a line.
+    /// Whether to print one line per dead letter.
     lines: bool,
     format: Format,
 }
@@ -258,7 +258,7 @@ impl Run<'_> {
     }
 }
 
-/// Shows people at a terminal how far it is.
+/// Creates the progress bar, which is drawn only on a terminal.
 fn progress(letters: u64, is_told_anyway: bool) -> ProgressBar {
     if is_told_anyway {
         return ProgressBar::hidden();
@@ -267,7 +267,7 @@ fn progress(letters: u64, is_told_anyway: bool) -> ProgressBar {
     ProgressBar::new(letters).with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
 }
 
-/// Returns what becomes true when somebody presses Ctrl-C: letters that are on their way arrive first.
+/// Returns a flag that Ctrl-C sets, so that in-flight sends can finish before the command exits.
 fn interrupted() -> Arc<AtomicBool> {
     let interrupted = Arc::new(AtomicBool::new(false));
     let flag = interrupted.clone();

@@ -1,5 +1,5 @@
-//! `gantry group clients`: who is in a group. Members that subscribe differently are named, because brokers take the last
-//! word for that of all, and messages are lost to the others.
+//! `gantry group clients`: lists a group's members. Warns about inconsistent subscriptions, because brokers apply the
+//! latest one to the whole group and the other members lose messages.
 
 use anyhow::bail;
 use client::groups::Groups;
@@ -39,7 +39,7 @@ pub async fn show(groups: &Groups, group: &str, format: Format) -> anyhow::Resul
     Ok(())
 }
 
-/// Says how many there are and how they get messages.
+/// Describes the number of members and their consumption mode.
 pub fn who(members: &Members) -> String {
     let count = match members.members.len() {
         0 => return "nobody is connected".to_owned(),
@@ -73,8 +73,8 @@ fn row(member: &Member) -> [String; 6] {
     ]
 }
 
-/// Returns a client's version as people know it (P§1.6): from 4.1.0 on a minor version has twenty numbers, two for each
-/// patch, of which the second is the release.
+/// Formats a client's version number as a release (see "Versions" in docs/protocol.md). Since 4.1.0 each minor version
+/// has twenty numbers, two per patch: the snapshot, then the release.
 fn version(number: i32) -> String {
     const BEFORE_4_1_0: i32 = 213;
     if number < BEFORE_4_1_0 + 19 {
@@ -104,7 +104,7 @@ fn faults(members: &Members) -> Vec<String> {
 }
 
 fn wanted(wish: Option<&str>, ids: &[&str]) -> String {
-    /// Ids that are named; of the others their number tells enough.
+    /// Maximum number of client ids listed; the rest are only counted.
     const NAMED: usize = 3;
     let mut by = ids.iter().take(NAMED).copied().collect::<Vec<_>>().join(", ");
     if ids.len() > NAMED {

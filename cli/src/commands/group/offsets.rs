@@ -1,4 +1,4 @@
-//! `gantry group reset`, `skip` and `copy`: first what changes, then the change.
+//! `gantry group reset`, `skip` and `copy`: prints the planned offset changes, then applies them.
 
 use anyhow::{anyhow, bail};
 use client::groups::Groups;
@@ -72,7 +72,7 @@ fn with_remedy(error: MoveError) -> anyhow::Error {
     }
 }
 
-/// Shows people what changes before anything does: whoever regrets it reads here where the group was.
+/// Prints the plan before applying it, so that the user has the previous offsets to undo the change.
 fn show_first(plan: &Plan, format: Format) -> anyhow::Result<()> {
     if format == Format::Json {
         return Ok(());

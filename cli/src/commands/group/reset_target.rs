@@ -1,4 +1,4 @@
-//! Where a consumer group is to go on, as people write it. But for the clock pure.
+//! Parses the target of an offset reset (`--to`).
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

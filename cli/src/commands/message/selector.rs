@@ -1,4 +1,4 @@
-//! Which messages a command is about: the same words for all of them.
+//! Message selection options, shared by all `gantry message` subcommands.
 
 use std::ops::RangeInclusive;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -19,13 +19,13 @@ use crate::utc;
 
 #[derive(Args)]
 pub struct Which {
-    /// Its id: the one that clients show, or the one that is made of its broker's address and its place
+    /// The message id that clients show, or the offset id (broker address and physical offset)
     #[arg(required_unless_present_any = ["key", "offset"], conflicts_with_all = ["key", "offset"])]
     id: Option<String>,
-    /// Messages that their application gave this key
+    /// Messages with this key
     #[arg(long, conflicts_with = "offset")]
     key: Option<String>,
-    /// Looks only in this topic; without it in all
+    /// Searches only this topic; by default all topics
     #[arg(long)]
     topic: Option<String>,
     /// The message at this offset of a queue
@@ -34,16 +34,16 @@ pub struct Which {
     /// The broker group of that queue
     #[arg(long, value_name = "NAME", requires = "offset")]
     broker: Option<String>,
-    /// The number of that queue
+    /// The id of that queue
     #[arg(long, value_name = "N", requires = "offset")]
     queue: Option<i32>,
-    /// Only messages that were stored then or later: a time in UTC, or how long ago, as 90m, 2h or 3d
+    /// Only messages stored at or after this time: a UTC time, or a duration ago such as 90m, 2h or 3d
     #[arg(long, value_name = "TIME", value_parser = time)]
     since: Option<i64>,
-    /// Only messages that were stored then or earlier
+    /// Only messages stored at or before this time
     #[arg(long, value_name = "TIME", value_parser = time)]
     until: Option<i64>,
-    /// Only so many, the newest
+    /// Only the newest N
     #[arg(long, value_name = "N", default_value_t = 32, value_parser = clap::value_parser!(u32).range(1..))]
     max: u32,
 }
@@ -57,7 +57,7 @@ impl Which {
     /// Returns at least one message, the oldest first.
     ///
     /// # Errors
-    /// There is none; says where was looked.
+    /// No message matches. The error reports where it searched.
     pub async fn find(&self, routes: &Routes, search: &Search) -> anyhow::Result<Vec<Received>> {
         let found = match (&self.id, &self.key) {
             (Some(id), _) => search.by_id(id, self.topics(routes).await?).await,
@@ -86,14 +86,14 @@ impl Which {
         self.since.unwrap_or(0)..=self.until.unwrap_or(i64::MAX)
     }
 
-    /// Returns the topics in which a message can be, also while it waits or when it was given up.
+    /// Returns the topics to search, including those of scheduled messages and dead letters.
     async fn topics(&self, routes: &Routes) -> anyhow::Result<Vec<String>> {
         if let Some(topic) = &self.topic {
             find_topic(routes, topic).await?;
             return Ok(vec![topic.clone()]);
         }
         let mut topics = Admin::new(routes.clone()).topics().await?;
-        // It has the keys of messages, and none of them.
+        // The trace topic is indexed by the keys of messages but does not contain them.
         topics.retain(|topic| topic != TRACE_TOPIC);
         if !topics.iter().any(|topic| topic == SCHEDULE_TOPIC) {
             topics.push(SCHEDULE_TOPIC.to_owned());
@@ -102,7 +102,7 @@ impl Which {
     }
 
     async fn at_place(&self, routes: &Routes) -> anyhow::Result<Found> {
-        // They come together, as the arguments say.
+        // clap ensures that these options are given together.
         let (topic, broker) =
             (self.topic.as_deref().unwrap_or_default(), self.broker.as_deref().unwrap_or_default());
         find_topic(routes, topic).await?;

@@ -1,4 +1,4 @@
-//! A message in words, and as JSON. Pure.
+//! Formats a message as text or JSON. No I/O.
 
 use client::again::first_topic;
 pub use client::again::way;
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::consume::{self, escaped};
 use crate::utc;
 
-/// How many characters of a content people see.
+/// Maximum number of body characters in text output.
 const LONGEST_BODY: usize = 10_000;
 
 /// Returns the cells of a message in a table.
@@ -29,7 +29,7 @@ pub fn row(message: &Received) -> [String; 8] {
     ]
 }
 
-/// Writes down everything about a message, its content last.
+/// Formats all details of a message, with the body last.
 pub fn everything(message: &Received) -> String {
     let Received { broker_name, queue_id, queue_offset, .. } = message;
     let (stored, born) = (utc::format(message.store_timestamp), utc::format(message.born_timestamp));
@@ -80,7 +80,7 @@ fn content(message: &Received) -> String {
     format!("\n\n{}", shown.trim_end_matches('\n'))
 }
 
-/// Returns everything about a message for scripts.
+/// Converts all details of a message for JSON output.
 pub fn to_json(message: &Received) -> Value {
     let mut shown = consume::to_json(message);
     shown["offset_id"] = json!(message.offset_id());

@@ -1,4 +1,4 @@
-//! Users and their rights: what is copied, and where the clusters would admit different clients. Pure.
+//! Users and ACLs in a migration: which to copy, and where the clusters would authorize different clients. No I/O.
 
 use std::collections::BTreeMap;
 
@@ -7,17 +7,18 @@ use protocol::bodies::acl::subject;
 use super::facts::{Facts, Group};
 use super::step::Change;
 
-/// Whether an old group has ACL 2.0, whose users can be listed with their passwords.
+/// Returns whether an old group uses ACL 2.0, whose users can be listed with their passwords.
 pub fn has_users(old: &Group) -> bool {
     old.setting("authenticationEnabled") == "true"
 }
 
-/// Whether it has ACL 1.0, whose users are in a file.
+/// Returns whether an old group uses ACL 1.0, whose users are in a file.
 pub fn has_file(old: &Group) -> bool {
     old.setting("aclEnable") == "true"
 }
 
-/// Returns the users and rights that a new group lacks. Users without a password are the new cluster's own, and stay as they are.
+/// Returns the users and ACLs that a new group lacks. Users without a password belong to the new cluster and are left
+/// unchanged.
 pub fn lacking(facts: &Facts, target: &Group) -> Vec<Change> {
     let old = || facts.old.iter().rev();
     let users: BTreeMap<_, _> =
@@ -39,7 +40,7 @@ pub fn lacking(facts: &Facts, target: &Group) -> Vec<Change> {
     changes
 }
 
-/// Says why the new group would refuse a client of the old one, or admit a stranger.
+/// Describes why the new group would reject a client of the old one, or admit an unknown client.
 pub fn problem(old: &Group, new: &Group) -> Option<String> {
     let differs = old.users.iter().find(|user| {
         new.users.iter().any(|known| {

@@ -1,4 +1,4 @@
-//! The decisions of all stages, as tables of cases: one old group, one new one, and what differs from the usual.
+//! Table-driven tests of every stage's decisions. Each case varies a fixture with one old and one new broker group.
 
 use std::time::{Duration, Instant};
 
@@ -118,7 +118,7 @@ impl World {
         self
     }
 
-    /// A second name server still has the routes of that world.
+    /// Adds a second name server that still has the routes of `before`.
     fn stale(self, before: World) -> World {
         self.with(|w| w.facts.name_servers.extend(before.facts.name_servers))
     }
@@ -168,7 +168,7 @@ fn words(step: &Step) -> String {
     }
 }
 
-/// An expectation is the whole step, or its beginning, `…` and a part of the rest.
+/// Checks each case's decision. An expectation is the whole step, or a prefix, `…` and a substring.
 fn expect<const N: usize>(decide: impl Fn(&Facts, &Choices) -> Step, cases: [(World, &str); N]) {
     for (row, (world, expected)) in cases.into_iter().enumerate() {
         let decided = words(&decide(&world.facts, &world.choices));

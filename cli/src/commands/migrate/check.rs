@@ -1,4 +1,4 @@
-//! `check`: where clients would notice a difference. `join` refuses the same problems. Pure.
+//! The `check` stage: finds differences that clients would notice. `join` fails on the same problems. No I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,12 +11,12 @@ use super::{drain, ordered, rights, status};
 enum Rule {
     Same,
     AtLeast,
-    /// The same, if the old one has this value.
+    /// Must be equal if the old cluster has this value.
     Keeps(&'static str),
 }
 
 const CONFIG: &str = "spec.brokers.config";
-/// Each with the field that sets it.
+/// Broker settings to compare, each with its rule and the manifest field that sets it.
 const SETTINGS: [(&str, Rule, &str); 11] = [
     ("autoCreateSubscriptionGroup", Rule::Keeps("true"), "spec.brokers.autoCreateConsumerGroups"),
     ("autoCreateTopicEnable", Rule::Keeps("true"), "spec.brokers.autoCreateTopics"),
@@ -82,7 +82,7 @@ pub fn problems(facts: &Facts, choices: &Choices) -> Vec<String> {
     conflicts(facts, choices).into_iter().chain(acceptable).map(|text| format!("problem: {text}")).collect()
 }
 
-/// Returns the old topics that cannot be copied, each with what it has.
+/// Returns the old topics that cannot be copied, each with its unsupported feature.
 pub fn unsupported_topics(facts: &Facts) -> BTreeMap<&str, String> {
     let mut found = BTreeMap::new();
     for group in &facts.old {
@@ -97,7 +97,7 @@ pub fn unsupported_topics(facts: &Facts) -> BTreeMap<&str, String> {
     found
 }
 
-/// Returns the problems that cannot be accepted.
+/// Returns the problems that `--accept` cannot override.
 fn conflicts(facts: &Facts, choices: &Choices) -> Vec<String> {
     let mut found = Vec::new();
     for group in &facts.new {

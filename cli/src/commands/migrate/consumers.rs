@@ -1,8 +1,8 @@
-//! Who consumes, as the masters know it, and what consumers say of themselves (307).
+//! Collects the consumers connected to the masters, and their running info (`GET_CONSUMER_RUNNING_INFO`).
 //!
-//! Java's client 5.x answers on its few callback threads, and may need another of them meanwhile to fetch an offset. Several
-//! questions at once stall it until it drops its connection. So a client gets one at a time, and a group that shares its queues
-//! is asked only once.
+//! The Java client 5.x responds on one of its few callback threads, and may need another one meanwhile to fetch an
+//! offset. Concurrent requests stall it until it drops its connection. So each client gets one request at a time, and a
+//! group in clustering mode is queried only once.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -15,15 +15,15 @@ use protocol::bodies::running_info::ConsumerRunningInfo;
 
 use super::facts::{Consumer, Group};
 
-/// When such a group is asked again if it has not answered.
+/// Delay before a clustering group that did not respond is queried again.
 const ASK_AGAIN: Duration = Duration::from_secs(60);
 
-/// By group that shares its queues: when one of its members was asked, and the answer.
+/// Cached running info per clustering group: when a member was queried, and its response.
 #[derive(Default)]
 pub struct Consumers(BTreeMap<String, (Instant, Option<ConsumerRunningInfo>)>);
 
 impl Consumers {
-    /// Returns all that are connected to these masters.
+    /// Returns all consumers connected to these masters.
     pub async fn look(&mut self, masters: &[(&Group, &Client)]) -> Result<Vec<Consumer>, LookError> {
         let mut all = connected(masters).await?;
         self.0.retain(|_, (asked, report)| report.is_some() || asked.elapsed() < ASK_AGAIN);
@@ -56,7 +56,7 @@ async fn ask_in_turn(consumers: Vec<(&mut Consumer, &Client)>) -> Result<(), Req
     Ok(())
 }
 
-/// Returns each consumer with a master that it can be asked through.
+/// Returns each consumer with a master through which it can be queried.
 async fn connected(masters: &[(&Group, &Client)]) -> Result<Vec<(Consumer, Client)>, LookError> {
     let mut all = BTreeMap::new();
     for &(at, master) in masters {

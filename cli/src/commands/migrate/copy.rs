@@ -1,5 +1,5 @@
-//! `copy`: what one side has and the other lacks. Nothing that exists is overwritten. Later stages begin with the same
-//! decision, so they pick up what has been created since. Pure.
+//! The `copy` stage: creates what one side has and the other lacks, without overwriting anything. Later stages start
+//! with the same decision, so they pick up what was created since. No I/O.
 
 use std::collections::BTreeMap;
 
@@ -55,7 +55,7 @@ pub fn create(facts: &Facts, from: Side, topics: &BTreeMap<&str, &TopicConfig>) 
         let of_group = |group| changes(group).into_iter().map(move |change| change.on(to, group));
         Step::apply(facts.side(to).iter().flat_map(of_group).collect())
     };
-    // Offsets are refused for topics and groups that do not exist yet.
+    // Brokers reject offsets for topics and groups that do not exist yet.
     on_all(&|target| definitions(facts, from, topics, target))
         .or_else(|| on_all(&|target| positions(facts, from, target)))
 }
@@ -73,7 +73,8 @@ fn definitions(
         Side::New => !facts.old.iter().any(|group| group.topics.contains_key(topic)),
     };
     let topics = topics.iter().filter(|(name, _)| lacks(name)).map(|(name, topic)| {
-        // Consumers must find a queue before its first message; a retry topic they read from the beginning.
+        // Consumers must discover a queue before its first message. Retry topics are exempt: they are read from the
+        // beginning.
         let waits = is_routed && !name.starts_with(RETRY_PREFIX);
         let perm = if waits { topic.perm & !perm::WRITE } else { topic.perm };
         Change::Topic(TopicConfig { perm, ..(*topic).clone() })
@@ -90,7 +91,8 @@ fn definitions(
     topics.chain(groups).chain(users).collect()
 }
 
-/// Offset 0 makes a group that is away start with the first message, whenever it returns.
+/// Returns the missing offsets and request modes. Offset 0 makes an offline group start at the first message when it
+/// reconnects.
 fn positions(facts: &Facts, from: Side, target: &Group) -> Vec<Change> {
     let takes_messages = from == Side::New || facts.membership().1 == Membership::ReadWrite;
     let mut changes = Vec::new();

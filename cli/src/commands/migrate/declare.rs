@@ -1,5 +1,5 @@
-//! Writes the new brokers' membership into the manifest, where it outlives restarts: in Kubernetes, in the file of `gantry up`,
-//! or by asking the user to.
+//! Writes the new brokers' registration mode into the manifest, so that it survives restarts: in Kubernetes, in the file of
+//! `gantry up`, or by printing the edit for the user.
 
 use std::path::{Path, PathBuf};
 
@@ -15,11 +15,11 @@ use crate::{manifest_file, output};
 
 const KEYS: [&str; 2] = ["external", "externalAccess"];
 
-/// Where the manifest is.
+/// Location of the manifest.
 pub enum Manifest {
     Kubernetes(Box<Kubernetes>, String),
     File(PathBuf),
-    /// With the user, as in git.
+    /// Managed by the user, for example in Git. Edits are only printed.
     Printed,
 }
 
@@ -81,8 +81,8 @@ fn entries(external: &[String], access: ExternalAccess) -> [String; 2] {
     [format!("external: {}", json!(external)), format!("externalAccess: {access:?}")]
 }
 
-/// Returns the text with these values, and with its comments and layout. Each place that might be the right one is tried, and
-/// the parser has the last word.
+/// Returns the text with these values set, preserving comments and layout. Tries each candidate position and accepts
+/// the first result that parses to the wanted spec.
 fn edited(text: &str, external: &[String], access: ExternalAccess) -> Option<String> {
     let mut wanted = manifest::load(text).ok()?.cluster().spec.clone();
     (wanted.name_servers.external, wanted.name_servers.external_access) = (external.to_vec(), access);

@@ -1,4 +1,5 @@
-//! `drain` and `finish`: producers leave one side, and consumers read it to the end. Pure.
+//! The `drain` and `finish` stages: routes producers away from one side and waits until consumers have read it to the
+//! end. No I/O.
 //!
 //! A Java broker with `brokerPermission=4` changes its routes and still stores what it is sent, unless the topic is marked as
 //! ordered. So no send fails, and only watching the queues shows that producers have left.
@@ -30,7 +31,7 @@ pub fn decide_finish(facts: &Facts, choices: &Choices) -> Step {
     Step::Refuse(format!("keep the old brokers running: {why}"))
 }
 
-/// Returns what has to come before `from` may stop taking messages: the other side takes those of every topic.
+/// Returns the next step needed before `from` may become read-only: every topic must be writable on the other side.
 pub fn prepare(facts: &Facts, choices: &Choices, from: Side) -> Option<Step> {
     if let Some(step) = copy::catch_up(facts, choices, from) {
         return Some(step);
@@ -48,7 +49,7 @@ pub fn prepare(facts: &Facts, choices: &Choices, from: Side) -> Option<Step> {
     facts.missing_route(from.other(), perm::READ | perm::WRITE).map(Step::Wait)
 }
 
-/// Slaves too: one of them may be promoted.
+/// Returns the actions that make the old brokers read-only. Includes slaves, because one may be promoted.
 fn close(facts: &Facts) -> Vec<Action> {
     let open =
         facts.old.iter().flat_map(|group| &group.members).filter(|(_, settings)| takes_messages(settings));
@@ -56,8 +57,8 @@ fn close(facts: &Facts) -> Vec<Action> {
         .collect()
 }
 
-/// Goes on when, for a whole route time, no route has led producers of the selected topics to a side, nothing has been stored
-/// there and nothing was left to read.
+/// Continues with `then` once, for a whole route time, the side has had no writable route for the selected topics, no
+/// new message and no backlog.
 pub fn when_drained(
     facts: &Facts,
     choices: &Choices,
@@ -72,14 +73,14 @@ pub fn when_drained(
     missing.map_or_else(|| Step::after_quiet(groups, choices.route_time, &what, then), Step::Wait)
 }
 
-/// Says what is left to read on a group.
+/// Describes the unread messages on a broker group, if any.
 pub fn held(facts: &Facts, choices: &Choices, group: &Group) -> Option<String> {
     let name = &group.name;
     let Some(backlog) = &group.backlog else { return Some(format!("{name} has not been counted")) };
     if backlog.messages > 0 {
         return Some(format!("{name} holds {} messages ({})", backlog.messages, backlog.largest.join("; ")));
     }
-    // No broker knows how far a broadcasting consumer is.
+    // Brokers do not know the offsets of broadcasting consumers.
     let counts = |consumer: &&Consumer| consumer.broadcasts && !choices.abandoned.contains(&consumer.group);
     facts.consumers.iter().filter(counts).find_map(|consumer| {
         let (Consumer { group, id, .. }, offsets) = (consumer, consumer.offsets(name));

@@ -1,4 +1,4 @@
-//! `join`: the new brokers enter the old routes, for consumers first. And the way back. Pure.
+//! The `join` stage and its undo: adds the new brokers to the old cluster's routes, for consumers first. No I/O.
 
 use protocol::bodies::topic_config::perm;
 use protocol::names::RETRY_PREFIX;
@@ -62,7 +62,7 @@ pub fn decide_undo(facts: &Facts, choices: &Choices) -> Step {
     }
 }
 
-/// Refuses to rely on a side that is set to take no messages.
+/// Returns a step that fails the stage if the side is not writable.
 pub fn refuse_unless_open(facts: &Facts, side: Side) -> Option<Step> {
     let (is_open, remedy) = match side {
         Side::Old => {

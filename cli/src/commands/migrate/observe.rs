@@ -1,4 +1,5 @@
-//! Asks both clusters for the facts. A look is complete or it fails: a broker that does not answer may hold anything.
+//! Polls both clusters for their state. A poll is complete or it fails, because a broker that does not respond may hold
+//! unread messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -22,34 +23,35 @@ use super::facts::{Choices, EXTERNAL, Facts, Group, NameServer, Side};
 use super::rights;
 use super::step::some_of;
 
-/// Where the old cluster is.
+/// Connection details of the old cluster.
 pub struct OldCluster {
     pub connections: Connections,
     pub name_servers: Vec<String>,
     pub name: Option<String>,
 }
 
-/// Looks at both clusters.
+/// Polls both clusters.
 pub struct Observer {
     pub old: OldCluster,
     new: Routes,
-    /// Stands in for the old cluster.
+    /// Exported metadata, used instead of querying the old cluster.
     pub exported: Option<Group>,
     /// The topics whose backlog is counted; all if it is empty.
     pub only_topics: BTreeSet<String>,
-    /// The groups of earlier looks. Name servers forget one that dies, and its messages must not be forgotten with it.
+    /// Broker groups seen in earlier polls. Name servers drop a group that dies, but its messages must still be
+    /// accounted for.
     seen: BTreeSet<String>,
     consumers: Consumers,
 }
 
 impl OldCluster {
-    /// Asks a name server for its brokers.
+    /// Fetches the broker groups registered with a name server.
     pub async fn groups_at(&self, address: &str) -> anyhow::Result<BTreeMap<String, BrokerData>> {
         let asked = async { namesrv::cluster_info(&self.connections.to(address).await?).await };
         Ok(asked.await.with_context(|| format!("ask old name server {address}"))?.broker_addr_table)
     }
 
-    /// Returns which of the clusters at its name servers it is.
+    /// Selects the old cluster's name among the clusters that its name servers serve.
     pub fn choose(&self, clusters: BTreeSet<&str>) -> anyhow::Result<String> {
         let all = some_of(&clusters);
         match (&self.name, clusters.first()) {
@@ -80,7 +82,7 @@ impl Observer {
         if side == Side::Old { &self.old.connections } else { self.new.connections() }
     }
 
-    /// Looks once, and counts the backlog of these sides.
+    /// Polls both clusters once, and counts the backlog of the sides in `counted`.
     pub async fn look(&mut self, counted: &[Side], choices: &Choices) -> anyhow::Result<Facts> {
         let mut facts = Facts { new: self.new_groups().await?, ..Facts::default() };
         if let Some(exported) = &self.exported {
@@ -137,13 +139,13 @@ impl Observer {
             facts.new.iter().any(|new| new.name == known.broker_name && new.is_registered_as(known))
         };
         let mut all: Vec<_> = facts.name_servers.iter().flat_map(|server| &server.groups).collect();
-        // Where name servers differ, the one that knows the most members is believed.
+        // If name servers disagree, use the entry with the most members.
         all.sort_by_key(|(_, known)| known.broker_addrs.len());
         let known: BTreeMap<_, _> = all.into_iter().filter(|(_, known)| !is_new(known)).collect();
         let cluster = self.old.choose(known.values().map(|group| group.cluster.as_str()).collect())?;
         let groups =
             self.read_groups(Side::Old, known.into_values().filter(|group| group.cluster == cluster)).await?;
-        // Taken for an old one, it would be closed.
+        // A new broker mistaken for an old one would be made read-only.
         if let Some(guest) = groups.iter().find(|group| !group.setting(EXTERNAL).is_empty()) {
             anyhow::bail!(
                 "{} has joined the old cluster, but the new name servers do not know it; check -n",
@@ -234,7 +236,8 @@ async fn read_group(connections: &Connections, known: &BrokerData) -> anyhow::Re
     Ok(group)
 }
 
-/// A group's retry topic stays: its consumers send there themselves when a read-only broker refuses to take a message back.
+/// Removes system topics and groups. A group's retry topic is kept: consumers send to it directly when a read-only
+/// broker rejects their send-back.
 fn remove_internals(group: &mut Group, own: &BTreeSet<String>) {
     group.groups.retain(|name, _| !is_system_group(name));
     group.topics.retain(|name, _| {

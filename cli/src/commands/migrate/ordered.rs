@@ -1,5 +1,5 @@
-//! Ordered topics: which they are, and how they move. More queues would send a key elsewhere while its older messages are still
-//! unread, so only one side takes their messages at any time. Pure.
+//! Detects and moves ordered topics. Adding queues would route a key to another queue while its older messages are
+//! unread, so only one side is writable at a time. No I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,7 +11,7 @@ use super::facts::{Choices, Facts, Side};
 use super::step::{Step, some_of};
 use super::{copy, drain, join};
 
-/// After this long without a message, producers count as paused. A straggler is still waited for afterwards.
+/// Producers count as paused after this long without a message. Late messages are still drained afterwards.
 const PAUSED_AFTER: Duration = Duration::from_secs(5);
 
 /// Why a topic counts as ordered.
@@ -21,7 +21,7 @@ pub struct Reason {
     pub words: String,
 }
 
-/// Returns the ordered topics. Most are known only by their consumers; in doubt a topic is ordered.
+/// Returns the ordered topics. Most can be detected only from their consumers; if unsure, a topic counts as ordered.
 pub fn topics<'a>(facts: &'a Facts, choices: &'a Choices) -> BTreeMap<&'a str, Reason> {
     let mut found: Vec<(&str, bool, String)> = Vec::new();
     let answered: BTreeSet<_> =
@@ -49,7 +49,8 @@ pub fn topics<'a>(facts: &'a Facts, choices: &'a Choices) -> BTreeMap<&'a str, R
             .map(certain("its settings say so")),
     );
     found.retain(|(topic, ..)| !topic.starts_with(RETRY_PREFIX) && !choices.unordered.contains(*topic));
-    // These cannot be overruled: a read-only Java broker refuses the former, and producers of the latter ignore permissions.
+    // `--unordered` cannot override these: a read-only Java broker rejects sends to a topic with `order=true`, and
+    // producers ignore permissions when there is an order configuration.
     found.extend(
         all().filter(|(_, topic)| topic.order).map(|(name, _)| name).map(certain("it has order=true")),
     );
@@ -97,7 +98,7 @@ pub fn decide(facts: &Facts, choices: &Choices, from: Side) -> Step {
         to.word(),
         some_of(&choices.ordered)
     );
-    // A producer that has fetched the route while only some groups were open would choose other queues later.
+    // A producer that fetched the route while only some groups were writable would choose other queues later.
     let done = Step::after(choices.route_time, "producers fetch the complete route", Step::Done(done));
     facts.missing_route(to, perm::WRITE).map_or(done, Step::Wait)
 }

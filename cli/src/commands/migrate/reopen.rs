@@ -1,5 +1,5 @@
-//! `drain --undo`: the old brokers take messages again. It is the emergency exit, so it opens every broker that it can reach,
-//! whatever else is down, the new cluster included.
+//! `drain --undo`: makes the old brokers writable again. This is the emergency rollback, so it handles every reachable
+//! broker even if others, or the new cluster, are down.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use super::facts::{EXTERNAL, PERMISSION, setting};
 use super::observe::OldCluster;
 use crate::{exit, output};
 
-/// How long the new cluster may take to name its groups, which are not asked then.
+/// Timeout for listing the new cluster's broker groups, which are then skipped.
 const NEW_CLUSTER_WITHIN: Duration = Duration::from_secs(10);
 
 pub async fn reopen(
@@ -53,7 +53,7 @@ pub async fn reopen(
     let chosen = chosen.map_err(|error| failures.push(error.to_string())).ok();
     for (address, name, _) in reached.into_iter().filter(|(.., cluster)| Some(*cluster) == chosen.as_deref())
     {
-        // A Java broker answers when it has told its name servers.
+        // A Java broker responds after it has notified its name servers.
         match async { broker::set_config(&old.connections.to(address).await?, PERMISSION, "6").await }.await {
             Ok(()) => output::note(&format!("{name} at {address}: set {PERMISSION} 6")),
             Err(error) => failures.push(format!("{name}: {error}")),

@@ -1,4 +1,4 @@
-//! The loop of every stage: look, decide, act, until the stage is done or refused or its time is over.
+//! The loop of every stage: poll, decide and act, until the stage completes, fails or times out.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -13,17 +13,17 @@ use super::observe::Observer;
 use super::step::{Action, Change, Step, Stopwatch, some_of};
 use crate::{exit, output};
 
-/// The pause between looks is a fifth of the route time, within these bounds.
+/// The poll interval is a fifth of the route time, within these bounds.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(200);
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
-/// How often the first look is tried. Once both clusters have answered, failures are waited out.
+/// Attempts for the first poll. Once both clusters have responded, failed polls are retried until the timeout.
 const FIRST_LOOKS: u32 = 5;
 
 /// Runs one stage.
 pub struct Runner {
     pub observer: Observer,
     pub manifest: Manifest,
-    /// What the manifest has to say when the stage is done.
+    /// Registration that the manifest must declare when the stage completes.
     pub ends_with: Option<Membership>,
     choices: Choices,
     timeout: Duration,
@@ -105,7 +105,8 @@ impl Runner {
         self.manifest.declare(&self.observer.old.name_servers, membership).await
     }
 
-    /// Sends the requests and says what they were. One that gets no answer is decided anew after the next look.
+    /// Sends the requests and returns a summary of them. A request without a response is decided again after the next
+    /// poll.
     async fn apply(&self, actions: &[Action]) -> anyhow::Result<String> {
         let mut done: BTreeMap<(&str, &str), BTreeSet<&str>> = BTreeMap::new();
         for action in actions {

@@ -1,4 +1,4 @@
-//! What is known of both clusters after one look, and what the user has chosen. Pure.
+//! A snapshot of both clusters, and the user's options. No I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,14 +18,14 @@ pub type Settings = BTreeMap<String, String>;
 pub const PERMISSION: &str = "brokerPermission";
 pub const EXTERNAL: &str = "externalNamesrvAddr";
 
-/// One of the two clusters.
+/// One of the two clusters: the old one is the source of the migration, the new one its target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Side {
     Old,
     New,
 }
 
-/// What a new broker is at the old name servers.
+/// How a new broker is registered with the old name servers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Membership {
     Outside,
@@ -38,28 +38,31 @@ pub enum Membership {
 pub struct Choices {
     pub ordered: BTreeSet<String>,
     pub unordered: BTreeSet<String>,
+    /// Problems and consumer groups that `--accept` ignores.
     pub accepted: BTreeSet<String>,
+    /// Consumer groups and topics whose unread messages are left behind.
     pub abandoned: BTreeSet<String>,
+    /// Time that clients need to fetch a new route and rebalance.
     pub route_time: Duration,
 }
 
-/// Both clusters.
+/// Observed state of both clusters.
 #[derive(Debug, Clone, Default)]
 pub struct Facts {
     pub old: Vec<Group>,
     pub new: Vec<Group>,
-    /// The old cluster's.
+    /// The old cluster's name servers.
     pub name_servers: Vec<NameServer>,
     pub consumers: Vec<Consumer>,
 }
 
-/// A broker group, with its master's tables. Topics and consumer groups that brokers keep for themselves are left out.
+/// A broker group, with its master's metadata. System topics and system consumer groups are excluded.
 #[derive(Debug, Clone, Default)]
 pub struct Group {
     pub name: String,
     /// The master's address.
     pub master: String,
-    /// By address, the master among them.
+    /// Settings of each member by address, including the master.
     pub members: BTreeMap<String, Settings>,
     pub topics: BTreeMap<String, TopicConfig>,
     pub static_topics: BTreeSet<String>,
@@ -72,11 +75,11 @@ pub struct Group {
     /// Only read if the old cluster has access control.
     pub users: Vec<UserInfo>,
     pub acls: Vec<AclInfo>,
-    /// Only counted for stages that ask for it.
+    /// Only counted for stages that need it.
     pub backlog: Option<Backlog>,
 }
 
-/// What a name server tells clients.
+/// The brokers and routes that a name server returns to clients.
 #[derive(Debug, Clone, Default)]
 pub struct NameServer {
     pub address: String,
@@ -93,7 +96,7 @@ pub struct Consumer {
     pub broadcasts: bool,
     /// The broker groups whose masters it is connected to.
     pub connected_to: BTreeSet<String>,
-    /// What it says of itself, if anything. In a group that shares its queues, one member has spoken for all.
+    /// Its running info, if it responded. In clustering mode, one member's response is used for the whole group.
     pub report: Option<ConsumerRunningInfo>,
 }
 
@@ -116,7 +119,7 @@ impl Facts {
         self.old.iter().chain(&self.new)
     }
 
-    /// Returns the least and the most that a new broker is at the old name servers, by its settings.
+    /// Returns the lowest and highest registration mode among the new brokers, according to their settings.
     pub fn membership(&self) -> (Membership, Membership) {
         let of = |settings: &Settings| match (
             setting(settings, EXTERNAL),
@@ -130,14 +133,14 @@ impl Facts {
         (all().min().unwrap_or(Membership::Outside), all().max().unwrap_or(Membership::Outside))
     }
 
-    /// Whether a topic takes messages on any group of a side, by its own settings.
+    /// Returns whether a topic's own permission makes it writable on any group of a side.
     pub fn is_open(&self, side: Side, topic: &str) -> bool {
         self.side(side)
             .iter()
             .any(|group| group.topics.get(topic).is_some_and(|topic| perm::is_writeable(topic.perm)))
     }
 
-    /// Names a route that withholds from a side some of `wanted` that the topic itself permits.
+    /// Describes a route to a side that lacks some of the `wanted` permissions although the topic has them.
     pub fn missing_route(&self, side: Side, wanted: i32) -> Option<String> {
         self.pairs(side).find_map(|(server, group)| {
             let is_known = server
@@ -155,7 +158,7 @@ impl Facts {
         })
     }
 
-    /// Names a route that leads producers of the selected topics to a side.
+    /// Describes a route that sends producers of the selected topics to a side.
     pub fn writable_route(&self, side: Side, selects: impl Fn(&str) -> bool) -> Option<String> {
         self.pairs(side).find_map(|(server, group)| {
             let leads =
@@ -186,7 +189,7 @@ impl Group {
         external_address(&self.master, self.members.get(&self.master)?)
     }
 
-    /// Whether a name server means this new group by its name, and not another one of the same name.
+    /// Returns whether a name server's entry refers to this new group, and not to another group with the same name.
     pub fn is_registered_as(&self, known: &BrokerData) -> bool {
         let mut own =
             self.members.iter().filter_map(|(address, settings)| external_address(address, settings));
@@ -215,7 +218,7 @@ pub fn setting<'a>(settings: &'a Settings, key: &str) -> &'a str {
     settings.get(key).map_or("", |value| value.trim())
 }
 
-/// Whether a broker lets routes lead producers to it.
+/// Returns whether a broker's `brokerPermission` allows writes.
 pub fn takes_messages(settings: &Settings) -> bool {
     setting(settings, PERMISSION).parse().map_or(true, perm::is_writeable)
 }

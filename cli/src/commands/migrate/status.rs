@@ -1,4 +1,4 @@
-//! `status`: how far a migration is, read off both clusters. Pure.
+//! The `status` stage: derives the migration's progress from the state of both clusters. No I/O.
 
 use super::facts::{Choices, Facts, Membership, Side, takes_messages};
 use super::step::Step;
@@ -22,7 +22,7 @@ pub fn decide(facts: &Facts, choices: &Choices) -> Step {
     Step::Done(lines.join("\n"))
 }
 
-/// Returns the stage that has been reached, and the command that goes on from there.
+/// Returns the stage that has been reached, and the next command.
 fn stage(facts: &Facts, choices: &Choices) -> (&'static str, &'static str) {
     let is_open = facts.old.iter().flat_map(|group| group.members.values()).all(takes_messages);
     match facts.membership() {

@@ -1,4 +1,4 @@
-//! What a stage decides after one look, and how long a decision has held. Pure.
+//! The steps that a stage can return after a poll, and the timing of conditions that must hold for a while. No I/O.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -14,26 +14,26 @@ use super::facts::{Group, Membership, Side};
 #[derive(Debug, Clone, PartialEq)]
 pub enum Step {
     Apply(Vec<Action>),
-    /// Edit the manifest, unless this run has done so, and wait for the brokers.
+    /// Write this mode into the new cluster's manifest, once per run, and wait until its brokers apply it.
     Declare(Membership),
-    /// Look again; says what is missing.
+    /// Poll again. The text describes what is missing.
     Wait(String),
-    /// Go on with the step once the same condition has been found in every look for its time.
+    /// Continue with the step once every poll has found the same condition for its duration.
     After(Condition, Box<Step>),
     Refuse(String),
     Done(String),
 }
 
-/// Something that has to last.
+/// A condition that must hold for a duration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Condition {
     pub what: String,
     pub time: Duration,
-    /// The ends of queues that must not grow meanwhile, for each group.
+    /// Per broker group, the max offsets of queues that must not grow meanwhile.
     pub ends: Vec<BTreeMap<(String, i32), i64>>,
 }
 
-/// One request to one broker; all can be repeated.
+/// One idempotent request to one broker.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Action {
     pub side: Side,
@@ -48,7 +48,7 @@ pub enum Change {
     Mode(SetMessageRequestMode),
     User(UserInfo),
     Acl(AclInfo),
-    /// Has a group start at the beginning of a queue.
+    /// Sets a consumer group's offset to the start of a queue.
     Offset {
         group: String,
         topic: String,
@@ -63,7 +63,7 @@ impl Step {
         Step::After(Condition { what: what.to_owned(), time, ends: Vec::new() }, Box::new(then))
     }
 
-    /// As [`Step::after`], but any message that these groups store restarts the time.
+    /// Like [`Step::after`], but the wait restarts whenever one of these groups stores a message.
     pub fn after_quiet(groups: &[Group], time: Duration, what: &str, then: Step) -> Step {
         let ends = groups.iter().filter_map(|group| Some(group.backlog.as_ref()?.ends.clone())).collect();
         Step::After(Condition { what: what.to_owned(), time, ends }, Box::new(then))
@@ -80,12 +80,13 @@ impl Change {
         Action { side, address: group.master.clone(), change: self }
     }
 
-    /// Changes a topic's permission. Attributes that a request leaves out stay, and Java refuses to set some twice.
+    /// Changes a topic's permission. Sends no attributes: omitted ones are kept, and Java rejects setting some of them
+    /// twice.
     pub fn permission(topic: &TopicConfig, perm: i32) -> Change {
         Change::Topic(TopicConfig { perm, attributes: BTreeMap::new(), ..topic.clone() })
     }
 
-    /// Returns what kind of thing it sets, and which.
+    /// Returns the kind and the name of what this change sets.
     pub fn subject(&self) -> (&'static str, &str) {
         match self {
             Change::Topic(topic) => ("topic", &topic.topic_name),
@@ -99,12 +100,13 @@ impl Change {
     }
 }
 
-/// Since when a condition has held.
+/// Tracks how long a condition has held.
 #[derive(Debug, Default)]
 pub struct Stopwatch(Option<(Condition, Instant)>);
 
 impl Stopwatch {
-    /// Returns the step to take after a look from `began` to `ended`. Only the time between looks counts, so it takes two.
+    /// Returns the step to take after a poll that ran from `began` to `ended`. Only the time between polls counts, so
+    /// at least two are needed.
     pub fn on_step(&mut self, step: Step, began: Instant, ended: Instant) -> Step {
         let before = self.0.take();
         let Step::After(condition, then) = step else { return step };
@@ -117,7 +119,7 @@ impl Stopwatch {
     }
 }
 
-/// Lists some names, and counts the rest.
+/// Joins the first ten names, and counts the rest.
 pub fn some_of<T: AsRef<str>>(names: impl IntoIterator<Item = T>) -> String {
     const MOST: usize = 10;
     let mut names = names.into_iter();

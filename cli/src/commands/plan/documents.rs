@@ -1,4 +1,4 @@
-//! What differs between the topics, groups, users and Secrets of two files. Pure; no value of a Secret is shown.
+//! Compares the topics, groups, users and Secrets of two files. No I/O. Secret values are never shown.
 
 use std::collections::{BTreeMap, BTreeSet};
 

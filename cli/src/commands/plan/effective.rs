@@ -1,4 +1,4 @@
-//! A manifest with everything decided that it leaves open.
+//! `gantry plan --effective`: prints a manifest with all defaults filled in.
 
 use manifest::{Validated, crd};
 use serde_json::{Value, json};
@@ -42,7 +42,7 @@ fn effective(manifest: &Validated) -> Value {
     json
 }
 
-/// Of the first listener; each further one has the next.
+/// Name server port of the first listener. Each further listener uses the next port.
 const FIRST_NAME_SERVER_PORT: i32 = 9876;
 
 fn set(object: &mut Value, name: &str, value: Value) {

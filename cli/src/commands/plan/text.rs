@@ -1,4 +1,4 @@
-//! A plan for people. Pure.
+//! Formats a plan as text. No I/O.
 
 use std::fmt::Write;
 
@@ -10,10 +10,10 @@ use serde_json::Value;
 const MOST_PATHS: usize = 6;
 /// The longest value that is shown whole.
 const LONGEST_VALUE: usize = 48;
-/// Of a longer one, how much from where it differs on.
+/// Characters of a truncated value shown after its first difference.
 const CONTEXT: usize = 40;
 
-/// Writes a report.
+/// Formats a report.
 pub fn text(report: &Report) -> String {
     let mut out = String::new();
     let [created, changed, removed] = count(&report.objects);
@@ -68,7 +68,7 @@ fn fields(report: &Report) -> Vec<String> {
     rows.into_iter().map(|(change, mark)| format!("{change:width$}  {mark}")).collect()
 }
 
-/// A new version changes a label of every object: that is one line.
+/// Formats the changed objects. A new version changes a label on every object, so those changes share one line.
 fn objects(objects: &[ObjectChange]) -> Vec<String> {
     let is_label = |object: &&ObjectChange| {
         object.change == Change::Changed
@@ -114,7 +114,7 @@ fn change(before: &Option<Value>, after: &Option<Value>) -> String {
     }
 }
 
-/// A long text from where it differs on, after that many characters.
+/// Truncates a long text to a window around its first difference, which is at character `same`.
 fn shortened(text: &str, same: usize) -> String {
     let length = text.chars().count();
     if length <= LONGEST_VALUE {

@@ -1,4 +1,4 @@
-//! `gantry status` in Kubernetes: what the operator reports of a cluster, as a table.
+//! `gantry status` in Kubernetes: prints the status that the operator reports.
 
 use std::fmt::Write;
 use std::time::Duration;
@@ -18,10 +18,10 @@ use crate::kubernetes::{Kubernetes, Place};
 use crate::output::{self, Format};
 use crate::table::table;
 
-/// How often a cluster that is watched is looked at.
+/// Poll interval of `--watch`.
 const LOOK_AGAIN: Duration = Duration::from_secs(2);
 
-/// A cluster, as scripts get it.
+/// JSON output for one cluster.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Shown<'a> {
@@ -104,7 +104,7 @@ fn verdict(clusters: &[ClusterFacts], namespace: &str) -> anyhow::Result<()> {
     Err(Failure::because(DEGRADED, format!("not all is as it should be:{lines}")))
 }
 
-/// Whether the operator says so, and of the manifest as it is now.
+/// Returns whether the operator reports Ready for the current generation.
 pub fn is_ready(cluster: &ClusterFacts) -> bool {
     let of_now = cluster.status.observed_generation == Some(cluster.generation);
     of_now && ready(cluster).is_some_and(|ready| ready.status == "True")
@@ -145,7 +145,7 @@ fn overview(clusters: &[ClusterFacts]) -> String {
     table.trim_fmt()
 }
 
-/// Everything of one cluster.
+/// Formats the full status of one cluster.
 fn details(cluster: &ClusterFacts, now: Timestamp) -> String {
     let status = &cluster.status;
     let mut out = String::new();
@@ -260,7 +260,7 @@ fn cells(group: &GroupStatus, member: &MemberStatus) -> [String; 9] {
         member.pod.clone(),
         member.role.clone().unwrap_or_else(dash),
         if member.ready { "yes" } else { "no" }.to_owned(),
-        // Only the magnitude stands in a status.
+        // The status records only the order of magnitude.
         member.lag_bytes.map_or_else(dash, |lag| match lag {
             0 => "0 B".to_owned(),
             lag => format!("~{}", words::bytes(lag)),
@@ -298,7 +298,7 @@ fn rollout(out: &mut String, status: &ClusterStatus) {
     }
 }
 
-/// Returns how long ago a time is.
+/// Formats the time elapsed since `time`.
 pub fn since(time: &str, now: Timestamp) -> String {
     match time.parse::<Timestamp>() {
         Ok(then) => words::time((now.as_second() - then.as_second()).max(0) * 1_000),

@@ -1,4 +1,4 @@
-//! What `gantry up` writes: a line per event, and what a user needs to know once the cluster is ready.
+//! Output of `gantry up`: one line per event, and a summary once the cluster is ready.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::output::{self, Format};
 
-/// Something to write.
+/// One item of output.
 pub enum Line {
     Event(Event),
     ClusterReady(Summary),
@@ -23,19 +23,20 @@ pub struct Summary {
     cluster_name: String,
     name_server: String,
     authority: Option<PathBuf>,
-    /// The flags that commands need to get in.
+    /// The TLS and credential flags that commands need to connect.
     login: String,
     endpoints: Box<Endpoints>,
     console: Option<String>,
     data: PathBuf,
     kept: bool,
     topics_are_created: bool,
-    /// Masters that take no messages, and why.
+    /// Masters that are not writable, with the reason.
     closed: Vec<String>,
 }
 
 impl Summary {
-    /// Collects it; `kept` says whether the data outlives the cluster, `closed` which masters take no messages.
+    /// Builds the summary. `persistent` is whether the data outlives the cluster; `unwritable` lists the masters that are
+    /// not writable.
     pub fn of(cluster: &Cluster, manifest: &Validated, kept: bool, closed: Vec<String>) -> Summary {
         let effective = manifest::resolve(manifest);
         Summary {
@@ -234,7 +235,7 @@ fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Returns the width of the column of names.
+/// Returns the width of the member name column.
 pub fn longest_name(effective: &Effective) -> usize {
     planner::names::members(effective).iter().map(String::len).max().unwrap_or(0)
 }

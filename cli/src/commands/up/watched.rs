@@ -1,4 +1,4 @@
-//! A manifest's file while its cluster runs: each edit, once it is complete.
+//! Polls a manifest file for edits while its cluster runs.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -8,15 +8,15 @@ use tokio::time::sleep;
 
 use crate::manifest_file;
 
-/// From one look to the next. An edit counts when two looks in a row find the same: by then it is written completely.
+/// An edit is accepted when two consecutive polls read the same content, so that a partly written file is ignored.
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// A file that may be edited.
+/// A manifest file that is watched for edits.
 pub struct Watched {
     path: PathBuf,
-    /// What was taken last, whether or not it could be used.
+    /// The content last handled, whether or not it was valid.
     taken: Content,
-    /// What was found last.
+    /// The content read by the last poll.
     found: Content,
 }
 
@@ -24,7 +24,7 @@ pub struct Watched {
 type Content = Result<String, String>;
 
 impl Watched {
-    /// Watches a file of which this text was taken.
+    /// Watches a file whose current content, `text`, has already been handled.
     pub fn new(path: &Path, text: String) -> Watched {
         Watched { path: path.to_owned(), found: Ok(text.clone()), taken: Ok(text) }
     }
@@ -32,7 +32,7 @@ impl Watched {
     /// Waits for the next edit and returns the manifest. Safe to cancel.
     ///
     /// # Errors
-    /// What is wrong with it; the user edits it again.
+    /// The edited file is unreadable or invalid. The next call waits for another edit.
     pub async fn edited(&mut self) -> Result<Bundle, Vec<String>> {
         loop {
             sleep(PAUSE).await;

@@ -1,4 +1,4 @@
-//! `gantry bench cluster`: what a run does to a user's cluster. No latency is asserted.
+//! Tests of the effect of `gantry bench cluster` on a user's cluster. No latency is asserted.
 
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -26,7 +26,7 @@ fn a_run_on_a_secured_cluster_leaves_it_as_it_was_however_it_ends() {
     };
     let admin = |line: &str| anonymous(&format!("{line} --user admin --secret-file admin/password"));
     let bench = |line: &str| admin(&format!("bench cluster --timeout-secs 60 --output json {line}"));
-    // As if another run were under way.
+    // As if another run were in progress.
     printed(admin("topic create gantry-bench-0"));
     printed(admin("produce gantry-bench-0 --body mine"));
 
@@ -41,7 +41,7 @@ fn a_run_on_a_secured_cluster_leaves_it_as_it_was_however_it_ends() {
 
     let mut run =
         bench("--secs 120 --rate 100").stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    // The pipe closes here, as when a terminal goes away.
+    // The pipe closes here, as when a terminal is closed.
     let under_way =
         BufReader::new(run.stderr.take().unwrap()).lines().any(|line| line.unwrap().contains("1/120 s"));
     let during = [printed(admin("topic list")), printed(admin("group list"))];

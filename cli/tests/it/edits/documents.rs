@@ -1,4 +1,4 @@
-//! Documents under `gantry up`, and `gantry access`, against brokers that enforce rights.
+//! Tests of documents under `gantry up`, and of `gantry access`, against brokers that enforce ACLs.
 
 use std::fs;
 
@@ -22,7 +22,7 @@ fn topic(name: &str, fields: &str) -> String {
 }
 
 impl Place {
-    /// Runs a command beside the manifest; returns its output, or its complaint.
+    /// Runs a command in the manifest's directory. Returns its standard output, or its standard error if it fails.
     fn run_as(&self, (user, secret): (&str, &str), line: &str) -> Result<String, String> {
         let (mut command, folder) = (gantry(), self.file().with_file_name(""));
         command.args(line.split(' ')).args(["-n", &self.name_server()]).current_dir(&folder);
@@ -46,7 +46,7 @@ impl Place {
     }
 }
 
-/// Edits the file and returns all that the look changes which changes `awaited`.
+/// Edits the manifest and returns the changes of the first reconcile that changes `awaited`.
 fn applied(place: &Place, up: &mut Up, text: &str, awaited: &str) -> String {
     place.edit(text);
     up.event("edit_accepted");
@@ -76,7 +76,7 @@ fn documents_are_applied_before_ready_then_adopt_correct_rotate_and_delete() {
         place.run_as(ADMIN, line).unwrap();
     }
     let old = topic("old", "reclaimPolicy: Delete");
-    // A look may have corrected the drift before this edit, so the edit has something of its own to apply.
+    // A reconcile may have corrected the drift before this edit, so the edit includes a change of its own.
     let changed = applied(&place, &mut up, &(example() + &old + &topic("new", "")), "topic new");
     assert!(!changed.contains("topic old"), "{changed}");
     assert!(place.kept("documents.json").contains("writeQueues is 2 instead of 4"));

@@ -1,4 +1,4 @@
-//! TLS and access control under `gantry up`: from the start, and switched on and off while it runs.
+//! Tests of TLS and access control under `gantry up`: enabled from the start, and toggled while it runs.
 
 use std::fs;
 use std::process::Command;
@@ -79,7 +79,7 @@ fn a_group_that_joins_gets_the_users_and_they_outlive_the_runner() {
     until_refused(&place, login(&place, "admin"), "check signature failed");
     assert!(up.stop(Signal::TERM).0.success());
 
-    // Stores are found without it, and their passwords must still open.
+    // Stores are found without the state file, and their passwords must still decrypt.
     fs::remove_file(place.data().join("dev-cluster.json")).unwrap();
     let mut up = Up::start(with_admin(&place));
     up.event("cluster_ready");
@@ -114,7 +114,7 @@ fn edit(place: &Place, up: &mut Up, text: &str) {
     assert!(!events.iter().any(ended), "{events:#?}");
 }
 
-/// Verifies the servers' authority and name.
+/// Returns client options that verify the servers' CA and name.
 fn login(place: &Place, user: &str) -> ClientOptions {
     let authority = fs::read(place.data().join("dev-access/ca.crt")).unwrap();
     ClientOptions {

@@ -1,5 +1,4 @@
-//! An API server that has one cluster and what belongs to it, as the planner would have made it. It lists, reads and
-//! remembers what was asked; of writes it takes annotations of the cluster.
+//! The fake API server, seeded with one cluster and its owned objects as the planner would have created them.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -54,7 +53,7 @@ impl ApiServer {
         self.prepared(program, arguments).output().unwrap()
     }
 
-    /// Returns a command that will ask this server.
+    /// Returns a command configured to use this server.
     pub fn prepared(&self, program: PathBuf, arguments: &[&str]) -> Command {
         let kubeconfig = self.folder.path().join("kubeconfig");
         let text = json!({
@@ -72,7 +71,7 @@ impl ApiServer {
         command
     }
 
-    /// Writes a manifest where commands run.
+    /// Writes a manifest into the commands' working directory.
     pub fn file(&self, name: &str, manifest: &Value) {
         std::fs::write(self.folder.path().join(name), manifest.to_string()).unwrap();
     }
@@ -182,7 +181,7 @@ fn objects(manifest: &Value, facts: &Facts) -> Objects {
         let mut json = observed.json.clone();
         json["metadata"]["uid"] = json!(observed.uid);
         json["metadata"]["resourceVersion"] = json!(observed.resource_version);
-        // What Kubernetes adds of its own.
+        // A default that Kubernetes adds.
         if json["kind"] == "StatefulSet" {
             json["spec"]["minReadySeconds"] = json!(0);
         }

@@ -34,7 +34,7 @@ fn the_console_shows_the_resource_and_annotates_it_only_when_confirmed() {
         waiting_for: None,
     });
     let server = ApiServer::start(&crate::kubernetes::document(&[]), &facts);
-    // It hangs up: Kubernetes matters most when the cluster is down.
+    // A name server that closes every connection: Kubernetes matters most when the cluster is down.
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let name_server = listener.local_addr().unwrap().to_string();
     std::thread::spawn(move || listener.incoming().for_each(drop));

@@ -1,4 +1,4 @@
-//! Topics and messages of a cluster in Kubernetes from outside: through an API server that leads to ports of its pods.
+//! Tests of topic and message commands against a cluster in Kubernetes, through the API server's port forwarding.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
@@ -14,7 +14,7 @@ use testkit::wait::DEADLINE;
 use crate::kubernetes::api_server::{ApiServer, CLUSTERS};
 use crate::place::{Place, Up};
 
-/// A cluster on this machine, and a Kubernetes that takes it for its own.
+/// Starts a local cluster, and a mock API server that presents its members as pods.
 fn start(more: &str) -> (Up, ApiServer, Place) {
     let text = format!(
         "apiVersion: gantry.rs/v1alpha1\nkind: RocketMQCluster\nmetadata: {{ name: mq, namespace: messaging }}\n\
@@ -86,11 +86,11 @@ fn a_cluster_that_requires_tls_is_reached_with_the_authority_that_it_publishes()
     assert_eq!(up.stop(Signal::TERM).0.code(), Some(0));
 }
 
-/// A `gantry console`; killed with the value.
+/// A running `gantry console`, killed on drop.
 struct Console(Child);
 
 impl Console {
-    /// Returns it with the port and the path of its link.
+    /// Starts the console and returns it with the port and path of its link.
     fn start(server: &ApiServer, arguments: &[&str]) -> (Console, u16, String) {
         let mut command =
             server.prepared(env!("CARGO_BIN_EXE_gantry").into(), &["console", "--listen=127.0.0.1:0"]);

@@ -13,7 +13,7 @@ fn with_proxy(fields: &str) -> String {
     manifest(1).replace("brokers:", &format!("proxy: {{ {fields} }}, brokers:"))
 }
 
-/// Says whether a link starts a session.
+/// Returns whether a link starts a session.
 fn logs_in(link: &str) -> bool {
     let (address, path) = link.strip_prefix("http://").unwrap().split_once('/').unwrap();
     starts_session(address, &format!("GET /{path}"), "")
@@ -32,7 +32,7 @@ fn starts_session(address: &str, request: &str, form: &str) -> bool {
     answer.to_lowercase().contains("\r\nset-cookie:")
 }
 
-/// Returns the process that was given the key in this place's data folder.
+/// Finds the console process by the key file on its command line.
 fn console(place: &Place) -> Option<Pid> {
     let key = place.data().canonicalize().unwrap().join("dev-console/key");
     std::fs::read_dir("/proc").unwrap().flatten().find_map(|process| {
@@ -143,14 +143,14 @@ fn all_reach_a_cluster_that_requires_tls_and_viewers_log_in_as_its_users() {
     let text = include_str!("../../../../deploy/security/secured.yaml")
         .replace("  acl:", "  proxy: { enabled: true, replicas: 1 }\n  gateway: { enabled: true }\n  acl:");
     let (place, secret) = (Place::new(&text), tempfile::tempdir().unwrap());
-    // As Notepad and PowerShell save them.
+    // Encodings that Notepad and PowerShell write.
     let password = Vec::from_iter("\u{feff}open-sesame-1234\r\n".encode_utf16().flat_map(u16::to_le_bytes));
     std::fs::write(secret.path().join("username"), "\u{feff}admin\r\n").unwrap();
     std::fs::write(secret.path().join("password"), password).unwrap();
     let mut command = place.command();
     command.arg(format!("--secret=admin={}", secret.path().display()));
     let mut up = Up::start(command);
-    // A proxy is ready only when a name server has answered it.
+    // A proxy is ready only after a name server has responded to it.
     let link = up.event("cluster_ready")["console"].as_str().unwrap().to_owned();
     let log_in = |form| starts_session(link.split('/').nth(2).unwrap(), "POST /login", form);
     assert!(!logs_in(&link) && !log_in("user=admin&password=wrong"));

@@ -1,4 +1,4 @@
-//! `gantry group` and `gantry transaction` on the whole cluster, and with members of it away.
+//! Tests of `gantry group` and `gantry transaction` on a healthy cluster and with members down.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -17,7 +17,7 @@ use crate::whole_cluster::{A, B, Cluster};
 
 const GROUP: &str = "app";
 
-/// A client's connection to a server.
+/// A raw remoting connection to a server.
 struct Talk {
     stream: TcpStream,
     buffer: Vec<u8>,
@@ -36,7 +36,8 @@ impl Talk {
         self.stream.write_all(&out).unwrap();
     }
 
-    /// Returns code, number and body of the next frame, and whether it is an answer; `None` at the end.
+    /// Returns the code, opaque and body of the next frame, and whether it is a response. Returns `None` at the end of
+    /// the stream.
     fn next(&mut self) -> Option<(i32, i32, Vec<u8>, bool)> {
         loop {
             if let Decoded::Frame(frame, used) = frame::decode(&self.buffer) {
@@ -53,7 +54,7 @@ impl Talk {
         }
     }
 
-    /// Asks something that succeeds.
+    /// Sends a request, asserts that it succeeds, and returns the response body.
     fn call(&mut self, code: RequestCode, fields: &[(&str, &str)], body: &[u8]) -> Vec<u8> {
         self.write(&CommandHead::request(Serialization::Json, code.0, 1), fields, body);
         loop {
@@ -66,14 +67,15 @@ impl Talk {
     }
 }
 
-/// Returns where the master of a broker group is.
+/// Returns the address of a broker group's master.
 fn master(cluster: &Cluster, group: &str) -> String {
     let name_server = format!("127.0.0.1:{}", 9876 + cluster.place.offset);
     let info = Talk::connect(&name_server).call(RequestCode::GET_BROKER_CLUSTER_INFO, &[], b"");
     ClusterInfo::decode(&info).unwrap().broker_addr_table[group].broker_addrs[&0].clone()
 }
 
-/// A consumer of the group that holds one queue, and a producer; it says what it does until its connection ends.
+/// Starts a client that is a producer and a consumer of the group with one queue. It reports its running info until its
+/// connection closes.
 fn member(address: &str, id: &str, wanted: &str, queue: i32) -> (TcpStream, JoinHandle<()>) {
     let mut talk = Talk::connect(address);
     let subscription = format!(r#"[{{"topic":"orders","subString":"{wanted}"}}]"#);
@@ -109,7 +111,7 @@ fn unread(cluster: &Cluster, group: &str) -> i64 {
     sum(&cluster.json(&format!("group describe {group}")), "unread")
 }
 
-/// Has the group read all 16 messages of topic `orders`, and does with it what can be done.
+/// Commits the group's offsets for all 16 messages of topic `orders`, then runs every group and transaction command.
 pub fn whole(cluster: &Cluster) {
     let empty = cluster.good("group list").said;
     assert_eq!(empty, "GROUP  TOPICS  MEMBERS  UNREAD\n");
@@ -186,7 +188,7 @@ fn created_and_deleted(cluster: &Cluster) {
     }
 }
 
-/// A producer sends a message and never says what becomes of it.
+/// Tests the transaction commands with a half message that is never resolved.
 fn transactions(cluster: &Cluster, broker: &str) {
     let properties = "TRAN_MSG\u{1}true\u{2}PGROUP\u{1}payments\u{2}UNIQ_KEY\u{1}T1\u{2}KEYS\u{1}k\u{2}";
     let fields = [
@@ -224,7 +226,7 @@ fn transactions(cluster: &Cluster, broker: &str) {
     );
 }
 
-/// With the first group's master away the rest goes on; slaves say what they know.
+/// With the first group's master down, commands work on the other group, and reads use the slave.
 pub fn master_away(cluster: &Cluster) {
     for command in ["group list", "group describe app"] {
         let left = cluster.good(command);
@@ -252,7 +254,7 @@ pub fn master_away(cluster: &Cluster) {
     assert!(open.notes.contains(&format!("no master is registered of {A}: only it knows")), "{}", open.notes);
 }
 
-/// Without a slave everything goes on.
+/// All commands work with a slave down.
 pub fn slave_away(cluster: &Cluster) {
     let before = unread(cluster, GROUP);
     assert!(before > 0);
@@ -261,7 +263,7 @@ pub fn slave_away(cluster: &Cluster) {
     cluster.good("group copy app third");
 }
 
-/// So it does with one of two name servers.
+/// All commands work with one of two name servers down.
 pub fn name_server_away(cluster: &Cluster) {
     assert_eq!(cluster.json("group list").len(), 3);
     assert_eq!(cluster.json("transaction list payments").len(), 1, "its master was away, and knows it again");

@@ -69,7 +69,7 @@ fn a_member_that_is_not_in_sync_leads_only_on_a_persons_word() {
     eventually(&place, "topic create orders");
     eventually(&place, "produce orders --body kept");
     let behind = Suspended::new(pid_of(&events, "dev-broker-0-1"));
-    // Acknowledged only once the other one has left the set.
+    // Acknowledged only once the other member has left the sync state set.
     eventually(&place, "produce orders --body alone");
     let refused = run(&place, "switchover 0 --to 1").unwrap_err();
     assert!(refused.contains("dev-broker-0-1 is not in sync"), "{refused}");
@@ -130,7 +130,8 @@ fn a_missing_group_and_a_frozen_name_server_are_reported_everywhere() {
     let forget = || [&place.name_server(), &second].map(|address| unregister(address, "dev-broker-1"));
     let missing = "dev-broker-1 is missing: none of its brokers is registered";
     let partial = "only a part of the cluster: no broker of dev-broker-1 is registered";
-    // `gantry up` is found by its first name server, so with the second one the controllers have to tell.
+    // `gantry up` is found by its first name server, so with the second one the controllers must report the missing
+    // group.
     for address in [&place.name_server(), &second] {
         for (line, code, words) in
             [("status", 6, missing), ("topic describe orders", 0, partial), ("group list", 0, partial)]
@@ -238,7 +239,7 @@ fn pid_of(events: &[Value], member: &str) -> rustix::process::Pid {
         .unwrap())
 }
 
-/// A process that stands still as long as this lives, so that a failed test leaves none behind.
+/// A process that is stopped until this is dropped, so that a failed test leaves none stopped.
 struct Suspended(rustix::process::Pid);
 
 impl Suspended {
@@ -261,7 +262,7 @@ fn run(place: &Place, line: &str) -> Result<String, String> {
     if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr)) }
 }
 
-/// On a busy machine an election may be under way at any moment.
+/// Retries a command until it succeeds, because on a busy machine an election may be in progress at any time.
 fn eventually(place: &Place, line: &str) -> String {
     until("the command to give the expected result", || {
         run(place, line).map_err(|why| format!("{line}: {why}"))
