@@ -15,7 +15,7 @@ pub fn get(port: u16, path: &str) -> Option<String> {
     Some(response)
 }
 
-/// As [`get`], for a test whose server runs on the same Tokio runtime.
+/// Runs [`get`] on a blocking thread, for a test whose server shares its Tokio runtime.
 pub async fn get_async(port: u16, path: &str) -> Option<String> {
     let path = path.to_owned();
     tokio::task::spawn_blocking(move || get(port, &path)).await.ok()?
@@ -55,7 +55,7 @@ pub fn metric(port: u16, name: &str, labels: &str) -> Option<f64> {
     sum(&get(port, "/metrics")?, name, labels)
 }
 
-/// As [`metric`], of a page that was fetched otherwise.
+/// Sums the metric `name` in the Prometheus text `text`, over all series that contain `labels`.
 pub fn sum(text: &str, name: &str, labels: &str) -> Option<f64> {
     let lines = text.lines().filter(|line| line.starts_with(name) && line.contains(labels));
     let ours = lines.filter(|line| matches!(line.as_bytes().get(name.len()), Some(b'{' | b' ')));

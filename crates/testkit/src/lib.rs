@@ -5,6 +5,7 @@
 //! - [`random`]: the seeded generator
 //! - [`ports`]: port ranges for tests that run side by side
 //! - [`http`]: probes, metrics and admin requests
+//! - `kubernetes`: a fake API server, with the feature of that name
 //! - [`setting`]: sizes and seeds from the environment
 //! - [`tools`]: the programs that `tests/setup` installs
 

@@ -1,5 +1,5 @@
-//! Ports for tests that run side by side in different processes. Each takes a slot: an offset that it adds to every port,
-//! protected by a file lock. All ports lie below the range that the kernel gives to outgoing connections.
+//! Port ranges for tests that run concurrently in different processes. Each test takes a slot: an offset for all its
+//! ports, protected by a file lock. All ports are below the kernel's ephemeral range.
 
 use std::fs::File;
 use std::net::{SocketAddr, TcpListener};

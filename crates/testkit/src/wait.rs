@@ -9,7 +9,7 @@ const INTERVAL: Duration = Duration::from_millis(2);
 /// A condition that starts a process is checked less often, so that polling leaves CPU time to what it waits for.
 const MAX_COST_PAUSE: Duration = Duration::from_millis(100);
 
-/// The result of checking a condition once: a `bool`, an `Option`, or a `Result` whose error tells what is missing.
+/// The result of checking a condition once: a `bool`, an `Option`, or a `Result` whose error describes what is missing.
 pub trait Outcome {
     /// What the wait returns.
     type Value;
@@ -47,13 +47,13 @@ pub fn until<O: Outcome>(what: &str, condition: impl FnMut() -> O) -> O::Value {
     until_within(what, DEADLINE, condition)
 }
 
-/// As [`until`], with another deadline.
+/// Checks `condition` until it holds and returns its value. Panics after `limit`.
 #[track_caller]
 pub fn until_within<O: Outcome>(what: &str, limit: Duration, condition: impl FnMut() -> O) -> O::Value {
     poll(what, limit, INTERVAL, condition)
 }
 
-/// As [`until_within`], with at least `interval` between two checks.
+/// Checks `condition` until it holds, with at least `interval` between checks. Panics after `limit`.
 #[track_caller]
 pub fn poll<O: Outcome>(
     what: &str,
@@ -73,11 +73,12 @@ pub fn poll<O: Outcome>(
     }
 }
 
-/// The same for tests that run in a Tokio runtime.
+/// Waiting for a condition in tests that run in a Tokio runtime.
 pub mod asynchronous {
     use super::{DEADLINE, Duration, INTERVAL, Outcome};
 
-    /// Checks before the first sleep. Other tasks get to run, but a paused clock does not advance.
+    /// Number of checks that only yield, before the first sleep. Yielding lets other tasks run without advancing a
+    /// paused clock.
     const YIELDS: u32 = 100;
 
     /// Checks `condition` until it holds, and returns its value.
@@ -88,7 +89,7 @@ pub mod asynchronous {
         until_within(what, DEADLINE, condition).await
     }
 
-    /// As [`until`], with another deadline.
+    /// Checks `condition` until it holds and returns its value. Panics after `limit`.
     pub async fn until_within<O: Outcome>(
         what: &str,
         limit: Duration,
