@@ -1,7 +1,7 @@
-//! SQL92 filters against Java's own: random expressions and properties, and every case that is kept. What differs is
-//! made as small as it gets and printed as a line for `broker/src/reads/filter/judged.tsv`.
+//! Differential test of SQL92 filters against Java's implementation, on random cases and on the saved ones. Each
+//! difference is minimized and printed as a line for `broker/src/filter/judged.tsv`.
 //!
-//! `FILTER_PAIRS` (default 5000) is how many; `FILTER_SEED` starts another series.
+//! `FILTER_PAIRS` sets the number of random cases (default 5000) and `FILTER_SEED` their seed.
 
 mod generator;
 
@@ -54,7 +54,7 @@ fn filters_say_what_java_says() {
 }
 
 impl Case {
-    /// As the judge reads it.
+    /// Formats the case as an input line for the Java program.
     fn line(&self) -> String {
         let fields = [std::slice::from_ref(&self.expression), &self.properties].concat();
         fields.iter().map(|field| field.replace('\n', "␊").replace('\t', "␉")).collect::<Vec<_>>().join("\t")
@@ -71,7 +71,7 @@ impl Case {
     }
 }
 
-/// Takes away whatever is not needed for `holds`: parts of the expression, long ones first, then properties.
+/// Minimizes a case while the predicate stays true: removes parts of the expression, longest first, then properties.
 fn smallest(mut case: Case, mut holds: impl FnMut(&Case) -> bool) -> Case {
     let mut length = case.expression.chars().count();
     while length > 0 {
@@ -101,7 +101,7 @@ fn smallest(mut case: Case, mut holds: impl FnMut(&Case) -> bool) -> Case {
     case
 }
 
-/// `tests/compat/reference/src/main/java/Filters.java`, a line in and a line out.
+/// Runs `tests/compat/reference/src/main/java/Filters.java`, which prints one result line per input line.
 struct Judge {
     process: Child,
     input: ChildStdin,
@@ -117,7 +117,7 @@ impl Judge {
         Judge { process, input, output }
     }
 
-    /// Returns the verdict on a case.
+    /// Returns Java's result for a case.
     fn ask(&mut self, case: &str) -> String {
         writeln!(self.input, "{case}").expect("the judge listens");
         let mut answer = String::new();

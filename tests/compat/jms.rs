@@ -1,5 +1,6 @@
-//! JMS through the gateway, with unmodified clients in one JVM. The checks are in `src/`; this file provides their servers
-//! and does what they ask. `JMS_ONLY` is a pattern for their names, `JMS_KILLS` the number of kills.
+//! Tests JMS through the gateway with unmodified clients in one JVM. The checks are in `src/`; this file runs the
+//! servers and executes the checks' requests. `JMS_ONLY` is a pattern for check names and `JMS_KILLS` the number of
+//! kills.
 
 mod frames;
 
@@ -216,7 +217,7 @@ fn routed_groups(cluster: &Cluster, topic: &str) -> usize {
     TopicRouteData::decode(&answer.body).map_or(0, |route| route.queue_datas.len())
 }
 
-/// A gateway whose clients have left holds nothing of theirs.
+/// Waits until the gateway has released all state of its disconnected clients.
 fn await_empty(gateway: &Gateway) {
     for gauge in
         ["gantry_gateway_connections", "gantry_gateway_subscriptions", "gantry_gateway_buffered_bytes"]

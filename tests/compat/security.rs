@@ -1,7 +1,8 @@
-//! TLS and rights, from outside.
+//! Black-box tests of TLS and access control.
 //!
 //! - `clients`: Apache's clients against `gantry up`; see README.md
-//! - `members`: TLS switched on, renewed and switched off under load, and what strangers get; `rig`: their servers
+//! - `members`: enabling, renewing and disabling TLS under load, and rejection of non-members
+//! - `rig`: the server fixture for `members`
 
 mod clients;
 mod members;

@@ -1,5 +1,5 @@
-//! TLS and access control under load: certificates that live two minutes are renewed, the members' authority is replaced
-//! and rights are switched on, without a failed send or a restart.
+//! Tests TLS and access control under load: two-minute certificates are renewed, the members' CA is replaced and ACLs
+//! are enabled, without a failed send or a restart.
 
 use planner::Timestamp;
 
@@ -17,14 +17,15 @@ const REQUIRED_AND_REPORT: &str = r#"{"tls": {"internal": "Required"},
     "listeners": [{"name": "internal", "type": "PodService", "port": 10911, "tls": {"mode": "Required"}}],
     "acl": {"enabled": true, "enforcement": "Report", "superUserSecretRef": {"name": "admin"}}}"#;
 
-/// The Java client verifies certificates and signs from the start, as applications do before rights are enforced.
+/// The Java client verifies certificates and signs requests from the start, as applications do before ACLs are
+/// enforced.
 pub fn access(kube: &Kube, namespace: &str) -> String {
     let cluster = Cluster::ready(kube, namespace, &Manifest { more: MORE, ..Manifest::named("safe") });
     let (first_end, pods) = (certificate_end(&cluster), cluster.identities(""));
     let login = Login { client_config: "safe-client", user: "admin", password: PASSWORD };
     let load = cluster.load(&Options { login: Some(login), ..Options::light() });
     let before = load.mark();
-    // The command finds the authority by itself.
+    // The CLI discovers the CA itself.
     let describe = |more: &[&str]| {
         gantry(namespace, &[&["topic", "describe", "load", "--cluster", "safe"], more].concat())
     };

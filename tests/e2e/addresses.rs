@@ -1,4 +1,5 @@
-//! Clients inside and outside at once: each asks the name servers at its listener's port and gets addresses it can reach.
+//! Tests internal and external listeners together: a client that queries the name servers on a listener's port gets
+//! broker addresses it can reach.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use crate::cluster::{Cluster, LONG, Manifest};
 use crate::kube::{Kube, until};
 use crate::say;
 
-/// Runs checks through every listener, moves a broker to another node, and takes a listener away.
+/// Runs checks through every listener, moves a broker to another node, and removes listeners.
 pub fn addresses(kube: &Kube, namespace: &str) -> String {
     let more = format!(
         "    autoCreateTopics: true
@@ -22,7 +23,7 @@ pub fn addresses(kube: &Kube, namespace: &str) -> String {
   - {{ name: named, type: Template, port: 30911, advertised: {{ hostTemplate: \"{{pod}}-named.{namespace}.svc\" }} }}
 "
     );
-    // A volume of this host would keep its pod on one node.
+    // A local volume would pin its pod to one node.
     let manifest =
         Manifest { name_servers: 2, storage: "type: EmptyDir", more: &more, ..Manifest::named("ways") };
     let cluster = Cluster::ready(kube, namespace, &manifest);
@@ -53,7 +54,7 @@ pub fn addresses(kube: &Kube, namespace: &str) -> String {
     figures.join(", ")
 }
 
-/// Takes the slave from its node: clients are led to the new one, and nothing restarts for it.
+/// Moves the slave to another node and checks that clients get its new address without other pods restarting.
 fn moved(cluster: &Cluster<'_>) -> String {
     let Cluster { kube, namespace, .. } = cluster;
     let slave = cluster.broker(0, 1);
@@ -91,7 +92,7 @@ fn moved(cluster: &Cluster<'_>) -> String {
     "a slave moved".to_owned()
 }
 
-/// Returns the name servers for a listener, by the status.
+/// Returns a listener's name server addresses from the cluster status.
 fn endpoints(cluster: &Cluster<'_>, listener: &str) -> Vec<String> {
     until(&format!("the status says where {listener} is"), LONG, || {
         let status = cluster.status();
@@ -101,7 +102,7 @@ fn endpoints(cluster: &Cluster<'_>, listener: &str) -> Vec<String> {
     })
 }
 
-/// Asks the name servers' pods at the listener's port where the brokers are.
+/// Queries a name server pod on the listener's port for the broker addresses.
 fn told(cluster: &Cluster<'_>, listener: &str) -> BTreeSet<String> {
     until(&format!("name servers know brokers of {listener}"), Duration::from_secs(60), || {
         let pod = cluster.pod("ways-namesrv-0").ok_or("no pod")?;

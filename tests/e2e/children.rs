@@ -1,5 +1,5 @@
-//! What belongs to a cluster is the operator's: deleted by hand it comes back, changed by hand it is set right. What
-//! others add stays where it has no effect.
+//! Tests that the operator recreates deleted child resources and reverts manual edits, while keeping labels and
+//! annotations added by others.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -15,7 +15,7 @@ use crate::say;
 /// How long a deleted or changed child may be missing.
 const BACK: Duration = Duration::from_secs(5);
 
-/// Kinds of children, as kubectl calls them, and where they are in the API. Volume claims are not children.
+/// Kinds of child resources, as kubectl names them, with their API paths. PVCs are not owned by the cluster.
 const KINDS: &[(&str, &str)] = &[
     ("serviceaccounts", "/api/v1"),
     ("secrets", "/api/v1"),
@@ -75,7 +75,7 @@ fn addresses(cluster: &Cluster<'_>) -> BTreeMap<String, Value> {
     of_brokers.map(|service| (pod_name(&service).to_owned(), service["spec"]["clusterIP"].clone())).collect()
 }
 
-/// Somebody else has the address of a service by the time it can come back: it gets another one, which clients learn.
+/// Checks that a Service whose cluster IP was taken while it was deleted is recreated with a new one.
 fn lost_address(cluster: &Cluster<'_>) {
     let Cluster { kube, namespace, .. } = cluster;
     let name = cluster.broker(0, 1);
@@ -84,7 +84,7 @@ fn lost_address(cluster: &Cluster<'_>) {
     cluster.until_paused();
     kube.ctl(&format!("delete service -n {namespace} {name}"));
     let taken = before.as_str().expect("an address");
-    // The API server gives it back only a moment after the service is gone.
+    // The API server releases the IP shortly after the Service is deleted.
     let steal = format!("create service clusterip -n {namespace} thief --tcp=80 --clusterip={taken}");
     until("somebody else has the address", LONG, || {
         let output = kube.ctl_with(&steal, "");
@@ -100,14 +100,14 @@ fn lost_address(cluster: &Cluster<'_>) {
     assert!(after.is_string() && after != before, "{name} has {after}, had {before}");
 }
 
-/// With a new secret the members still do what the operator says, as soon as they have it too.
+/// Checks that the operator can still configure the members after the internal Secret is regenerated.
 fn new_secret(cluster: &Cluster<'_>) {
     cluster.kube.ctl(&format!("delete secret -n {} kids-internal", cluster.namespace));
     cluster.patch(r#"{"brokers": {"autoCreateTopics": true}}"#);
     cluster.until_settled(LONG);
 }
 
-/// A change by hand, where it is seen, and what has to be there again.
+/// Manual edits: kind, API path, object name, JSON pointer of the field to be restored, and JSON patch.
 const EDITS: &[(&str, &str, &str, &str, &str)] = &[
     (
         "services",
@@ -174,7 +174,7 @@ const EDITS: &[(&str, &str, &str, &str, &str)] = &[
     ),
 ];
 
-/// Changes owned fields, and adds a label and an annotation of someone else's to the same objects.
+/// Edits operator-owned fields, and adds a third-party label and annotation to the same objects.
 fn edits(cluster: &Cluster<'_>) -> usize {
     let Cluster { kube, namespace, .. } = cluster;
     for (kind, api, name, field, edit) in EDITS {
@@ -199,7 +199,7 @@ fn edits(cluster: &Cluster<'_>) -> usize {
     EDITS.len()
 }
 
-/// Returns a field; settings without their revision, which is another after a change.
+/// Returns a field. Settings are returned without `configRevision`, which differs after a change.
 fn owned(object: &Value, field: &str) -> Option<Value> {
     let value = object.pointer(field)?;
     let lines =

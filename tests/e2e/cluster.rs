@@ -1,4 +1,4 @@
-//! A RocketMQCluster in a namespace of its own, as its user sees it.
+//! Helpers to create, change and inspect a RocketMQCluster through the Kubernetes API.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -8,32 +8,32 @@ use serde_json::Value;
 use crate::kube::{Kube, until};
 use crate::load::{Load, Options, client_pod};
 
-/// How long anything may take that is not measured: the machine may be busy with other scenarios.
+/// Timeout of steps that are not measured. Other scenarios may keep the machine busy.
 pub const LONG: Duration = Duration::from_secs(180);
 
-/// How long a group of checks may take; core takes half a minute on a machine of its own.
+/// Timeout of a group of checks. `core` takes 30 s on an idle machine.
 const CHECKS: Duration = Duration::from_secs(300);
 
-/// The checks of the group `core` that judge a time.
+/// The checks of group `core` that measure latency.
 const LATENCY: &str = "long-poll-latency,pull-long-poll";
 
-/// How long the clients of checks wait for an answer, ms: the machine may be busy with other scenarios.
+/// Request timeout of the clients in checks. Other scenarios may keep the machine busy.
 const PATIENCE_MS: u32 = 15_000;
 
-/// The manifest of a scenario's cluster. Its logs are small: there are many on one disk.
+/// Manifest of a scenario's cluster. Commit log segments are small because many share one disk.
 pub struct Manifest<'a> {
     pub name: &'a str,
     pub name_servers: u32,
     pub groups: u32,
     pub replicas: u32,
-    /// What stands in the braces of the brokers' `storage`.
+    /// Contents of the flow mapping `brokers.storage`.
     pub storage: &'a str,
-    /// Lines below the brokers' storage, indented like it or like `brokers`.
+    /// Extra YAML lines after `brokers.storage`, indented as its siblings or as siblings of `brokers`.
     pub more: &'a str,
 }
 
 impl<'a> Manifest<'a> {
-    /// Returns a name server, and a group of two.
+    /// Returns a manifest with one name server and one group of two brokers.
     pub fn named(name: &'a str) -> Manifest<'a> {
         Manifest { name, name_servers: 1, groups: 1, replicas: 2, storage: "size: 1Gi", more: "" }
     }
@@ -60,7 +60,7 @@ spec:
     }
 }
 
-/// A cluster.
+/// Handle to a RocketMQCluster resource.
 pub struct Cluster<'a> {
     pub kube: &'a Kube,
     pub namespace: String,
@@ -72,7 +72,7 @@ impl<'a> Cluster<'a> {
     /// Applies a manifest in this namespace.
     ///
     /// # Panics
-    /// When it is refused.
+    /// When the API server rejects it.
     pub fn apply(kube: &'a Kube, namespace: &str, manifest: &str) -> Cluster<'a> {
         let cluster = Cluster::named(kube, namespace, manifest);
         kube.apply(namespace, manifest);
@@ -98,7 +98,7 @@ impl<'a> Cluster<'a> {
         (cluster, load)
     }
 
-    /// Returns the cluster of a manifest that is applied otherwise.
+    /// Returns a handle for a manifest without applying it.
     pub fn named(kube: &'a Kube, namespace: &str, manifest: &str) -> Cluster<'a> {
         let after = manifest.split_once("\nmetadata:").and_then(|(_, rest)| rest.split_once("name: "));
         let name = after.and_then(|(_, rest)| rest.split([' ', '\n', ',']).next());
@@ -125,7 +125,7 @@ impl<'a> Cluster<'a> {
         kube.get(&format!("/apis/gantry.rs/v1alpha1/namespaces/{namespace}/rocketmqclusters/{name}"))
     }
 
-    /// Returns its status; null when nobody answers.
+    /// Returns its status, or null if it cannot be read.
     pub fn status(&self) -> Value {
         self.get().map(|cluster| cluster["status"].clone()).unwrap_or_default()
     }
@@ -150,7 +150,7 @@ impl<'a> Cluster<'a> {
         })
     }
 
-    /// Waits until the present spec is carried out and the cluster is Ready.
+    /// Waits until the operator has observed the current spec and the cluster is Ready.
     pub fn until_settled(&self, limit: Duration) {
         until(&format!("{}/{} is settled", self.namespace, self.name), limit, || {
             let cluster = self.get().ok_or("it cannot be read")?;
@@ -164,13 +164,13 @@ impl<'a> Cluster<'a> {
     /// Merges into the spec.
     ///
     /// # Panics
-    /// When it is refused.
+    /// When the API server rejects the patch.
     pub fn patch(&self, spec: &str) {
         let refused = self.try_patch(spec).err();
         assert!(refused.is_none(), "patch {spec}: {}", refused.unwrap_or_default());
     }
 
-    /// Merges into the spec; the refusal when it is refused.
+    /// Applies a merge patch to the spec. Returns kubectl's error output on rejection.
     pub fn try_patch(&self, spec: &str) -> Result<(), String> {
         let patch = format!("{{\"spec\": {spec}}}");
         let mut command = self.kube.kubectl();
@@ -212,24 +212,25 @@ impl<'a> Cluster<'a> {
         status["endpoints"]["nameServers"].as_str().expect("a cluster with name servers").to_owned()
     }
 
-    /// Returns the cluster's pods whose names begin so.
+    /// Returns the cluster's pods with the given name prefix.
     pub fn pods(&self, beginning: &str) -> Vec<Value> {
         let pods = self.list("pods", "/api/v1");
         pods.into_iter().filter(|pod| pod_name(pod).starts_with(beginning)).collect()
     }
 
-    /// Returns the cluster's objects of a kind, given as kubectl calls it and where it is in the API.
+    /// Lists the cluster's objects of a kind, given its plural name and API path.
     pub fn list(&self, kind: &str, api: &str) -> Vec<Value> {
         let Cluster { kube, namespace, name, .. } = self;
         kube.list(&format!("{api}/namespaces/{namespace}/{kind}?labelSelector=gantry.rs/cluster={name}"))
     }
 
-    /// Returns the uids of the pods whose names begin so: a pod that was replaced has another.
+    /// Returns the UIDs of the pods with the given name prefix, to detect replaced pods.
     pub fn uids(&self, beginning: &str) -> BTreeMap<String, String> {
         self.pods(beginning).iter().map(|pod| (pod_name(pod).to_owned(), uid(pod))).collect()
     }
 
-    /// Returns for each of these pods its uid and restarts: a container that was started again counts as another, too.
+    /// Returns the UID and restart count of the pods with the given name prefix, to detect replacements and container
+    /// restarts.
     pub fn identities(&self, beginning: &str) -> BTreeMap<String, (String, u64)> {
         let pods = self.pods(beginning);
         pods.iter().map(|pod| (pod_name(pod).to_owned(), (uid(pod), restarts(pod)))).collect()
@@ -250,8 +251,8 @@ impl<'a> Cluster<'a> {
         Load::start(self.kube, &self.namespace, &self.name_servers(), options)
     }
 
-    /// Runs the group `core` of the client checks in a pod and returns its last line. What judges a time is left out:
-    /// beside other scenarios it would measure them. See [`Cluster::check_latency`].
+    /// Runs the client checks of group `core` in a pod and returns the last output line. Latency checks are skipped
+    /// because concurrent scenarios would distort them; see [`Cluster::check_latency`].
     ///
     /// # Panics
     /// When one fails; with what it printed.
@@ -313,7 +314,7 @@ pub fn pod_name(pod: &Value) -> &str {
     pod["metadata"]["name"].as_str().unwrap_or_default()
 }
 
-/// Says whether a pod is Ready.
+/// Returns whether a pod is Ready.
 pub fn is_ready(pod: &Value) -> bool {
     condition(&pod["status"], "Ready").is_some_and(|(status, _, _)| status == "True")
 }

@@ -1,4 +1,5 @@
-//! What Kubernetes and the operator say: everything one wants to see after a failure, and what nobody may see after a success.
+//! Prints diagnostics after a failed scenario, removes leftover namespaces, and collects errors from the operator's
+//! log.
 
 use std::time::Duration;
 
@@ -39,8 +40,8 @@ pub fn remove(kube: &Kube, namespace: &str) {
     });
 }
 
-/// Returns the lines with ERROR in the logs of the operator's pods: a person would have to act. What the Kubernetes client
-/// says of each failed request is not among them: while the API server is away they fail, and the operator tries again.
+/// Returns the ERROR lines in the logs of the operator's pods; each would need an administrator's action. Errors of the
+/// Kubernetes client are excluded: requests fail while the API server is down, and the operator retries them.
 pub fn operator_errors(kube: &Kube) -> Vec<String> {
     let pods = kube.list(&format!("/api/v1/namespaces/{SYSTEM}/pods"));
     let mut lines = Vec::new();

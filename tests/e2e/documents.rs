@@ -1,4 +1,5 @@
-//! Topics, groups and users as documents: a thousand at once, adoption, drift, rotation, deletion, and another namespace.
+//! Tests topic, consumer group and user resources: a thousand topics at once, adoption, drift, password rotation,
+//! deletion, and access from another namespace.
 
 use std::io::Write;
 use std::time::{Duration, Instant};
@@ -30,7 +31,7 @@ pub fn documents(kube: &Kube, namespace: &str) -> String {
     let home = Team { kube, namespace, home: namespace };
     home.apply("Topic", "early", json!({}));
     home.until("Topic", "early", "ClusterNotReady");
-    // With this default only Gantry's own policy keeps the other namespace in.
+    // With this default, only Gantry's own policy restricts the other namespace.
     let more = "  acl: { enabled: true, defaultPolicy: Allow, superUserSecretRef: { name: admin } }\n";
     let cluster = Cluster::ready(
         kube,
@@ -57,7 +58,7 @@ fn adopt_and_correct(home: &Team<'_>) {
     home.apply("Topic", "orders", json!({ "reclaimPolicy": "Delete" }));
     home.until("Topic", "orders", "InSync");
     home.admin("topic create orders --queues 2");
-    // Any document brings the next look at all of them forward.
+    // Applying any document triggers an early reconcile of all of them.
     home.apply("ConsumerGroup", "billing", json!({}));
     until("the drift is reported", LONG, || {
         let status = home.until("Topic", "orders", "InSync").to_string();
@@ -156,7 +157,7 @@ fn many(home: &Team<'_>) -> Duration {
         }
     });
     crate::say!("documents", "kubectl took {:.1?}", begin.elapsed());
-    // Listing all of them again and again would keep the API server from the operator's writes.
+    // Wait for the last topic first: repeatedly listing all of them would slow down the operator's writes.
     home.until("Topic", &format!("many-{:04}", TOPICS - 1), "InSync");
     until("all topics are Ready", LONG, || {
         let all = home.kube.list(&home.path("Topic", ""));
@@ -195,7 +196,7 @@ impl Team<'_> {
         )
     }
 
-    /// Waits for a reason that is about the present spec, and returns the status.
+    /// Waits until the condition has `reason` for the current generation, and returns the status.
     fn until(&self, kind: &str, name: &str, reason: &str) -> Value {
         until(&format!("{kind} {}/{name} is {reason}", self.namespace), LONG, || {
             let document = self.kube.get(&self.path(kind, &format!("/{name}"))).ok_or("it cannot be read")?;

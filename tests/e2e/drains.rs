@@ -1,4 +1,4 @@
-//! Nodes that are drained for their maintenance, one after the other: a cluster whose messages wait for a slave goes on.
+//! Drains the nodes one at a time and checks that a cluster with synchronous replication keeps accepting sends.
 
 use std::time::Duration;
 
@@ -9,10 +9,10 @@ use crate::kube::{Kube, run, until};
 use crate::load::Options;
 use crate::say;
 
-/// How long nothing may be acknowledged: a send to a master that goes, and its second try at another group.
+/// Longest allowed gap between acknowledgements: one send to a stopping master plus its retry on another group.
 const SILENCE: Duration = Duration::from_secs(5);
 
-/// Drains every node in turn, as `kubectl drain` does it, and lets it back.
+/// Drains each node in turn with `kubectl drain`, then uncordons it.
 pub fn drains(kube: &Kube, namespace: &str) -> String {
     let more = "    replication: { mode: Sync }\n    scheduling: { antiAffinity: Required }\n";
     let storage = "size: 1Gi, storageClassName: movable";

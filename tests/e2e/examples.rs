@@ -1,4 +1,4 @@
-//! The manifests of `deploy/`, as they are: applied, Ready, and good for the official clients.
+//! Applies the example manifests in `deploy/` and checks that they become Ready and serve the official clients.
 
 use std::time::Duration;
 
@@ -12,8 +12,8 @@ use crate::say;
 /// How long three groups of two may take from apply to Ready.
 const READY: Duration = Duration::from_secs(60);
 
-/// What examples ask for and this host does not have: a storage class, eight cores, addresses outside, and a GiB for the
-/// first segment of each of thirty logs.
+/// Replacements for what the examples need but this host lacks: a storage class, eight cores, external addresses, and 1
+/// GiB for the first segment of each of thirty commit logs.
 const INSTEAD: &[(&str, &str)] = &[
     ("  brokers:\n", "  brokers:\n    config: { mappedFileSizeCommitLog: 64MiB }\n"),
     ("size: 500Gi, storageClassName: fast-ssd", "size: 100Gi"),
@@ -64,7 +64,7 @@ pub fn checks(kube: &Kube, namespace: &str) -> String {
 fn check(kube: &Kube, namespace: &str, name: &str) -> String {
     let cluster = Cluster::apply(kube, namespace, &example(name));
     let time = cluster.wait_ready(LONG);
-    // The checks make a topic by sending; the examples leave that to an administrator.
+    // The checks rely on automatic topic creation, which the examples disable.
     cluster.patch(
         r#"{"brokers": {"autoCreateTopics": true}, "deletion": {"protection": false, "policy": "Delete"}}"#,
     );

@@ -1,5 +1,5 @@
-//! Mode `Controller` under load: masters move on purpose and no send fails, masters die and nothing acknowledged is lost;
-//! and the way there from a fixed mode.
+//! Tests `Controller` mode under load: planned master changes fail no send, and unplanned ones lose no acknowledged
+//! message. Also tests migration from a fixed-role mode.
 
 use std::time::{Duration, Instant};
 
@@ -12,10 +12,10 @@ use crate::kube::{Kube, until};
 use crate::load::{Load, Options};
 use crate::say;
 
-/// Eleven pods, most of them one after the other.
+/// Timeout of a rolling restart of eleven pods, most of them sequential.
 const ROLL: Duration = Duration::from_secs(400);
 
-/// Something that happens to the cluster, and above all to the master of its first group.
+/// A disruption of the cluster, mainly of the master of its first group.
 type Event = fn(&Cluster<'_>, &Load);
 
 /// `deploy/failover.yaml`, with a controller and a member of each group on every node.
@@ -58,7 +58,7 @@ pub fn failover(kube: &Kube, namespace: &str) -> String {
     format!("{}; {}", figures.join(", "), ledger.words())
 }
 
-/// A group in mode `Sync` gets controllers; what it had acknowledged before is read from a master that was its slave.
+/// Migrates a `Sync` group to `Controller` mode and reads the earlier messages from the promoted slave.
 pub fn migration(kube: &Kube, namespace: &str) -> String {
     let manifest = Manifest { more: "    replication: { mode: Sync }\n", ..Manifest::named("moved") };
     let (cluster, load) = Cluster::under_load(kube, namespace, &manifest, &Options::light());
@@ -113,7 +113,8 @@ fn kill(cluster: &Cluster<'_>, _: &Load) {
     cluster.kube.kill(&cluster.namespace, &master(cluster));
 }
 
-/// The load is on node 3. Of the others one without an operator goes, if there is one: it turns the address.
+/// Disconnects the master's node. The load runs on node 3. Prefers a node without an operator, because the operator has
+/// to redirect the Service.
 fn cut_off(cluster: &Cluster<'_>, load: &Load) {
     let is_on = |pod: &Value, node: u32| pod["spec"]["nodeName"] == format!("node{node}");
     let operators = cluster.kube.list(&format!("/api/v1/namespaces/{SYSTEM}/pods"));
@@ -134,7 +135,7 @@ fn cut_off(cluster: &Cluster<'_>, load: &Load) {
     until_replaced(cluster, before);
 }
 
-/// Makes a member master by the annotation; anew, should an election come between.
+/// Makes a member master with the switchover annotation, repeating the request if an election intervenes.
 fn hand_over(cluster: &Cluster<'_>, to: u32) {
     let Cluster { kube, namespace, name, .. } = cluster;
     let mut asked = None;
@@ -173,7 +174,7 @@ fn until_replaced(cluster: &Cluster<'_>, before: u64) {
     });
 }
 
-/// Returns the services that lead to another pod than their own.
+/// Returns the Services that are redirected to another member's pod.
 fn turned(cluster: &Cluster<'_>) -> Vec<String> {
     let is_turned = |service: &&Value| {
         let pod = service["spec"]["selector"]["statefulset.kubernetes.io/pod-name"].as_str();
@@ -196,7 +197,7 @@ fn heal(cluster: &Cluster<'_>) {
     cluster.until_settled(LONG);
 }
 
-/// Waits until the first group has acknowledged more than can have been on the way.
+/// Waits until the first group has acknowledged more messages than could have been in flight.
 fn flows(cluster: &Cluster<'_>, load: &Load) {
     let group = format!("{}-broker-0", cluster.name);
     let before = load.status().acknowledged_by(&group);

@@ -18,7 +18,7 @@ pub fn gateway(kube: &Kube, namespace: &str) -> String {
     };
     says(&["status", "mq"], &format!("mq-gateway.{namespace}.svc:5672; 2 of 2 gateways ready"));
     says(&["topic", "create", "things"], "topic things");
-    // This host reaches Services, once kube-proxy has heard of their pods.
+    // Services are reachable from this host once kube-proxy has their endpoints.
     until("a subscriber gets what is sent by MQTT and by AMQP", LONG, || {
         let service = kube
             .get(&format!("/api/v1/namespaces/{namespace}/services/mq-gateway"))

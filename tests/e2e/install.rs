@@ -1,4 +1,4 @@
-//! What has to be there before the first scenario: images, three nodes, the operator; and all of it gone afterwards.
+//! Sets up images, three nodes and the operator before the first scenario, and tears them down afterwards.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -12,11 +12,11 @@ use crate::say;
 
 /// The namespace of the operator.
 pub const SYSTEM: &str = "gantry-system";
-/// The version of the workspace, which the manifests of `deploy/` name; and one that can follow it.
+/// The workspace version, which the manifests in `deploy/` use. [`NEXT_VERSION`] is the upgrade target.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 pub const NEXT_VERSION: &str = "0.1.1";
 
-/// What images are called before their own names: nodes find those that are loaded by it, and pull none.
+/// Image name prefix under which nodes find the preloaded images without pulling.
 pub const PREFIX: &str = "docker.io/library/";
 
 /// Builds the images, starts the nodes and installs the operator; with `keep`, all of it stays.
@@ -34,10 +34,11 @@ pub fn up(keep: bool) -> (Kube, Down) {
     (kube, down)
 }
 
-/// Installs the chart as the README says, or brings what is installed up to date; the plain YAML would be taken too.
+/// Installs or upgrades the chart as the README describes, and checks that the plain YAML would be accepted too.
 fn operator(kube: &Kube, image: &Path) {
     let sum = run(Command::new("sha256sum").arg(image));
-    // A cluster that is kept has pods with an older image of the same name. More than one scenario restarts pods.
+    // The image checksum annotation replaces operator pods that run an older image of the same name. Several scenarios
+    // restart pods concurrently.
     helm(&format!(
         "upgrade --install gantry-operator charts/gantry-operator -n {SYSTEM} --create-namespace \
          --set image.prefix={PREFIX} --set rollout.maxClusters=8 --set logging.format=Text \
@@ -54,7 +55,7 @@ fn operator(kube: &Kube, image: &Path) {
     }
 }
 
-/// Runs helm with these words, separated by blanks, at the root of the workspace.
+/// Runs `helm` with whitespace-separated arguments in the workspace root.
 ///
 /// # Panics
 /// When it fails.
@@ -92,8 +93,8 @@ fn images() -> Vec<PathBuf> {
     archives
 }
 
-/// Takes everything down when it is dropped, and also when this process ends in any other way: a shell waits for the
-/// end of its input.
+/// Tears down the Kubernetes cluster when dropped. A helper shell waits for its input to close, so teardown also
+/// happens if this process is killed.
 pub struct Down {
     watch: Option<Child>,
 }
@@ -113,7 +114,7 @@ impl Down {
             .arg(here().join("kube/kube"))
             .env("KUBE_OWNER", std::process::id().to_string())
             .stdin(Stdio::piped())
-            // Ctrl-C is not for it.
+            // A separate process group shields it from Ctrl-C.
             .process_group(0)
             .spawn()
             .expect("sh starts");

@@ -1,5 +1,5 @@
-//! What breaks: processes, pods, nodes, the operator, the API server. The cluster heals, nothing acknowledged is lost, and
-//! who is not hit does not notice.
+//! Kills processes, pods, nodes, the operator and the API server. Checks that the cluster recovers, no acknowledged
+//! message is lost, and unaffected clients see no errors.
 
 use std::time::{Duration, Instant};
 
@@ -12,12 +12,12 @@ use crate::kube::{Kube, during, script, until};
 use crate::load::{Ledger, Load, Options};
 use crate::say;
 
-/// How long the API server is away.
+/// How long the API server is stopped.
 const API_AWAY: Duration = Duration::from_secs(60);
-/// How long a client may wait for an answer when nothing that serves it is hit, on a busy machine.
+/// Longest allowed gap between acknowledgements while no broker is affected.
 const UNNOTICED: Duration = Duration::from_secs(2);
 
-/// One after the other, and healed in between.
+/// Injects each fault in turn and waits for recovery in between.
 pub fn kills(kube: &Kube, namespace: &str) -> String {
     let more = "    replication: { mode: Sync, requiredAcks: 2 }\n";
     let manifest = Manifest { name_servers: 2, groups: 2, more, ..Manifest::named("kills") };
@@ -88,7 +88,7 @@ fn delete(cluster: &Cluster<'_>, pod: &str) {
     });
 }
 
-/// Cuts off a node that has a broker and not the load, until Kubernetes gives it up; then connects it again.
+/// Disconnects a node that runs a broker but not the load until its pods are not Ready, then reconnects it.
 fn node(cluster: &Cluster<'_>) {
     let brokers = cluster.pods(&format!("{}-broker-", cluster.name));
     let on = |node: u32| brokers.iter().filter(move |pod| pod["spec"]["nodeName"] == format!("node{node}"));
@@ -108,7 +108,7 @@ fn node(cluster: &Cluster<'_>) {
     drop(away);
 }
 
-/// Kills the operator again and again while it has work to do: a group comes.
+/// Kills the operator repeatedly while it adds a broker group.
 fn operator(cluster: &Cluster<'_>, load: &Load) -> String {
     let marked = load.mark();
     cluster.scale(3);
@@ -130,7 +130,7 @@ fn kill_operator(kube: &Kube) {
     kube.ctl(&format!("delete pod -n {SYSTEM} -l app.kubernetes.io/name=gantry-operator --force --grace-period=0 --wait=false"));
 }
 
-/// Takes away the API server, and meanwhile the operator.
+/// Stops the API server and kills the operator during the outage.
 fn api_server(cluster: &Cluster<'_>, load: &Load) -> String {
     let marked = load.mark();
     let mut operators = Vec::new();
@@ -167,7 +167,7 @@ fn api_server(cluster: &Cluster<'_>, load: &Load) -> String {
     )
 }
 
-/// On a busy machine too, it is well below the time for which the API server is stopped.
+/// Returns the allowed gap between acknowledgements. Even in untimed runs it is well below the API server's downtime.
 fn max_silence() -> Duration {
     if is_timed() { UNNOTICED } else { API_AWAY / 2 }
 }
@@ -178,7 +178,7 @@ fn unnoticed(load: &Load, marked: &Ledger, what: &str) {
     assert!(now.silence < max_silence(), "no acknowledgement for {:?} while {what}", now.silence);
 }
 
-/// Waits until every pod is ready and the cluster says so, of what is now.
+/// Waits until every pod is ready and the cluster is Ready for its current spec.
 fn heal(cluster: &Cluster<'_>) {
     until("every pod is ready", LONG, || {
         let pods = cluster.pods("");
@@ -188,7 +188,7 @@ fn heal(cluster: &Cluster<'_>) {
     cluster.until_settled(LONG);
 }
 
-/// Says whether 200 more messages were acknowledged, and what was is read.
+/// Returns a predicate that holds once 200 more messages are acknowledged and the consumer has nearly caught up.
 fn flows(before: &Ledger) -> impl Fn(&Ledger) -> bool + use<> {
     let acknowledged = before.acknowledged;
     move |now| now.acknowledged >= acknowledged + 200 && now.missing < 100

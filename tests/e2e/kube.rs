@@ -1,4 +1,4 @@
-//! The Kubernetes of `tests/kube`, used as a person uses it (`kubectl`) and as a program does (the API, for looking often).
+//! Access to the Kubernetes cluster of `tests/kube`: `kubectl` for changes, and the HTTP API for frequent polling.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 pub use tests::command::output as run;
 
-/// Between two looks; a look costs the API server a few milliseconds.
+/// Each poll costs the API server a few milliseconds.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 
 /// A running cluster of nodes.
@@ -60,7 +60,7 @@ impl Kube {
         command
     }
 
-    /// Runs `kubectl` with these words, separated by blanks, and returns what it printed.
+    /// Runs `kubectl` with whitespace-separated arguments and returns its output.
     ///
     /// # Panics
     /// When it fails.
@@ -68,7 +68,7 @@ impl Kube {
         run(self.kubectl().args(words.split_whitespace()))
     }
 
-    /// Runs `kubectl` with these words and something on its standard input.
+    /// Runs `kubectl` with whitespace-separated arguments and `input` on standard input.
     pub fn ctl_with(&self, words: &str, input: &str) -> Output {
         let mut child = self
             .kubectl()
@@ -78,7 +78,7 @@ impl Kube {
             .stderr(Stdio::piped())
             .spawn()
             .expect("kubectl starts");
-        // It may refuse before it has read everything.
+        // kubectl may fail before it has read all input.
         let _ = child.stdin.take().expect("its input is a pipe").write_all(input.as_bytes());
         child.wait_with_output().expect("kubectl ends")
     }
@@ -86,20 +86,20 @@ impl Kube {
     /// Applies a manifest.
     ///
     /// # Panics
-    /// When it is refused.
+    /// When the API server rejects it.
     pub fn apply(&self, namespace: &str, manifest: &str) {
         let output = self.ctl_with(&format!("apply -n {namespace} -f -"), manifest);
         let complaint = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "kubectl apply: {complaint}\n{manifest}");
     }
 
-    /// Makes a namespace whose pods must fit into the strictest profile.
+    /// Creates a namespace that enforces the `restricted` Pod Security Standard.
     pub fn namespace(&self, name: &str) {
         self.ctl(&format!("create namespace {name}"));
         self.ctl(&format!("label namespace {name} pod-security.kubernetes.io/enforce=restricted"));
     }
 
-    /// Returns an object or a list by its path in the API; `None` when it does not exist or nobody answers.
+    /// Returns an object or list by API path, or `None` if it does not exist or the API server is unavailable.
     pub fn get(&self, path: &str) -> Option<Value> {
         let mut stream = TcpStream::connect(("127.0.0.1", self.port)).ok()?;
         stream.set_read_timeout(Some(Duration::from_secs(10))).ok()?;
@@ -111,7 +111,7 @@ impl Kube {
         head.lines().next()?.contains(" 200 ").then(|| serde_json::from_slice(&answer[body..]).ok())?
     }
 
-    /// Returns the items of a list; none when nobody answers.
+    /// Returns the items of a list, or none if the API server is unavailable.
     pub fn list(&self, path: &str) -> Vec<Value> {
         let Some(Value::Object(mut list)) = self.get(path) else { return Vec::new() };
         match list.remove("items") {
@@ -120,13 +120,13 @@ impl Kube {
         }
     }
 
-    /// Makes released volumes free again, and enough free ones, of 200 Gi each; expandable ones of 1 Gi.
+    /// Recycles released PersistentVolumes and provisions enough free ones: 200 Gi each, or 1 Gi for expandable ones.
     pub fn volumes(&self) {
         let _one = self.volumes.lock().unwrap_or_else(|e| e.into_inner());
         run(script().args(["volumes", "20", "200Gi"]));
     }
 
-    /// Returns the folder of a claim's volume on this host.
+    /// Returns the host directory that backs a PVC.
     pub fn volume_of(&self, namespace: &str, claim: &str) -> PathBuf {
         let claim = self.get(&format!("/api/v1/namespaces/{namespace}/persistentvolumeclaims/{claim}"));
         let claim = claim.expect("a claim that is there");
@@ -177,7 +177,7 @@ impl Drop for Cordon<'_> {
     }
 }
 
-/// Something that was taken away, until this is dropped.
+/// An outage of a node or the API server, which ends when this is dropped.
 pub struct Away {
     back: Vec<String>,
 }
@@ -208,19 +208,19 @@ impl Drop for Kube {
     }
 }
 
-/// Looks until `condition` holds, and returns what it gives.
+/// Polls until `condition` succeeds and returns its value.
 ///
 /// # Panics
-/// When it does not within `limit`; the message names `what`, and what was so the last time.
+/// After `limit`, with `what` and the last error.
 #[track_caller]
 pub fn until<T>(what: &str, limit: Duration, condition: impl FnMut() -> Result<T, String>) -> T {
     testkit::wait::poll(what, limit, LOOK_EVERY, condition)
 }
 
-/// Looks for `time`, and returns when nothing changed.
+/// Asserts that `condition` keeps succeeding for `time`.
 ///
 /// # Panics
-/// When `condition` fails; with its words.
+/// With the error of `condition`, as soon as it fails.
 pub fn during(what: &str, time: Duration, mut condition: impl FnMut() -> Result<(), String>) {
     let end = Instant::now() + time;
     while Instant::now() < end {

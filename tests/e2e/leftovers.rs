@@ -1,4 +1,4 @@
-//! What a manifest says no more is nowhere any more: not in one of many StatefulSets, not after many changes.
+//! Checks that fields removed from the manifest disappear from every StatefulSet, even after many rapid changes.
 
 use serde_json::Value;
 
@@ -6,14 +6,14 @@ use crate::cluster::{Cluster, LONG, Manifest, pod_name};
 use crate::kube::{Kube, until};
 
 const GROUPS: usize = 8;
-/// Nothing restarts for it: pods are not what this is about.
+/// A rollout window that is practically never open, so that no pod restarts.
 const MORE: &str = "    rollout: { window: [ { schedule: \"0 0 1 1 *\", duration: 1m } ] }\n";
 const WITH: &str = r#"{"brokers": {"podTemplate": {
     "metadata": {"annotations": {"example.com/side": "yes"}},
     "spec": {"containers": [{"name": "side", "image": "gantry-kube/box:1"}], "hostAliases": [{"ip": "10.0.0.1", "hostnames": ["a"]}]}}}}"#;
 const WITHOUT: &str = r#"{"brokers": {"podTemplate": null}}"#;
 
-/// Puts a container into the pod template and takes it out again, without waiting for anyone.
+/// Repeatedly adds a container to the pod template and removes it, without waiting for rollouts.
 pub fn leftovers(kube: &Kube, namespace: &str) -> String {
     let manifest = Manifest {
         groups: u32::try_from(GROUPS).expect("a few"),

@@ -1,4 +1,4 @@
-//! Days in the life of a cluster: more and fewer name servers, pause, stop, start, and the end.
+//! Tests the cluster lifecycle: scaling name servers, pause, stop, start and deletion.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use crate::load::Options;
 use crate::say;
 use crate::tools::{gantry, words as words_of};
 
-/// How long is looked whether nothing happens.
+/// How long to check that nothing changes.
 const STAYS: Duration = Duration::from_secs(10);
 
 /// From apply to the end, with messages that outlive a stop.
@@ -82,7 +82,8 @@ pub fn lifecycle(kube: &Kube, namespace: &str) -> String {
     )
 }
 
-/// Makes a topic with the command of the manual: from here, where no name server is to be reached by its name.
+/// Creates a topic with the command from the manual, run outside the cluster where name server DNS names do not
+/// resolve.
 fn as_the_manual_says(namespace: &str) -> String {
     let manual = include_str!("../../docs/kubernetes.md");
     let (_, rest) = manual.split_once("\nkubectl gantry topic create ").expect("the manual makes a topic");
@@ -95,7 +96,7 @@ fn as_the_manual_says(namespace: &str) -> String {
 }
 
 impl Cluster<'_> {
-    /// Waits until the operator says that it is paused; it goes on to say what it said of everything else.
+    /// Waits for the `Paused` condition. The other conditions keep their previous values.
     pub fn until_paused(&self) {
         until("the cluster is paused", LONG, || match condition(&self.status(), "Paused") {
             Some((status, ..)) if status == "True" => Ok(()),
@@ -104,7 +105,7 @@ impl Cluster<'_> {
     }
 }
 
-/// Waits until a cluster and all its children are gone.
+/// Waits until a cluster and all its child resources are deleted.
 fn gone(cluster: &Cluster<'_>) {
     let Cluster { kube, namespace, name, .. } = cluster;
     until(&format!("{name} is gone"), LONG, || {

@@ -1,5 +1,5 @@
-//! The official Java client in a pod, sending and consuming all the time; its ledger (tests/compat/clients, `Load.java`) says
-//! exactly what was acknowledged and what was consumed.
+//! Runs the official Java client in a pod, continuously sending and consuming. Its ledger (`Load.java` in
+//! tests/compat/clients) records what was acknowledged and consumed.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
@@ -10,13 +10,13 @@ use serde_json::Value;
 
 use crate::kube::{Kube, until};
 
-/// How long it may take until the first messages flow: a Java program starts on a busy machine, asks for routes, and its
-/// consumer finds its queues with the next rebalance (20 s).
+/// Timeout for the first messages: the JVM starts on a busy machine, fetches routes, and the consumer gets its queues
+/// at the next rebalance (20 s).
 const START: Duration = Duration::from_secs(180);
-/// How long the consumer may take to read the rest: a rebalance, a lock of a queue, a pull that hangs.
+/// Timeout for consuming the backlog, allowing for a rebalance, a queue lock and a stuck pull.
 const REST: Duration = Duration::from_secs(180);
 
-/// What to send, and from where.
+/// Options of the load pod.
 pub struct Options<'a> {
     /// The pod's name.
     pub name: &'a str,
@@ -30,9 +30,9 @@ pub struct Options<'a> {
     pub login: Option<Login<'a>>,
 }
 
-/// How a client gets into a cluster with TLS and access control.
+/// Client settings for a cluster with TLS and access control.
 pub struct Login<'a> {
-    /// The ConfigMap with the authority that it trusts.
+    /// The ConfigMap with the CA to trust.
     pub client_config: &'a str,
     pub user: &'a str,
     pub password: &'a str,
@@ -68,30 +68,30 @@ impl Options<'_> {
     }
 }
 
-/// A running pod.
+/// Handle to a running load pod.
 pub struct Load {
     address: String,
     what: String,
 }
 
-/// What it knows.
+/// Counters reported by the load pod.
 #[derive(Debug, Clone)]
 pub struct Ledger {
-    /// Sends that have none yet.
+    /// Sends without a result yet.
     pub open: u64,
-    /// Answered SEND_OK.
+    /// Sends acknowledged with `SEND_OK`.
     pub acknowledged: u64,
-    /// Stored, and answered with less than was asked for.
+    /// Sends that were stored but reported a flush or replication failure.
     pub late: u64,
     /// Failed, after the client's own retries.
     pub failed: u64,
-    /// Places something was consumed from.
+    /// Distinct queue positions consumed.
     pub consumed: u64,
     /// Acknowledged and not consumed so far.
     pub missing: u64,
     /// Consumed more than once.
     pub repeated: u64,
-    /// Two messages in one place, or one that nobody sent.
+    /// Conflicting messages at one position, or messages that were never sent.
     pub strange: u64,
     /// The longest send since the mark.
     pub longest: Duration,
@@ -99,7 +99,7 @@ pub struct Ledger {
     pub silence: Duration,
     /// Why sends failed, and how often.
     pub failures: Vec<String>,
-    /// Some places of what is missing.
+    /// Sample positions of missing messages.
     pub some_missing: String,
     /// For each broker: acknowledged, consumed.
     pub brokers: BTreeMap<String, (u64, u64)>,
@@ -144,17 +144,17 @@ impl Load {
         self.tell("status")
     }
 
-    /// From now on looks for the longest send and the longest silence anew; returns the ledger as it is.
+    /// Resets the longest send and the longest acknowledgement gap, and returns the ledger.
     pub fn mark(&self) -> Ledger {
         self.tell("mark")
     }
 
-    /// The consumer reads no more; its client stays.
+    /// Pauses the consumer without shutting down its client.
     pub fn hold_consumer(&self) {
         self.tell("hold");
     }
 
-    /// The consumer reads on.
+    /// Resumes the paused consumer.
     pub fn resume_consumer(&self) {
         self.tell("read");
     }
@@ -231,7 +231,7 @@ impl Ledger {
         self.brokers.get(broker).map_or(0, |(acknowledged, _)| *acknowledged)
     }
 
-    /// Returns the figures in words.
+    /// Formats the counters for the scenario's result line.
     pub fn words(&self) -> String {
         let Ledger { acknowledged, consumed, failed, late, repeated, .. } = self;
         format!(

@@ -40,16 +40,17 @@ use std::time::{Duration, Instant};
 use kube::Kube;
 use testkit::timed::is_timed;
 
-/// What is shown, and how.
+/// An end-to-end test scenario.
 struct Scenario {
     name: &'static str,
-    /// Those of one round run side by side, the longest first; what disturbs all of Kubernetes has a round of its own.
+    /// Scenarios of one round run concurrently, longest first. Those that disrupt the whole Kubernetes cluster get
+    /// their own round.
     round: u32,
-    /// Gets its namespace; returns its figures. A broken promise is a panic with the reason.
+    /// Runs in the given namespace and returns a summary. Panics on failure.
     run: fn(&Kube, &str) -> String,
 }
 
-/// How many run side by side. Three keep two cores busy; with more, sends run into their clients' default timeout.
+/// Three scenarios keep two cores busy. With more, sends hit the clients' default timeout.
 const AT_ONCE: usize = 3;
 
 const SCENARIOS: &[Scenario] = &[
@@ -81,7 +82,7 @@ const SCENARIOS: &[Scenario] = &[
 /// Too long for every run: `E2E` has to name them.
 const ON_REQUEST: &[&str] = &["migrate", "takeover"];
 
-/// What became of one.
+/// Result of a scenario.
 struct Outcome {
     name: &'static str,
     figures: Result<String, String>,
@@ -187,7 +188,7 @@ pub fn clock() -> f64 {
     START.get_or_init(Instant::now).elapsed().as_secs_f64()
 }
 
-/// Prints a line of progress: the time, who, what.
+/// Prints a progress line with the elapsed time and the scenario name.
 #[macro_export]
 macro_rules! say {
     ($who:expr, $($what:tt)*) => {

@@ -9,7 +9,7 @@ use crate::tools;
 /// This host, as nodes and pods reach it (tests/kube/control.sh).
 pub const HOST: &str = "10.197.0.254";
 
-/// All stages with their ways back, each killed once; no pod restarts for any of them.
+/// Runs every migration stage and its rollback, killing each once. No pod may restart.
 pub fn migrate(kube: &Kube, namespace: &str) -> String {
     let more = "    autoCreateTopics: true
   listeners:

@@ -1,4 +1,4 @@
-//! Two operators that watch one namespace, as after a wrong installation: a cluster belongs to one of them.
+//! Tests two operators watching one namespace, as after a faulty installation: only one of them may manage a cluster.
 
 use std::time::Duration;
 
@@ -7,12 +7,12 @@ use crate::install::{PREFIX, SYSTEM, helm};
 use crate::kube::{Kube, during, until};
 use crate::load::Options;
 
-/// How long is looked whether they leave a settled cluster alone.
+/// How long to check that a settled cluster stays unchanged.
 const SETTLED: Duration = Duration::from_secs(20);
 const SECOND: &str = "second-operator";
 
-/// Installs a second one beside the first: it leaves the cluster alone, and says so. Then the cluster is handed over to it,
-/// and back.
+/// Installs a second operator, which must ignore the cluster and report that. Then transfers the cluster to it and
+/// back.
 pub fn two(kube: &Kube, namespace: &str) -> String {
     let manifest = Manifest::named("twice");
     let (cluster, load) = Cluster::under_load(kube, namespace, &manifest, &Options::default());
@@ -37,7 +37,7 @@ pub fn two(kube: &Kube, namespace: &str) -> String {
     kube.ctl(&format!("annotate rktmq -n {namespace} twice --overwrite gantry.rs/operator={owner}"));
     cluster.patch(r#"{"nameServers": {"replicas": 2}}"#);
     cluster.until_settled(LONG);
-    // Or it waits five minutes for an operator that is gone.
+    // Otherwise the cluster waits five minutes for the uninstalled operator.
     kube.ctl(&format!(
         "annotate rktmq -n {namespace} twice --overwrite gantry.rs/operator={SYSTEM}/gantry-operator"
     ));
@@ -47,7 +47,7 @@ pub fn two(kube: &Kube, namespace: &str) -> String {
     format!("the second operator rested, said so, and took over when told; {}", ledger.words())
 }
 
-/// The second release; gone when dropped.
+/// The second Helm release, uninstalled on drop.
 struct Second;
 
 impl Second {

@@ -89,7 +89,7 @@ fn console(cluster: &Cluster) {
     });
 }
 
-/// None of them touches a broker.
+/// Changes and removes the proxy and console, and checks that no broker restarts.
 fn edits(cluster: &Cluster) {
     let (brokers, old) = (cluster.identities("mq-broker"), cluster.uids("mq-proxy"));
     cluster.patch(r#"{"proxy": {"config": {"maxConnections": 999}, "autoscaling": {"min": 1, "max": 4}}}"#);
@@ -116,7 +116,7 @@ fn address(cluster: &Cluster, service: &str) -> String {
     })
 }
 
-/// Returns the head of an answer and its JSON.
+/// Sends a GET request and returns the response head and JSON body.
 fn get(address: &str, path: &str, cookie: &str) -> (String, Value) {
     let exchange = || {
         let mut stream = TcpStream::connect(address)?;
@@ -136,7 +136,7 @@ fn get(address: &str, path: &str, cookie: &str) -> (String, Value) {
     exchange().unwrap_or_else(|error| panic!("ask the console at {address}: {error}"))
 }
 
-/// `gantry console NAME`; it ends with the value.
+/// A running `gantry console NAME`, killed on drop.
 struct Forward(Child);
 
 impl Drop for Forward {

@@ -1,8 +1,8 @@
-//! What users get wrong is refused, by the API server or by the operator, with the field and what to do about it; and a
-//! cluster with an edit that cannot be goes on as it was.
+//! Checks that the API server or the operator rejects invalid manifests, naming the field and the remedy, and that a
+//! running cluster is unaffected by an invalid edit.
 //!
-//! The files in `refusals/` begin with a line that says who refuses and how: `# api-server: FIELD: WORDS`, or
-//! `# operator REASON: FIELD: WORDS`. With two documents, the first is good and the second changes it.
+//! The first line of each file in `refusals/` gives the expected rejection: `# api-server: FIELD: WORDS` or
+//! `# operator REASON: FIELD: WORDS`. In a file with two documents, the first is valid and the second updates it.
 
 use std::fs;
 use std::path::Path;
@@ -12,7 +12,7 @@ use crate::kube::Kube;
 use crate::load::Options;
 use crate::say;
 
-/// Every file, and a bad edit of a cluster that runs.
+/// Applies every file in `refusals/`, then an invalid edit to a running cluster.
 pub fn refusals(kube: &Kube, namespace: &str) -> String {
     let good = Manifest { replicas: 1, ..Manifest::named("good") };
     let good = Cluster::apply(kube, namespace, &good.text());
@@ -39,9 +39,9 @@ pub fn refusals(kube: &Kube, namespace: &str) -> String {
     )
 }
 
-/// Who refuses a manifest, and with which words.
+/// The component expected to reject a manifest, and its message.
 struct Refusal<'a> {
-    /// The operator's reason; without one it is the API server that refuses.
+    /// Condition reason set by the operator, or `None` if the API server rejects the manifest.
     reason: Option<&'a str>,
     field: &'a str,
     words: &'a str,
@@ -61,7 +61,7 @@ impl Refusal<'_> {
         }
     }
 
-    /// Applies the manifest and looks whether it is refused like this.
+    /// Applies the manifest and checks that it is rejected as expected.
     fn is_made(&self, kube: &Kube, namespace: &str, text: &str) -> Result<(), String> {
         let documents: Vec<&str> = text.split("\n---\n").collect();
         if let [good, _] = documents[..] {
@@ -89,7 +89,7 @@ impl Refusal<'_> {
     }
 }
 
-/// Asks a running cluster for something impossible together with something good: neither happens, all goes on.
+/// Applies an edit with one valid and one invalid change. Neither may take effect, and traffic must continue.
 fn edit(cluster: &Cluster<'_>) {
     let load = cluster.load(&Options::light());
     let before = cluster.uids("");

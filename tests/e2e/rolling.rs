@@ -1,5 +1,5 @@
-//! Every pod restarts, one after the other, under load: for a new version, and for a setting that is read at the start.
-//! Settings that need no restart need none.
+//! Tests rolling restarts under load, for a new version and for a setting that needs a restart. Live settings must
+//! restart nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -14,7 +14,8 @@ use crate::kube::{Kube, until};
 use crate::load::{Ledger, Load, Options};
 use crate::say;
 
-/// Two masters, each a minute without producers and then a restart; and the rest. Nearly four minutes on a busy machine.
+/// Each of two masters waits a minute for producers to leave before it restarts. With the other pods, that is nearly
+/// four minutes on a busy machine.
 const ROLL: Duration = Duration::from_secs(600);
 
 /// A live setting, an upgrade, and a setting that needs a restart.
@@ -46,8 +47,8 @@ pub fn rolling(kube: &Kube, namespace: &str) -> String {
     format!("upgrade {upgrade}; restart key {restart}; {}", ledger.words())
 }
 
-/// Changes the spec and watches until every pod whose name begins so was replaced; at no moment more than one member of a
-/// group may be away, slaves go first, and no send may fail.
+/// Patches the spec and waits until every pod with the name prefix is replaced. At most one member per group may be
+/// unavailable, slaves go first, and no send may fail.
 fn roll(cluster: &Cluster<'_>, load: &Load, spec: &str, beginning: &str) -> String {
     let before = cluster.identities("");
     let marked = load.mark();
@@ -91,7 +92,7 @@ fn roll(cluster: &Cluster<'_>, load: &Load, spec: &str, beginning: &str) -> Stri
     )
 }
 
-/// Notes in which order pods were replaced, and fails when two brokers of a group are away at once.
+/// Records the order in which pods are replaced. Fails if two brokers of a group are unavailable at once.
 fn watch(
     cluster: &Cluster<'_>,
     before: &BTreeMap<String, (String, u64)>,
@@ -100,7 +101,7 @@ fn watch(
     let mut order = Vec::new();
     let mut over = false;
     while !over {
-        // Asked before the look, so that the last look sees the last pod.
+        // Checked before listing pods, so that the final iteration sees the last replacement.
         over = is_over();
         let pods = cluster.pods("");
         if pods.is_empty() {
@@ -128,7 +129,7 @@ fn watch(
     order
 }
 
-/// Waits until every broker, asked for its settings, answers with this line.
+/// Waits until the configuration reported by every broker contains this line.
 fn live_everywhere(cluster: &Cluster<'_>, line: &str) {
     let settings = |pod: &str| {
         let pod = cluster.pod(pod).ok_or("no such pod")?;

@@ -1,4 +1,4 @@
-//! The definition as a real API server evaluates it: each rule accepts one manifest and refuses another.
+//! Tests the CRD's validation rules on a real API server: each rule accepts one manifest and rejects another.
 
 use std::process::Output;
 
@@ -12,7 +12,7 @@ mod cases;
 
 use cases::{Change, cases, cluster};
 
-/// Each rule of the definition. Clusters are paused, so that the operator only looks on.
+/// Checks each validation rule. The clusters are paused, so the operator creates nothing.
 pub fn rules(kube: &Kube, namespace: &str) -> String {
     let cases = cases();
     for (number, case) in cases.iter().enumerate() {
@@ -38,7 +38,7 @@ pub fn rules(kube: &Kube, namespace: &str) -> String {
     format!("{} cases of rules, each accepting and refusing; who may what", cases.len())
 }
 
-/// Kubernetes' own roles for people reach to clusters.
+/// Checks that the built-in `view` and `edit` roles cover RocketMQClusters.
 fn people(kube: &Kube, namespace: &str) {
     for role in ["view", "edit"] {
         kube.ctl(&format!("create rolebinding {role} -n {namespace} --clusterrole={role} --user={role}"));
@@ -58,7 +58,7 @@ fn people(kube: &Kube, namespace: &str) {
     }
 }
 
-/// Asks without keeping anything but what a change starts from.
+/// Applies the change's old manifest, if any, then the new one as a server-side dry run.
 fn asked(kube: &Kube, namespace: &str, name: &str, change: &Change) -> Output {
     if let Some(old) = &change.old {
         kube.apply(namespace, &paused(name, old));

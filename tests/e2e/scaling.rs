@@ -1,4 +1,4 @@
-//! Groups come and go by one number, under load.
+//! Scales broker groups out and in under load.
 
 use std::time::Duration;
 
@@ -9,11 +9,11 @@ use crate::kube::{Kube, during, until};
 use crate::load::{Ledger, Options};
 use crate::say;
 
-/// Two looks for routes of a client, and one to be sure; with the default (60 s) the scenario only takes longer.
+/// Two route refreshes of a client plus a margin. The default of 60 s would only slow the scenario down.
 const MIN_DRAIN: Duration = Duration::from_secs(35);
 
-/// 1 to 3 to 2 groups, a scale-in taken back in between; no send fails, nothing is lost, and the group that goes waits for
-/// its consumers.
+/// Scales from 1 to 3 to 2 groups, cancelling one scale-in on the way. No send may fail, no message may be lost, and
+/// the removed group must wait for its consumers.
 pub fn groups(kube: &Kube, namespace: &str) -> String {
     let more = "    scaleIn: { minDrainTime: 35s }\n";
     let manifest = Manifest { name_servers: 2, more, ..Manifest::named("scale") };
@@ -83,7 +83,7 @@ pub fn groups(kube: &Kube, namespace: &str) -> String {
     )
 }
 
-/// Waits until a broker acknowledges nothing any more, and returns how much it has.
+/// Waits until a broker stops acknowledging sends, and returns its total.
 fn quiet(load: &crate::load::Load, broker: &str) -> u64 {
     until(&format!("producers leave {broker}"), LONG, || {
         let before = load.status().acknowledged_by(broker);
@@ -93,7 +93,7 @@ fn quiet(load: &crate::load::Load, broker: &str) -> u64 {
     })
 }
 
-/// Returns what the status says of a group; null when it says nothing.
+/// Returns a group's status entry, or null if there is none.
 fn group(cluster: &Cluster<'_>, index: u32) -> Value {
     let status = cluster.status();
     let mut groups = status["brokers"]["groupStatuses"].as_array().into_iter().flatten();

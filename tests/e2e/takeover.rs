@@ -1,4 +1,5 @@
-//! The steps of docs/takeover.md: a pod follows a Java master outside of Kubernetes, and a cluster goes on with its volume.
+//! Tests the steps of docs/takeover.md: a pod replicates from a Java master outside Kubernetes, then a new cluster
+//! takes over its volume.
 
 use tests::migration::OldCluster;
 use tests::takeover::{CONFIG, JAVA, Pending};
@@ -30,7 +31,7 @@ pub fn takeover(kube: &Kube, namespace: &str) -> String {
     let metric = |pod: &str, name: &str| {
         testkit::http::sum(&kube.ctl(&format!("get --raw {pods}/{pod}:5557/proxy/metrics")), name, "")
     };
-    // The manual asks for this pause between the last new topic and the end of the master.
+    // The manual requires this pause between creating the last topic and stopping the master.
     let pending = Pending::on(&java, || std::thread::sleep(std::time::Duration::from_secs(11)));
     old.kill("broker0");
     kube.ctl(&format!("-n {namespace} delete pod takeover-0"));

@@ -1,4 +1,4 @@
-//! The command line against a cluster on Kubernetes: what would happen, how it is, and why it is not as it should be.
+//! Tests the `plan`, `status` and `explain` commands against a cluster on Kubernetes.
 
 use std::fs;
 use std::process::{Command, Output};
@@ -46,12 +46,12 @@ pub fn tools(kube: &Kube, namespace: &str) -> String {
     "plan (0, 2, 1), status and explain".to_owned()
 }
 
-/// Runs the command line.
+/// Runs the `gantry` CLI in a namespace.
 pub fn gantry(namespace: &str, words: &[&str]) -> Output {
     command(namespace, words).output().expect("gantry starts")
 }
 
-/// Prepares the same.
+/// Builds a `gantry` command for a namespace of the test cluster.
 pub fn command(namespace: &str, words: &[&str]) -> Command {
     let config = run(script().arg("config"));
     let mut command = Command::new(tests::command::gantry());
@@ -59,7 +59,7 @@ pub fn command(namespace: &str, words: &[&str]) -> Command {
     command
 }
 
-/// Returns everything that a command said.
+/// Returns a command's standard output followed by its standard error.
 pub fn words(output: &Output) -> String {
     format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr))
 }

@@ -1,4 +1,4 @@
-//! Volumes that are swapped, lost, or too small.
+//! Tests swapped, lost and expanded volumes.
 
 use std::fs;
 use std::path::Path;
@@ -9,10 +9,10 @@ use crate::kube::{Kube, during, run, script, until};
 use crate::load::Options;
 use crate::say;
 
-/// How long is looked whether something stays as it is.
+/// How long to check that nothing changes.
 const STAYS: Duration = Duration::from_secs(15);
 
-/// One after the other, on one cluster whose messages are read at the end.
+/// Runs each case in turn on one cluster and verifies its messages at the end.
 pub fn volumes(kube: &Kube, namespace: &str) -> String {
     let storage = "size: 1Gi, storageClassName: expandable";
     let manifest = Manifest { groups: 2, storage, ..Manifest::named("vols") };
@@ -48,7 +48,7 @@ fn swapped(cluster: &Cluster<'_>) -> String {
     "two swapped volumes refused, good when swapped back".to_owned()
 }
 
-/// Empties a slave's volume: it is held until somebody decides.
+/// Empties a slave's volume. The member must stay unready until `onLostVolume` allows replacing it.
 fn lost(cluster: &Cluster<'_>) -> String {
     let pod = cluster.broker(0, 1);
     let folder = folder(cluster, 0, 1);
@@ -68,7 +68,7 @@ fn lost(cluster: &Cluster<'_>) -> String {
     "a slave's lost volume held, copied anew with onLostVolume: Replace".to_owned()
 }
 
-/// Makes all volumes larger.
+/// Expands all volumes.
 fn grown(cluster: &Cluster<'_>) -> String {
     cluster.patch(r#"{"brokers": {"storage": {"size": "2Gi"}}}"#);
     let Cluster { kube, namespace, .. } = cluster;
@@ -93,7 +93,7 @@ fn folder(cluster: &Cluster<'_>, group: u32, ordinal: u32) -> std::path::PathBuf
     cluster.kube.volume_of(&cluster.namespace, &format!("data-{}", cluster.broker(group, ordinal)))
 }
 
-/// Swaps what two folders hold; the folders themselves are mounted.
+/// Swaps the contents of two directories, which are mounted and cannot be renamed.
 fn swap(one: &Path, other: &Path) {
     let aside = one.with_extension("aside");
     fs::create_dir(&aside).expect("a folder beside the volumes");

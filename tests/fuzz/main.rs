@@ -1,5 +1,5 @@
-//! Every public decoder against random and broken bytes: none may panic, hang, or claim memory it was only
-//! promised. Seeded, with a fixed number of cases per target.
+//! Fuzzes every public decoder with random and mutated input. None may panic, hang, or allocate by an unchecked length.
+//! Runs are seeded, with a fixed number of cases per target.
 //!
 //! `FUZZ_SECONDS` adds that much time, shared by all targets; `FUZZ_SEED` starts another series; `FUZZ_TARGET` names one
 //! target; `FUZZ_CASE` runs one case of it, as a failure prints it.
@@ -17,9 +17,9 @@ use testkit::random::Random;
 use testkit::timed::bound;
 use tests::mutate::mutate;
 
-/// No input is longer than 256 KiB, so a decoder that asks for this much believed a length it had not checked.
+/// No input exceeds 256 KiB, so a decoder that allocates this much has trusted an unchecked length.
 const ADDRESS_SPACE: u64 = 512 << 20;
-/// No input takes an honest decoder this long, even on a busy machine and without optimisation.
+/// Time limit per input, sufficient even for a debug build on a busy machine.
 const SLOWEST: Duration = Duration::from_secs(10);
 
 /// Broken inputs per target, after its valid ones.
@@ -39,7 +39,7 @@ fn no_decoder_panics_hangs_or_trusts_a_length() {
     let mut failed = 0;
     std::panic::set_hook(Box::new(|panic| *last_panic() = panic.to_string()));
     for target in &targets {
-        // Before it runs: an aborted allocation ends the process, and this line says where.
+        // Printed first: a failed allocation aborts the process, and this line identifies the target.
         eprint!("fuzz {:<28}", target.name);
         match run(target, seed, share, case) {
             Ok(cases) => eprintln!("ok, {cases} cases"),
@@ -90,7 +90,7 @@ fn one(target: &Target, seed: u64, index: u64) -> Result<(), String> {
     ))
 }
 
-/// The seeds themselves come first, then broken ones, and once in a while pure noise.
+/// Returns the input of a case: first the valid seeds, then mutations and occasionally random bytes.
 fn input(target: &Target, seed: u64, index: u64) -> Vec<u8> {
     if let Some(good) = target.seeds.get(index as usize) {
         return good.clone();
@@ -104,13 +104,13 @@ fn input(target: &Target, seed: u64, index: u64) -> Vec<u8> {
     mutate(&mut random, &good, &target.seeds)
 }
 
-/// What the last panic said, and where.
+/// Returns the message and location of the last panic.
 fn last_panic() -> MutexGuard<'static, String> {
     static LAST: Mutex<String> = Mutex::new(String::new());
     LAST.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// A decoder that allocates by a length it read, not by bytes it has, ends the process here instead of in production.
+/// Limits the address space, so that a decoder that allocates by an unchecked length aborts the test.
 fn limit_address_space() {
     let now = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
     let pages: u64 = now.split(' ').next().and_then(|pages| pages.parse().ok()).unwrap_or(0);

@@ -1,5 +1,5 @@
-//! A store whose files were damaged: opening, reading, appending and opening again never panics, and what is appended
-//! from then on is kept like anything else.
+//! Fuzzes store recovery with damaged files. Opening, reading, appending and reopening must not panic, and newly
+//! appended messages must persist.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
@@ -37,10 +37,10 @@ fn files() -> &'static [(PathBuf, Vec<u8>)] {
     })
 }
 
-/// In the first byte of an input: the store was killed, so that it has no index yet and is scanned.
+/// Flag in an input's first byte: simulates a killed store, which has no index files and must be scanned.
 const KILLED: u8 = 0x80;
 
-/// An input names a file by its first byte; the rest is what stands in it.
+/// Returns the seed inputs. The first byte selects a file and the rest is its content.
 pub fn seeds() -> Vec<Vec<u8>> {
     let seed = |first: u8, bytes: &[u8]| {
         let used = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| (last + 100).min(bytes.len()));
@@ -61,7 +61,7 @@ pub fn run_damaged(input: &[u8]) {
             continue;
         }
         let bytes = if index == damaged { content } else { bytes };
-        // What is behind a segment's data are zeros.
+        // Segments are padded with zeros after their data.
         let length = if path.parent().is_some_and(|p| p.ends_with("commitlog")) { SEGMENT } else { 0 };
         write(&disk, path, bytes, length);
     }
@@ -131,7 +131,7 @@ fn append(store: &Store, topic: &str, queue: u32) -> Option<Stored> {
     batch.stored(0)
 }
 
-/// Reads every queue, by offset, time and key. Damage may make it fail, and nothing else.
+/// Reads every queue by offset, time and key. Damage may cause errors but no panic.
 fn read_everything(store: &Store) {
     for (topic, highest) in store.topics() {
         for queue in (0..=highest).filter_map(|id| store.queue(&topic, id)) {

@@ -1,4 +1,4 @@
-//! What is fuzzed: one entry per public decoder, with good inputs to start from.
+//! Fuzz targets: one per public decoder, with valid seed inputs.
 
 use broker::reads::filter::{Program, parse};
 use protocol::codes::RequestCode;
@@ -69,7 +69,7 @@ fn replicated() -> Vec<u8> {
     stream
 }
 
-/// What a master sends, as its slave reads it, and what a slave sends, as its master does.
+/// Decodes the input as replication frames from a master and as offset reports from a slave.
 fn run_replication(bytes: &[u8]) {
     let mut rest = bytes;
     while let wire::Decoded::Value(head) = wire::decode_head(rest) {
@@ -114,7 +114,7 @@ fn run_frame(bytes: &[u8]) {
     }
 }
 
-/// With true lengths, so that what lies behind them is reached.
+/// Decodes a frame after correcting its length fields, so that the content is reached.
 fn run_mended_frame(bytes: &[u8]) {
     let header = bytes.get(4..8).map_or(0, |w| u32::from_be_bytes([0, w[1], w[2], w[3]]) as usize);
     let mut mended = bytes.to_vec();
@@ -194,7 +194,7 @@ fn records() -> Vec<Vec<u8>> {
     records
 }
 
-/// As recovery and consumers do: record after record until something else comes.
+/// Decodes consecutive records, as recovery and consumers do.
 fn run_record(bytes: &[u8]) {
     const LARGEST: usize = 4 << 20;
     let _ = message::store_timestamp(bytes);
@@ -273,13 +273,13 @@ fn run_compressed(bytes: &[u8]) {
     }
 }
 
-/// The expressions of the cases that Java has judged.
+/// Returns the expressions from the saved cases of the comparison with Java.
 fn filters() -> Vec<Vec<u8>> {
     let judged = include_str!("../../broker/src/reads/filter/judged.tsv");
     judged.lines().filter_map(|line| Some(line.split('\t').nth(1)?.replace('␊', "\n").into_bytes())).collect()
 }
 
-/// A subscription, and a message with a name that most of them have.
+/// Compiles the input as a filter and evaluates it on properties that most seed expressions use.
 fn run_filter(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
     match Program::compile(&text) {

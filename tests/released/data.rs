@@ -1,5 +1,5 @@
-//! What is in a cluster, a line each: queues with the sum of their messages' bytes, committed offsets, users; and what
-//! its members can be asked: requests, metrics.
+//! Describes a running cluster as lines of text: queues with message checksums, committed offsets, users, supported
+//! requests and metric names.
 
 use std::collections::BTreeSet;
 use std::io::{Error, Result};
@@ -13,7 +13,7 @@ use tests::cluster::Cluster;
 use tests::ledger::{bound, pull};
 use tests::talk::Talk;
 
-/// Asks every master, and a name server for what it can do.
+/// Returns the data of every master, and the requests and metrics of a broker and a name server.
 pub fn of(cluster: &Cluster) -> BTreeSet<String> {
     let mut lines = BTreeSet::new();
     for group in 0..cluster.shape().0 {
@@ -55,7 +55,7 @@ fn queues(master: &mut Talk, group: u32, lines: &mut BTreeSet<String>) -> Result
     Ok(())
 }
 
-/// Returns the CRC of all records of a queue, as pulls carry them: as they lie in the log.
+/// Returns the CRC of all records of a queue. Pulls return records exactly as stored in the log.
 fn sum(master: &mut Talk, topic: &str, queue: i32, offsets: std::ops::Range<i64>) -> Result<u32> {
     let (mut sum, mut next) = (crc32fast::Hasher::new(), offsets.start);
     while next < offsets.end {
@@ -76,7 +76,7 @@ fn offsets(master: &mut Talk, group: u32, lines: &mut BTreeSet<String>) -> Resul
     Ok(())
 }
 
-/// Passwords are among the lines: they show only if their seals still open.
+/// Lists users and ACLs. The lines include passwords, which appear only if they can still be decrypted.
 fn users(master: &mut Talk, group: u32, lines: &mut BTreeSet<String>) -> Result<()> {
     for (word, code) in [("user", RequestCode::LIST_USER), ("rights", RequestCode::LIST_ACL)] {
         // An empty list has no body.
@@ -92,7 +92,8 @@ fn table(master: &mut Talk, code: RequestCode) -> Result<Value> {
     json::parse(&answer.body).map_err(Error::other)
 }
 
-/// Returns the requests that a server knows: without any field each gets some answer, and only the others this one.
+/// Returns the request codes that a server supports, by sending each without fields and filtering out
+/// `REQUEST_CODE_NOT_SUPPORTED`.
 fn answered(address: &str) -> impl Iterator<Item = RequestCode> {
     let known = |code: &RequestCode| {
         let answer = Talk::connect(address).unwrap().call(*code, &Fields(&[]), b"");

@@ -1,4 +1,4 @@
-//! What a cluster in mode `Controller` remembers beside its messages: who its controllers are, and the epochs of its logs.
+//! Describes the persisted state of a cluster in `Controller` mode: controller identities and log epochs.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -9,7 +9,7 @@ use testkit::wait::until;
 use tests::cluster::Cluster;
 use tests::command::gantry;
 
-/// Has member 0 of each group lead, as in a fixed mode, and waits until consumers get all of its log.
+/// Makes member 0 of each group master, waits until its whole log is confirmed, and returns the state as lines of text.
 pub fn of(cluster: &Cluster) -> BTreeSet<String> {
     let shown = ask(cluster, &["controllers"]);
     // Controllers that had forgotten the group would elect a master too.
@@ -18,7 +18,7 @@ pub fn of(cluster: &Cluster) -> BTreeSet<String> {
     for group in 0..groups {
         ask(cluster, &["switchover", &group.to_string(), "--to", "0"]);
     }
-    // What is acknowledged in this epoch confirms all that came before.
+    // A write acknowledged in this epoch confirms all earlier records.
     ask(cluster, &["topic", "create", "Today"]);
     let mut lines = BTreeSet::from([format!("controllers {}", shown["controllers"]["identity"])]);
     let controllers = shown["controllers"]["members"].as_array().unwrap().iter();
@@ -26,7 +26,7 @@ pub fn of(cluster: &Cluster) -> BTreeSet<String> {
     for member in
         (0..groups).flat_map(|group| (0..replicas).map(move |ordinal| cluster.member(group, ordinal)))
     {
-        // It is written anew in each epoch, from what was read.
+        // The broker rewrites this file in each epoch, so it shows what was read from the archive.
         let file = fs::read(cluster.data().join(&member).join("store/epochs.json")).unwrap();
         let kept: Value = serde_json::from_slice(&file).unwrap();
         let epochs = kept["epochs"].as_array().unwrap().windows(2);

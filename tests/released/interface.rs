@@ -1,5 +1,5 @@
-//! What people and scripts say to Gantry, a line each: commands and options, fields of the manifest and values of charts
-//! with their choices, settings.
+//! Lists Gantry's user-facing interface as lines of text: commands, options, manifest fields, chart values, their enum
+//! values, and settings.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -10,7 +10,7 @@ use manifest::config_keys::{BROKER_KEYS, NAME_SERVER_KEYS};
 use serde_json::Value;
 use tests::command::program;
 
-/// Returns every word that is understood today.
+/// Returns the interface of the current build.
 pub fn of_today() -> BTreeSet<String> {
     let mut words = BTreeSet::new();
     for suffix in ["", "-broker", "-namesrv", "-controller", "-proxy", "-gateway", "-operator"] {
@@ -62,7 +62,7 @@ fn fields(so_far: &str, schema: &Value, whole: &Value, words: &mut BTreeSet<Stri
     for choice in schema["enum"].as_array().into_iter().flatten() {
         words.insert(format!("{so_far}={}", choice.as_str().unwrap_or_default()));
     }
-    // For both, a schema may also be a plain yes or no.
+    // Both keywords may also be a boolean instead of a schema.
     let entries = ["items", "additionalProperties"].map(|entries| &schema[entries]);
     for entries in entries.into_iter().filter(|schema| schema.is_object()) {
         fields(so_far, entries, whole, words);

@@ -1,17 +1,18 @@
-//! What released versions promised. What could be said to them is still understood, and what they stored is read byte for
-//! byte. New words may come at any time; none goes.
+//! Backward compatibility with released versions: their commands, fields and settings are still accepted, and their
+//! data is read byte for byte. Additions are allowed, removals are not.
 //!
-//! A folder per version that brought a new format:
+//! There is one directory per version that introduced a format:
 //!
 //! | File | Holds |
 //! |---|---|
-//! | `cluster.yaml`, `clean.tgz`, `killed.tgz` | a manifest, and the folder `data` of its `gantry up`: stopped, and killed |
+//! | `cluster.yaml`, `clean.tgz`, `killed.tgz` | a manifest, and the directory `data` of its `gantry up`: stopped, and killed |
 //! | `clock` | the wall clock that the cluster is started with, in seconds after 1970: soon after the archives were written |
 //! | `words.txt` | commands and options, fields and their choices, settings, values of charts |
 //! | `clean.txt`, `killed.txt` | what is in the data, and the requests and metrics that the members have |
 //!
-//! **To add one**, make the folder with `cluster.yaml`, `clock` and the two archives, and run this test: it writes the texts that are
-//! missing, and fails once so that somebody reads them. Take out what another folder has already, and what that run added.
+//! **To add one**, create the directory with `cluster.yaml`, `clock` and the two archives, and run this test. It writes
+//! the missing text files and fails once so that they get reviewed. Remove lines that another directory already has,
+//! and those that the run itself added.
 #![allow(clippy::unwrap_used)]
 
 mod data;
@@ -27,7 +28,7 @@ use tests::cluster::Cluster;
 
 const STATES: [&str; 2] = ["clean", "killed"];
 
-/// The folders of released versions.
+/// Returns the directories of released versions.
 fn released() -> Vec<PathBuf> {
     let here = Path::new(env!("CARGO_MANIFEST_DIR")).join("released");
     let folders = fs::read_dir(here).unwrap().map(|entry| entry.unwrap().path());
@@ -36,7 +37,7 @@ fn released() -> Vec<PathBuf> {
     folders
 }
 
-/// Returns the lines of a file that are not among those of today.
+/// Returns the lines of `file` that are not in the current set. If the file does not exist, writes it and panics.
 fn gone(file: &Path, today: &BTreeSet<String>) -> Vec<String> {
     if !file.exists() {
         let lines: String = today.iter().map(|line| format!("{line}\n")).collect();

@@ -1,5 +1,5 @@
-//! What the README, `STYLE.md` and the pages in `docs/` point at is there: files, sections, commands of the Makefile. What
-//! they say of the workspace is what its `Cargo.toml` files say.
+//! Checks that the files, sections, Makefile targets and metrics named in the README and `docs/` exist, and that the
+//! documented crate dependencies match `Cargo.toml`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -18,7 +18,7 @@ fn pages() -> Vec<PathBuf> {
     pages
 }
 
-/// Sections as code hosts name them, and places that a page names itself.
+/// Returns a page's anchors: those generated from headings, as on GitHub, and explicit ones.
 fn anchors(page: &str) -> BTreeSet<String> {
     let headings = page.lines().filter(|line| line.starts_with('#'));
     let anchor = |heading: &str| {
@@ -66,7 +66,7 @@ fn every_command_of_the_makefile_that_is_mentioned_is_one() {
     }
 }
 
-/// Files and folders as a page names them: in code, with or without the folders above them.
+/// Returns the words of a page that look like repository paths or Rust source file names.
 fn named_files<'a>(page: &'a str, top: &BTreeSet<String>) -> Vec<&'a str> {
     let words = page.split(['`', ' ', '\n', '=', '(', ')', ';', '"', '#']);
     let words = words.map(|word| word.trim_end_matches([',', ':', '.']));
@@ -102,7 +102,7 @@ fn every_file_that_is_named_exists() {
     let top: BTreeSet<String> = files.iter().filter(|file| root().join(file).is_dir()).cloned().collect();
     let exists = |name: &str| {
         let name = name.trim_end_matches('/');
-        // Without its folders a file may be anywhere.
+        // A bare file name may be in any directory.
         files.contains(name)
             || !name.contains('/') && files.iter().any(|file| file.ends_with(&format!("/{name}")))
     };
@@ -115,7 +115,7 @@ fn every_file_that_is_named_exists() {
     assert_eq!(missing, Vec::<String>::new());
 }
 
-/// An arrow stands for "this is where you see it done".
+/// In the style guide, an arrow points to an example of the rule.
 #[test]
 fn every_arrow_of_the_style_guide_points_at_a_file_or_a_command() {
     let (files, style) = (files(), fs::read_to_string(root().join("STYLE.md")).unwrap());
@@ -191,7 +191,7 @@ fn the_page_on_architecture_has_every_crate_with_those_it_uses() {
     }
 }
 
-/// A dashboard or an alert that asks for a metric that nobody has stays empty, and looks as if all were quiet.
+/// A dashboard or alert that queries a nonexistent metric stays empty and looks healthy.
 #[test]
 fn every_metric_of_the_dashboard_and_of_alerts_is_one_that_a_server_has() {
     let read = |file: &&str| fs::read_to_string(root().join(file)).unwrap();
@@ -216,14 +216,14 @@ fn every_metric_of_the_dashboard_and_of_alerts_is_one_that_a_server_has() {
         .collect();
     assert!(metrics.len() >= 15, "{metrics:?}");
     for metric in metrics {
-        // Counters get their ending from the format, those of requests stand in `daemon`.
+        // The exposition format appends `_total` to counters. Request metrics are defined in `daemon`.
         let name = metric.trim_end_matches("_total");
         let known = sources.contains(&format!("\"gantry_{name}\"")) || name.ends_with("_requests");
         assert!(known, "gantry_{metric}");
     }
 }
 
-/// The page on monitoring leaves out how names begin.
+/// docs/monitoring.md omits the prefixes of metric names.
 #[test]
 fn every_metric_of_the_page_on_monitoring_is_one_that_a_server_has() {
     let read = |file: &str| fs::read_to_string(root().join(file)).unwrap();
@@ -247,7 +247,7 @@ fn every_metric_of_the_page_on_monitoring_is_one_that_a_server_has() {
         let names = table.lines().skip(2).filter_map(|row| row.split('|').nth(1));
         for name in names.flat_map(|cell| cell.split('`').skip(1).step_by(2)) {
             let name = name.trim_end_matches("_total");
-            // Those of requests stand in `daemon`.
+            // Request metrics are defined in `daemon`.
             let of_requests =
                 ["requests", "request_", "response_"].iter().any(|start| name.starts_with(start));
             assert!(of_requests || source.contains(&format!("\"{beginning}{name}\"")), "{beginning}{name}");

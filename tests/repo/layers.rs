@@ -1,13 +1,12 @@
-//! Layering is a test: who may depend on whom, where an outside crate has its home, and what a pure crate
-//! may not touch. Changing a table below is a change of design.
+//! Enforces the layering: allowed dependencies between crates, where third-party crates may be used, and what pure
+//! crates must avoid. Changing a table below is a design change.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Every crate of the design, and the crates of ours it may depend on. `*` is everything.
-/// A crate that does not exist yet has its line already.
+/// Every workspace crate and the workspace crates it may depend on. `*` allows all.
 const ARROWS: &[(&str, &[&str])] = &[
     ("protocol", &[]),
     ("tls", &[]),
@@ -44,7 +43,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("tests", &["*"]),
 ];
 
-/// Outside crates that may be named in few places only. A `*` at the end stands for any rest of a name.
+/// Third-party crates that only the listed crates may use. A trailing `*` is a wildcard.
 const HOMES: &[(&str, &[&str])] = &[
     ("kube", &["operator", "cli", "manifest"]),
     ("kube-cel", &["manifest", "operator"]),
@@ -116,7 +115,7 @@ fn every_crate_has_its_line_in_the_table_and_its_folder_at_the_root() {
     }
 }
 
-/// `test = false` on a crate's only target would drop its unit tests without a word.
+/// `test = false` on a crate's only target would silently drop its unit tests.
 #[test]
 fn the_unit_tests_of_every_crate_are_built() {
     let dropped = workspace().into_iter().filter(|member| !member.has_unit_tests).map(|member| member.name);
@@ -205,7 +204,7 @@ fn unsafe_stands_only_in_the_store() {
             continue;
         }
         for path in rust_files(&member.folder) {
-            // In two pieces, or this file would find itself.
+            // Split so that this file does not match itself.
             let lifted = concat!("(unsafe", "_code)");
             if fs::read_to_string(&path).unwrap().contains(lifted) {
                 wrong.push(format!("{}: lifts the lint", path.display()));
@@ -266,7 +265,7 @@ struct Member {
     name: String,
     package: String,
     folder: PathBuf,
-    /// Of every kind: normal, build and dev.
+    /// Normal, build and dev dependencies.
     dependencies: BTreeSet<String>,
     /// Without those of tests.
     shipped_dependencies: BTreeSet<String>,

@@ -1,5 +1,5 @@
-//! The controllers: the product's state and decisions around one register that commits in order, but late. Raft itself is
-//! left to openraft's tests and to those of the crate `controller`.
+//! Simulated controllers: the production state machine and election logic on top of a single register that commits in
+//! order, with delays. Raft itself is tested by openraft and the `controller` crate.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
@@ -20,10 +20,10 @@ pub struct Controllers {
     state: State,
     liveness: Liveness,
     proposals: VecDeque<Proposal>,
-    /// What a deposed leader knows, and until when it still answers.
+    /// The stale state of a deposed leader, and the time until which it still responds.
     deposed: Option<(State, u64)>,
     away_until: u64,
-    /// In which start of its machine each member asked for its present life.
+    /// The machine boot in which each member registered its current incarnation.
     pub boots: BTreeMap<MemberId, u64>,
 }
 
@@ -123,7 +123,7 @@ impl Controllers {
         self.proposals.push_back(Proposal { due, command, asked_by });
     }
 
-    /// Commits the next proposal, if it is due. Returns it if it has begun an epoch.
+    /// Commits the next proposal if it is due. Returns it if it is an election that started an epoch.
     pub fn commit(&mut self, env: &mut Env) -> Option<Elect> {
         let Proposal { command, asked_by, .. } = self.proposals.pop_front_if(|open| open.due <= env.now)?;
         let applied = self.state.apply(&command);
@@ -140,7 +140,7 @@ impl Controllers {
         if let Command::Elect(elect) = command { Some(elect) } else { None }
     }
 
-    /// Another controller leads after a pause. It has some of the open proposals, and none of the heartbeats.
+    /// Changes the Raft leader after a pause. The new leader has some of the open proposals and none of the heartbeats.
     pub fn change_leader(&mut self, pause: u64, env: &mut Env) {
         self.proposals.truncate(env.random.below(self.proposals.len() + 1));
         self.away_until = self.proposals.iter().map(|open| open.due + 200).fold(env.now + pause, u64::max);
@@ -148,7 +148,7 @@ impl Controllers {
         self.liveness = Liveness::new(self.away_until);
     }
 
-    /// All controllers are lost, and empty ones begin after a pause.
+    /// Replaces all controllers with empty ones after a pause.
     pub fn rebuild(&mut self, pause: u64, env: &Env) {
         let away_until = env.now + pause;
         *self = Controllers { away_until, liveness: Liveness::new(away_until), ..Controllers::default() };
@@ -160,7 +160,7 @@ impl Controllers {
         });
     }
 
-    /// Elects a candidate, whatever its log, though the master has not asked and is well.
+    /// Elects a candidate regardless of its log, although the master is healthy and requested no switchover.
     pub fn elect_needlessly(&mut self, to: MemberId, env: &mut Env) {
         let elect = self.decide(env, |liveness, view| {
             let master = view.group.state.master.as_ref()?;

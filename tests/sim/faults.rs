@@ -1,4 +1,4 @@
-//! What goes wrong. Each seed has only some kinds of faults, so that those come often and together.
+//! Fault injection. Each seed enables only some kinds of fault, so that those occur often and overlap.
 
 use protocol::bodies::failover::{AlterSet, MemberId};
 
@@ -13,7 +13,7 @@ pub enum Fault {
     PowerLoss,
     /// All members lose power at once.
     Blackout,
-    /// The process stands still, with a request under way.
+    /// The process pauses with a request in flight.
     Freeze,
     FullDisk,
     Isolation,
@@ -29,7 +29,7 @@ pub enum Fault {
     TruncatedFile,
     /// The disk returns to an earlier state.
     Rollback,
-    /// Until the member is replaced, if it leads and another one could.
+    /// Disk writes hang. If the member is a replaceable master, this lasts until it is replaced.
     HangingDisk,
     /// All members restart with full disks, which only a master frees.
     AllDisksFull,
@@ -37,7 +37,7 @@ pub enum Fault {
     ClockJump,
 }
 
-/// Each with the share of seeds that have it, as one in so many.
+/// Each fault with `n`, where one in `n` seeds enables it.
 pub const FAULTS: [(Fault, usize); 20] = [
     (Fault::Kill, 2),
     (Fault::PowerLoss, 2),
@@ -73,7 +73,8 @@ pub fn strike(world: &mut World) -> Checked {
     env.tell(format_args!("FAULT {fault:?} at member {victim} (other: {other}) for {span} ms"));
     env.counts.faults += 1;
     match fault {
-        // Beside a damaged disk, that would be a second one; and rebuilt controllers know of no set.
+        // With a disk already damaged, these would be a second storage fault. Rebuilt controllers also lose the sync
+        // state set.
         Fault::PowerLoss | Fault::Blackout | Fault::Rebuild
             if env.faulty_disk.is_some() && (!env.setup.sync_flush || fault == Fault::Rebuild) => {}
         Fault::FlippedBit | Fault::LostFile | Fault::TruncatedFile | Fault::Rollback => {
@@ -116,7 +117,7 @@ pub fn strike(world: &mut World) -> Checked {
         Fault::Switchover => controllers.request_switchover(env),
         Fault::NewLeader => controllers.change_leader(span / 2, env),
         Fault::Rebuild => {
-            // It takes a person, and so longer than any request of the old days is under way.
+            // A rebuild needs an administrator, so it takes longer than any earlier request stays in flight.
             controllers.rebuild(2_100, env);
             world.overwhelmed |= members.iter().any(|member| member.damaged);
             world.below_floor = true;
@@ -144,7 +145,7 @@ fn lose_power(world: &mut World, victim: MemberId, until: u64) -> Checked {
     let member = &mut members[victim as usize];
     member.lose_power(env);
     member.idle_until = until;
-    // The first start may end before it has told anybody.
+    // The first process after the power loss may die before it has registered.
     if env.random.one_in(3) {
         member.start(env)?;
         member.kill(env);

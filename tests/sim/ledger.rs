@@ -1,4 +1,4 @@
-//! What clients were told, and what must hold because of it.
+//! Records what clients have seen or had acknowledged, and checks the invariants that follow.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -9,7 +9,7 @@ use protocol::bodies::failover::MemberId;
 pub enum Failure {
     /// A guarantee is broken.
     Unsafe(String),
-    /// The group does not heal, or a store refuses what it is asked.
+    /// The group does not recover, or a store operation fails.
     Stuck(String),
 }
 
@@ -32,24 +32,24 @@ pub fn ensure(holds: bool, otherwise: impl FnOnce() -> String) -> Checked {
     if holds { Ok(()) } else { Err(Failure::Unsafe(otherwise())) }
 }
 
-/// What an election may cost.
+/// Data loss that is permitted in an election.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Loss {
-    /// Rebuilt controllers cannot know how far consumers have read what no producer was acknowledged for. Nor does a log
-    /// tell it whose disk went back to records of a master that was replaced.
+    /// Messages that consumers read but that were never acknowledged to a producer. Rebuilt controllers cannot know of
+    /// them, and neither can a member whose disk was rolled back to records of a replaced master.
     Unacknowledged,
-    /// More has failed at once than the settings cover, or a person has accepted it.
+    /// Any data: more failed at once than the settings tolerate, or an administrator accepted the loss.
     Anything,
 }
 
 #[derive(Default)]
 pub struct Ledger {
-    /// The log, as far as anybody was acknowledged for it or could read it.
+    /// The log prefix that was acknowledged to, or readable by, any client.
     shown: Vec<u8>,
     acknowledged: usize,
-    /// Topics that were answered, each behind where its record ends.
+    /// Acknowledged topics as (end offset of the record, topic id).
     topics: Vec<(usize, u64)>,
-    /// The epoch of the last election that could cost something. What earlier ones still show binds nobody.
+    /// Epoch of the last election that permitted loss. Events of earlier epochs are ignored.
     valid_from: u64,
 }
 
@@ -59,7 +59,7 @@ impl Ledger {
         self.shown.len()
     }
 
-    /// Clients can read this much of a member's log.
+    /// Records that clients can read this prefix of a member's log.
     pub fn on_shown(&mut self, member: MemberId, epoch: u64, log: &[u8]) -> Checked {
         if epoch < self.valid_from {
             return Ok(());
@@ -90,7 +90,7 @@ impl Ledger {
         self.on_shown(master, epoch, log)
     }
 
-    /// A master without followers is about to acknowledge.
+    /// Checks that a master about to acknowledge without slaves has not been replaced.
     pub fn check_not_replaced(&self, master: MemberId, epoch: u64) -> Checked {
         ensure(epoch >= self.valid_from, || {
             format!("member {master} acknowledges alone after it was replaced")
@@ -112,7 +112,7 @@ impl Ledger {
         ensure(has_all, || format!("member {master} leads without a topic that was answered"))
     }
 
-    /// Goes on from the log of an election's winner.
+    /// Accepts the permitted loss and continues from the log of an election's winner.
     pub fn excuse(&mut self, loss: Loss, epoch: u64, log: &[u8]) -> Checked {
         let kept = self.common(log);
         ensure(loss == Loss::Anything || kept >= self.acknowledged, || {

@@ -1,4 +1,5 @@
-//! A member's store, a copy of its log that is cheap to compare, and the table of topics that follows from the log.
+//! A simulated member's store, an in-memory copy of its log for cheap comparison, and the topic table derived from the
+//! log.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -13,7 +14,7 @@ use crate::ledger::{Checked, Failure, ensure};
 use crate::mutants::Mutant;
 use crate::world::Env;
 
-/// Small, so that cuts cross segments.
+/// Small, so that truncations cross segments.
 pub const SEGMENT: u64 = 8192;
 const MAX_RECORD: usize = 1024;
 const MESSAGES: &str = "M";
@@ -22,10 +23,10 @@ const TOPICS: &str = "T";
 pub struct Log {
     pub store: Arc<Store>,
     disk: MemoryDisk,
-    /// Read back from the store; where that finds damage, what stood there before.
+    /// Bytes read back from the store. Damaged ranges hold their previous content.
     pub bytes: Vec<u8>,
     pub topics: BTreeSet<u64>,
-    /// Up to where changes of topics are taken over.
+    /// Offset up to which topic changes have been applied.
     mark: usize,
 }
 
@@ -50,7 +51,7 @@ impl Log {
         self.store.written()
     }
 
-    /// Returns how far it counts as stored.
+    /// Returns the offset that counts as stored under the flush mode.
     pub fn stored(&self, env: &Env) -> u64 {
         if env.setup.sync_flush { self.store.flushed_offset() } else { self.end() }
     }
@@ -59,7 +60,7 @@ impl Log {
         self.store.confirm(to, &mut |_, _| ());
     }
 
-    /// Appends a message or a new topic; says whether the store has taken it.
+    /// Appends a message or a new topic and returns whether the store accepted it.
     pub fn append(&mut self, id: u64, is_topic: bool, term: Term) -> Result<bool, Failure> {
         let (topic, body) = (if is_topic { TOPICS } else { MESSAGES }, id.to_be_bytes());
         let mut batch = Batch::default();
@@ -112,7 +113,7 @@ impl Log {
                 Err(ReadError::Damaged { range }) if at < before.len() => {
                     self.bytes.extend(&before[at..before.len().min(range.end as usize)]);
                 }
-                // Appended to a block that is damaged further up.
+                // These bytes were appended to a block with earlier damage.
                 Err(ReadError::Damaged { range }) if range.start < at as u64 => {
                     let mut bytes = vec![0; (range.end.min(self.end()) - at as u64) as usize];
                     self.segment(at as u64)?.read_at(&mut bytes, at as u64 % SEGMENT)?;

@@ -1,10 +1,11 @@
 //! Deterministic simulation of failover in one broker group.
 //!
-//! - **The product's own:** the controllers' state, liveness and elections; a member's duty, the master's sync state set,
-//!   the rejoin by epochs; the store, on a disk in memory that can lose power and be damaged (`storage`); its scrub and repair.
-//! - **Modelled:** what connects them in a broker (`member`, `master`, `follower`), its table of topics (`log`), and Raft,
-//!   as one register with slow commits and stale readers (`controllers`).
-//! - **Drawn from the seed:** the group's size and settings, clock drift, the fate of every message, and the `faults`.
+//! - **Production code:** the controllers' state, liveness and elections; a member's target role; the master's sync
+//!   state set; rejoining by epochs; the store with scrub and repair, on an in-memory disk that can lose power and be
+//!   damaged (`storage`).
+//! - **Modelled:** the broker code that connects them (`member`, `master`, `slave`), its topic table (`log`), and Raft,
+//!   as one register with slow commits and stale reads (`controllers`).
+//! - **Generated from the seed:** group size and settings, clock drift, message delay and loss, and the `faults`.
 //!
 //! The `ledger` is checked after every event. In the end everything heals: a message must be acknowledged, all members must
 //! be in sync, and their logs equal.
@@ -33,7 +34,7 @@ use mutants::MUTANTS;
 use world::World;
 
 const SEEDS: u64 = 200;
-/// Seeds that are tried for a mutant which its own seed no longer finds.
+/// Number of seeds to search when a mutant's pinned seed fails to detect it.
 const SEARCH: u64 = 10_000;
 
 fn number(name: &str) -> Option<u64> {

@@ -1,4 +1,4 @@
-//! A member while it leads: the product's `SyncSet` between the streams, the controllers' answers and waiting sends.
+//! Simulated master: connects the production `SyncSet` to replication streams, controller responses and pending sends.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Instant;
@@ -16,7 +16,7 @@ use crate::mutants::Mutant;
 use crate::network::{Message, ToFollower, ToMaster};
 use crate::world::Env;
 
-/// Bytes of a frame at most: few, so that catching up takes a while.
+/// Maximum frame size in bytes. Small, so that catching up takes a while.
 const FRAME: usize = 400;
 const BEAT_MS: u64 = 500;
 
@@ -25,9 +25,9 @@ pub struct Master {
     pub set: SyncSet,
     assignment: Assignment,
     streams: BTreeMap<u64, Stream>,
-    /// Where the records end that wait for their answers, and the topics they make.
+    /// Records awaiting acknowledgement: end offset, and the topic created, if any.
     unanswered: VecDeque<(u64, Option<u64>)>,
-    /// Versions that a mutant has made up.
+    /// Number of sync state set versions forged by a mutant.
     forged: u64,
 }
 
@@ -46,7 +46,7 @@ impl Master {
         }
         let mut epoch = Epoch { epoch, begin: log.end() };
         let noted = log.store.note_epoch(epoch);
-        // The store refuses to begin an epoch twice, which would hide this mutant.
+        // The store rejects starting an epoch twice, which would hide this mutant.
         if !env.breaks(Mutant::ElectsAnIdNotALife) {
             noted?;
         }
@@ -156,7 +156,7 @@ impl Master {
         self.set.on_tick(env.clock(self.id));
     }
 
-    /// After every event: confirms, answers, and sends the log on.
+    /// Runs after every event: advances the confirm offset, acknowledges sends and replicates the log.
     pub fn advance(&mut self, log: &Log, env: &mut Env) -> Checked {
         let own = OwnEnd { written: log.end(), stored: log.stored(env) };
         let mut confirmed = self.set.confirm(own, env.clock(self.id));

@@ -1,5 +1,5 @@
-//! A machine and the broker on it. As in the product, it asks the controllers one thing at a time, and takes up a new duty
-//! a while after it has heard of it.
+//! A simulated machine and its broker. As in production, the broker has one controller request in flight at a time and
+//! applies a new role some time after learning of it.
 
 use std::ops::Range;
 use std::time::Instant;
@@ -31,9 +31,9 @@ pub struct Member {
     /// How often the machine has lost power, or was stopped to damage its disk.
     pub boot: u64,
     power_losses: u64,
-    /// It has lost power while it did not flush, and has not been called level since.
+    /// Whether it lost power without synchronous flush and has not been declared caught up since.
     pub damaged: bool,
-    /// Until when it is down, or its process stands still.
+    /// Time until which it is down or its process is frozen.
     pub idle_until: u64,
     pub process: Option<Process>,
     /// Its log when the last process ended.
@@ -52,7 +52,7 @@ pub struct Process {
     asking: Option<(Instant, bool)>,
     next_request: u64,
     has_news: bool,
-    /// `writable` and `master_lost`, as last told.
+    /// `writable` and `master_lost` as last reported.
     told: (Option<u64>, Option<u64>),
     pub unfit_until: u64,
     /// When its disk hangs: it neither appends nor flushes.
@@ -97,7 +97,7 @@ impl Member {
         }
     }
 
-    /// Ends the machine, without a word to anybody.
+    /// Stops the machine without closing its connections.
     pub fn lose_power(&mut self, env: &mut Env) {
         if let Some(process) = self.process.take() {
             self.last_log = process.log.bytes;
@@ -152,7 +152,7 @@ impl Member {
             id,
             call: Call { id: 0, process: env.unique(), boot: self.boot },
             log,
-            // A disk that has forgotten its promises is safe only where controllers are reached: a documented limit.
+            // Documented limit: a disk that lost its promised epoch is safe only if the controllers are reachable.
             role: match env.faulty_disk {
                 Some((victim, Fault::Rollback)) if victim == id => Role::Waiting,
                 _ => Role::Following(Follower::new(id, None, Mandate::default())),
@@ -270,6 +270,7 @@ impl Process {
         }
     }
 
+    /// Returns the heartbeat's `writable` and `master_lost` epochs.
     fn standing(&self, env: &Env) -> (Option<u64>, Option<u64>) {
         let epoch = self.duty.map(|(_, mandate)| mandate.epoch);
         match &self.role {
@@ -359,7 +360,7 @@ impl Process {
                 faults::on_alter_set(&request, env);
                 self.ask(Request::AlterSet(request), env);
             } else if was_heartbeat && let Some(to) = answer.switchover {
-                // Without pausing first: safety must not rest on that.
+                // Hands over without pausing writes first: safety must not depend on the pause.
                 self.ask(Request::HandOver(HandOver { from, epoch: answer.group.epoch, to }), env);
             }
         }

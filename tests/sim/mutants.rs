@@ -1,5 +1,5 @@
-//! Rules that are broken on purpose, to show that the simulation would notice. Each lies to the product's decisions, or
-//! overrides them, where `env.breaks` asks for it; the product has no switch for any.
+//! Deliberate rule violations that prove the simulation detects bugs. Each falsifies an input of the production logic
+//! or overrides its result, at a call of `env.breaks`. Production code has no switch for them.
 
 use Mutant::*;
 
@@ -9,23 +9,30 @@ pub enum Mutant {
     AdditionCountsWhenGranted,
     AnyAnswerEndsAnAddition,
     AddsWhoIsBehind,
+    /// Treats a slave as caught up before it has reached the start of the epoch.
     LevelWithoutEpochBegin,
+    /// Acknowledges at `minInSyncReplicas` copies instead of the whole sync state set.
     FloorIsEnoughToAcknowledge,
+    /// Ignores `minInSyncReplicas`.
     NoFloor,
     ElectsOutsideTheSet,
+    /// Elects a member after an unclean shutdown.
     ElectsTheDoubtful,
+    /// Ignores the incarnation of the elected member.
     ElectsAnIdNotALife,
     NewMasterCutsToFlushed,
     RejoinsByLength,
     FollowsAnOlderEpoch,
-    /// What a follower has of an earlier epoch counts as a report in this one.
+    /// Counts a slave's log from an earlier epoch as a report in the current one.
     AcksOfAnyEpoch,
     NoZerosBehindACut,
+    /// Clears the record of an unclean shutdown at startup.
     ForgetsItsDoubt,
     MetadataMarkStaysAfterACut,
     ReadsPastConfirmed,
     AloneWithoutALease,
     LeaseCountsFromTheAnswer,
+    /// Appends a send that was validated in an earlier role generation.
     AppendsAfterItsTerm,
     TopicAnsweredWithoutCopies,
     TrustsARestartedLog,
@@ -39,13 +46,14 @@ pub enum Mutant {
 }
 
 impl Mutant {
-    /// Says whether it loses nothing, but keeps a group from recovering.
+    /// Returns whether the mutant prevents recovery instead of losing data.
     pub fn stops_the_group(self) -> bool {
         matches!(self, NeverRepairs | HidesAHangingDisk | FullDisksCannotLead)
     }
 }
 
-/// Each with a seed that finds it. A change of the rules may move that; the test then searches, and prints the new one.
+/// Each mutant with a seed that detects it. If a rule change invalidates the seed, the test searches for a new one and
+/// prints it.
 pub const MUTANTS: [(Mutant, u64); 30] = [
     (RemovalCountsBeforeItIsGranted, 1),
     (AdditionCountsWhenGranted, 2),

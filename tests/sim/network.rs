@@ -1,5 +1,5 @@
-//! Messages and their fate. Those between members keep their order, as on a connection; those to and from controllers are
-//! also doubled and overtaken, as by retries on new connections. Any can be late or lost.
+//! Simulated network. Any message can be delayed or lost. Replication streams keep their order, as on a connection;
+//! other messages can also be duplicated and reordered, as with retries on new connections.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -17,13 +17,13 @@ pub const CONTROLLERS: MemberId = 9;
 pub enum Message {
     /// A timer.
     Tick,
-    /// A send that was checked in a term reaches the log.
+    /// A send that was validated in a role generation reaches the log.
     Append {
         process: u64,
         term: Term,
     },
     Request(Call, Request),
-    /// None: it has to register.
+    /// The controllers' response. `None` means that the member must register.
     Answer(Call, Option<Assignment>),
     Notification,
     /// A process has ended, and with it its connection to the controllers.
@@ -37,7 +37,7 @@ pub enum Message {
     RangeCopy(Range<u64>, Vec<u8>),
 }
 
-/// Which request, of which process, since which start of its machine.
+/// Identifies a request by its id, its process and the machine's boot.
 #[derive(Clone, Copy, PartialEq)]
 pub struct Call {
     pub id: u64,
@@ -83,7 +83,7 @@ pub struct Network {
     /// Until when nothing passes in one direction.
     cut_until: BTreeMap<(MemberId, MemberId), u64>,
     last_arrival: BTreeMap<(MemberId, MemberId), u64>,
-    /// One message in so many is lost, late or doubled; none in a sound network.
+    /// One in this many messages is lost, delayed or duplicated. `None` for a reliable network.
     pub mishap_every: Option<usize>,
 }
 

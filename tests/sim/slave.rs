@@ -1,4 +1,5 @@
-//! A member while it follows: it promises the master's epoch, cuts its log back as the product decides, copies and reports.
+//! Simulated slave: promises the master's epoch, truncates its log as the production code decides, replicates and
+//! reports its offset.
 
 use broker::role::elected::decide::Mandate;
 use broker::role::elected::history;
@@ -13,12 +14,13 @@ use crate::mutants::Mutant;
 use crate::network::{Message, ToFollower, ToMaster};
 use crate::world::Env;
 
-/// After so long without a word either side gives a stream up.
+/// Either side closes a stream that has been idle this long.
 pub const SILENCE_MS: u64 = 2_500;
 
 pub struct Follower {
     id: MemberId,
-    /// Without the controllers' word it follows whomever name servers call the master: anybody.
+    /// `None` without an assignment. The slave then follows the master that name servers report, modelled as a random
+    /// member.
     master: Option<MemberId>,
     mandate: Mandate,
     stream: Option<Stream>,
@@ -83,7 +85,7 @@ impl Follower {
                     env,
                 );
             }
-            // A frame that does not fit follows one that was lost: the connection is broken.
+            // A frame at another offset means that one was lost, so the connection is closed.
             (ToFollower::Frame { at, bytes, confirmed }, Some((_, history))) if at == log.end() => {
                 copy(history, &bytes, log)?;
                 log.confirm(confirmed);
@@ -116,7 +118,8 @@ impl Follower {
     }
 }
 
-/// Returns whether it has discarded records that the master has, because they are damaged here.
+/// Truncates the log to its common prefix with the master. Returns whether damaged records that the master has were
+/// discarded too.
 fn rejoin(id: MemberId, master: &History, log: &mut Log, env: &mut Env) -> Result<bool, Failure> {
     let common = match decide_rejoin(&history(&log.store), master) {
         _ if env.breaks(Mutant::RejoinsByLength) => log.end().min(master.end),
@@ -133,7 +136,7 @@ fn rejoin(id: MemberId, master: &History, log: &mut Log, env: &mut Env) -> Resul
         master.epochs.last()
     ));
     log.cut(to, env)?;
-    // The first report says where the stream begins, so it waits for the flush.
+    // The first report determines where the stream starts, so it waits for the flush.
     if env.setup.sync_flush {
         log.store.flush_now();
     }

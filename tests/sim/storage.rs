@@ -1,4 +1,4 @@
-//! Faults of one disk at a time, and what a member does about them: it scrubs, and repairs from another member.
+//! Injects faults into one disk at a time, and models repair from another member.
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -20,7 +20,7 @@ use crate::world::{Env, World};
 
 const DIRECTORIES: [&str; 4] = ["/s", "/s/commitlog", "/s/index", "/s/checksums"];
 
-/// Damages the victim's disk, unless it may be the only one with a message: that is beyond the fault model.
+/// Damages the victim's disk, unless it may hold the only copy of a message, which is outside the fault model.
 pub fn damage(world: &mut World, fault: Fault, victim: MemberId, until: u64) -> Checked {
     if !can_bear(world, victim) {
         return Ok(());
@@ -28,7 +28,8 @@ pub fn damage(world: &mut World, fault: Fault, victim: MemberId, until: u64) -> 
     let World { env, members, controllers, .. } = world;
     let member = &mut members[victim as usize];
     let Some(process) = &mut member.process else { return Ok(()) };
-    // Checksums follow the flush; what has none is compared with the master's, which the system tests cover.
+    // Checksums are written after the flush. Data without checksums is compared with the master's, which the system
+    // tests cover.
     process.log.store.flush_now();
     process.log.store.look_after_space(0);
     process.has_scrubbed = false;
@@ -61,7 +62,7 @@ pub fn damage(world: &mut World, fault: Fault, victim: MemberId, until: u64) -> 
     Ok(())
 }
 
-/// The fault is over when the member has everything again, verified.
+/// Returns whether the member has a complete and verified log again.
 pub fn is_repaired(world: &World, victim: MemberId) -> bool {
     let is_complete = world.controllers.group().is_some_and(|group| group.is_complete(victim));
     world.members[victim as usize].process.as_ref().is_some_and(|process| {
@@ -143,7 +144,7 @@ pub fn snapshot(disk: &MemoryDisk) -> MemoryDisk {
     copy
 }
 
-/// Asks some other member for what is damaged.
+/// Requests each damaged range from a random member.
 pub fn request_repair(id: MemberId, log: &Log, env: &mut Env) -> Checked {
     for range in log.store.damaged() {
         log.store.repair(range.clone(), &[])?;

@@ -1,4 +1,5 @@
-//! One run: a storm of faults, then calm until the group has healed. Times are ms of simulated time.
+//! One simulation run: a phase of fault injection, then a fault-free phase until the group has recovered. Times are in
+//! simulated ms.
 
 use std::fmt;
 use std::ops::Range;
@@ -17,7 +18,7 @@ use crate::network::{CONTROLLERS, Message, Network, Packet};
 use crate::storage;
 
 const STORM: Range<u64> = 1_500..25_000;
-/// Longer than the longest probation of a slow follower.
+/// Allows for the longest probation of a slow slave.
 const HEALED_BY: u64 = STORM.end + 90_000;
 /// How far a wrong wall clock is ahead.
 pub const YEAR_MS: u64 = 365 * 86_400_000;
@@ -26,15 +27,15 @@ pub struct World {
     pub env: Env,
     pub controllers: Controllers,
     pub members: Vec<Member>,
-    /// More has failed at once than the settings cover: an election may lose messages, if it says so.
+    /// More has failed at once than the settings tolerate, so an election may lose messages if it reports that.
     pub overwhelmed: bool,
-    /// The set has not reached the floor since an election that may leave it smaller.
+    /// The sync state set has not reached `minInSyncReplicas` since an election that may leave it smaller.
     pub below_floor: bool,
     /// The length of the log that won the last unclean election, until clients have seen more.
     unclean_end: Option<usize>,
 }
 
-/// What all parts share.
+/// State shared by all simulated components.
 pub struct Env {
     pub now: u64,
     pub random: Random,
@@ -45,12 +46,12 @@ pub struct Env {
     pub counts: Counts,
     pub producing: bool,
     pub commits_stall_until: u64,
-    /// The one member whose disk was damaged, until it has everything again.
+    /// The member with a damaged disk, until it is repaired.
     pub faulty_disk: Option<(MemberId, Fault)>,
     /// All disks are full until a master of a later epoch can acknowledge.
     pub full_after_epoch: Option<u64>,
     pub wrong_clock: Option<MemberId>,
-    /// Only differences to it are ever used.
+    /// Arbitrary base for the members' monotonic clocks.
     origin: Instant,
     last_unique: u64,
     verbose: bool,
@@ -60,11 +61,11 @@ pub struct Env {
 pub struct Setup {
     pub policy: Policy,
     pub sync_flush: bool,
-    /// A person asks for an unclean election whenever nobody can be elected.
+    /// Whether an administrator requests an unclean election whenever no member is eligible.
     pub unclean: bool,
     pub faults: Vec<Fault>,
     longest_respite: u64,
-    /// Of each member's clock, in µs per ms.
+    /// Rate of each member's clock, in µs per ms.
     clock_rates: Vec<u64>,
 }
 
@@ -209,7 +210,8 @@ impl World {
                 winner.log(),
             )?;
         } else if failover.possible_loss && (self.overwhelmed || self.unclean_end.is_some()) {
-            // An epoch without records leaves no trace in a log, so the loser of an unclean election can still outdo the winner.
+            // An epoch without records leaves no trace in a log, so the loser of an unclean election can still win a
+            // later one.
             self.unclean_end = self.unclean_end.map(|_| winner.log().len());
             ledger.excuse(Loss::Anything, elect.epoch, winner.log())?;
         } else if let Some((victim, fault)) = self.env.faulty_disk {
@@ -231,7 +233,8 @@ impl World {
         }
     }
 
-    /// A member that has lost power, and perhaps records, cannot act in the life that it had before.
+    /// Returns whether a member still has the data it registered with. After a power loss it may have lost records and
+    /// cannot act in its previous incarnation.
     fn is_as_registered(&self, member: &Member) -> bool {
         self.controllers.boots.get(&member.id) == Some(&member.boot)
             || (self.env.setup.sync_flush && !self.is_faulty(member))
@@ -241,13 +244,13 @@ impl World {
         self.env.faulty_disk.is_some_and(|(victim, _)| victim == member.id)
     }
 
-    /// An election may come at any time, so whoever could win one must have everything at all times.
+    /// Checks that every electable member has the complete log, because an election can happen at any time.
     fn check(&mut self) -> Checked {
         let Some(group) = self.controllers.group().filter(|group| group.state.epoch > 0) else {
             return Ok(());
         };
         for member in &self.members {
-            // Of a damaged disk nothing is expected until its member says that it has caught up.
+            // A damaged disk is exempt until its member reports that it has caught up.
             let caught_up = member.process.as_ref().filter(|process| process.caught_up);
             if group.is_complete(member.id)
                 && self.is_as_registered(member)
@@ -302,7 +305,7 @@ impl Env {
         self.random.below(below as usize) as u64
     }
 
-    /// Returns a number that is larger than all before.
+    /// Returns a strictly increasing number.
     pub fn unique(&mut self) -> u64 {
         self.last_unique += 1;
         self.last_unique

@@ -1,5 +1,5 @@
-//! Clusters for programs that check from outside, with clients that are not ours: one master alone, or an example of
-//! `deploy/`. Whatever the program says, the servers must have nothing to complain of, and stop.
+//! Runs acceptance checks with third-party clients against a single master or an example from `deploy/`. The servers
+//! must also log no warnings or errors and shut down cleanly.
 //!
 //! With `KILL_MASTER_EVERY=20` the master of group 0 is killed every 20 s meanwhile, and the servers may warn of that.
 
@@ -14,8 +14,8 @@ use testkit::wait::until;
 use crate::cluster::Cluster;
 use crate::options::Options;
 
-/// Starts a cluster, has it checked with the address of its name server, and says whether all went well, the stop
-/// included. `name` is `one-master` or that of an example; topics are made by sending.
+/// Starts a cluster, runs `check` with its name server address, and returns whether the check and the shutdown
+/// succeeded. `name` is `one-master` or the name of an example. Topics are created automatically.
 ///
 /// # Panics
 /// When there is no such example, or it does not start.

@@ -1,5 +1,5 @@
-//! A cluster as a user has it: `gantry up` with its members as processes, on ports and in a folder of its own. Its
-//! members can be watched and killed; everything ends with the value.
+//! Test fixture that runs `gantry up` with its own ports and temporary directory. Members can be inspected and killed.
+//! Dropping the fixture stops all processes.
 
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -60,7 +60,7 @@ impl Cluster {
         Cluster::launch(manifest, None, None, &[])
     }
 
-    /// As [`Cluster::of`], with further arguments for `gantry up`.
+    /// As [`Cluster::from_manifest`], with further arguments for `gantry up`.
     pub fn with_arguments(manifest: &str, arguments: &[String]) -> Cluster {
         Cluster::launch(manifest, None, None, arguments)
     }
@@ -179,7 +179,7 @@ impl Cluster {
         format!("{}-broker-{group}-{ordinal}", self.name)
     }
 
-    /// Returns the folder that holds the members' folders. A disk of its own is seen through its owner's eyes.
+    /// Returns the parent of the members' data directories. A private tmpfs is accessed through `/proc/<pid>/root`.
     pub fn data(&self) -> PathBuf {
         let inside = self.folder.path().join("data");
         if !self.small_disk {
@@ -189,7 +189,7 @@ impl Cluster {
         root.join(inside.strip_prefix("/").unwrap_or(&inside))
     }
 
-    /// Returns the user as whom its members call each other.
+    /// Returns the credentials with which members call each other.
     pub fn inner_user(&self) -> Credentials {
         let file = self.data().join(format!("{}-access/inner-users", self.name));
         let lines = fs::read_to_string(file).expect("every cluster has an inner user");
@@ -227,8 +227,8 @@ impl Cluster {
         (0..self.replicas).map(replica).collect()
     }
 
-    /// Waits until nothing moves, compares the logs of the members of each group byte by byte, and returns the number
-    /// of bytes compared.
+    /// Waits for replication to catch up, compares the commit logs within each group byte by byte, and returns the
+    /// number of bytes compared.
     ///
     /// # Panics
     /// When they differ.
@@ -236,7 +236,7 @@ impl Cluster {
         (0..self.shape().0).map(|group| assert_identical(&self.replicas(group))).sum()
     }
 
-    /// Waits until a member's health port says ready and its port takes connections.
+    /// Waits until a member passes its readiness probe and accepts connections.
     pub fn wait_ready(&self, member: &str) {
         let (remoting, health) = self.ports(member);
         until(&format!("{member} to be ready"), || {

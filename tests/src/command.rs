@@ -1,4 +1,4 @@
-//! Our programs, and how the command `gantry` is started: as a user does, or one member alone.
+//! Locates Gantry's binaries and starts them, as `gantry up` or as a single member.
 
 use std::fs::OpenOptions;
 use std::path::{Path, PathBuf};
@@ -59,14 +59,14 @@ pub fn up(
         .expect("gantry starts")
 }
 
-/// What a member finds where it starts.
+/// Environment in which a server process starts.
 #[derive(Clone, Copy, Debug)]
 pub enum Surroundings<'a> {
-    /// What this process has.
+    /// The environment of the test process.
     Ours,
-    /// A folder that is a disk of its own with so many MiB.
+    /// Mounts a private tmpfs of this many MiB on the directory.
     SmallDisk(&'a Path, u32),
-    /// A soft limit of so many open files.
+    /// Sets a soft limit on open files.
     FewFiles(u32),
     /// A wall clock that is off by the seconds in this file, such as `+60`; needs libfaketime.
     OwnClock(&'a Path),
@@ -90,8 +90,8 @@ impl Surroundings<'_> {
     }
 }
 
-/// Starts one member, `namesrv`, `broker` or `controller`, with a file of settings; it ends when its standard input does. What it
-/// writes is appended to `log`.
+/// Starts one member (`namesrv`, `broker` or `controller`) with a configuration file. It exits when its standard input
+/// closes. Its output is appended to `log`.
 pub fn member(role: &str, config: &Path, surroundings: Surroundings<'_>, log: &Path) -> Child {
     let mut command = surroundings.command();
     command.args(["member", role, "--config"]).arg(config);
@@ -106,7 +106,7 @@ pub fn gateway(config: &Path, log: &Path) -> Child {
     }
 }
 
-/// Starts a command with a pipe as its standard input; what it writes is appended to `log`.
+/// Starts a command with piped standard input and appends its output to `log`.
 pub fn spawn_with_log(command: &mut Command, log: &Path) -> Child {
     let log = OpenOptions::new().create(true).append(true).open(log).expect("a log in our own folder");
     let copy = log.try_clone().expect("a second handle of an open file");
@@ -124,7 +124,7 @@ fn with_tmpfs(directory: &Path, size_mib: u32) -> Command {
     command
 }
 
-/// Returns `gantry` on a disk in memory that is mounted for it alone and goes with it.
+/// Returns a command that runs `gantry` with a private tmpfs, which is unmounted when it exits.
 fn on_small_disk(folder: &Path, size: u32) -> Command {
     let mut command = with_tmpfs(folder, size);
     command.arg(gantry());

@@ -1,5 +1,5 @@
-//! One blocking connection that speaks the wire: typed requests, or any bytes at all. Deliberately not crate `client`,
-//! so that the rings judge servers by the protocol alone.
+//! A blocking remoting connection that sends typed requests or raw bytes. It deliberately avoids the `client` crate, so
+//! that tests check servers against the protocol alone.
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -13,7 +13,7 @@ use protocol::signature::{self, Credentials};
 use rustix::net::{self, AddressFamily, SocketFlags, SocketType};
 use testkit::timed::bound;
 
-/// Returns how long one response may take before the server counts as not serving.
+/// Returns how long to wait for a response before treating the server as unavailable.
 pub fn timeout() -> Duration {
     bound(Duration::from_secs(5))
 }
@@ -33,12 +33,12 @@ pub struct Talk {
     pub serialization: Serialization,
 }
 
-/// What a server answered.
+/// A server's response.
 #[derive(Debug)]
 pub struct Answer {
-    /// How the request ended.
+    /// Response code.
     pub code: ResponseCode,
-    /// Text for people.
+    /// Human-readable detail.
     pub remark: String,
     /// Custom fields in the order of the wire.
     pub fields: Vec<(String, String)>,
@@ -55,7 +55,7 @@ impl Answer {
     /// Returns a numeric custom field.
     ///
     /// # Panics
-    /// When it is absent or no number: the answer is not the one it was taken for.
+    /// When the field is absent or not a number.
     pub fn number(&self, name: &str) -> i64 {
         self.field(name).parse().unwrap_or_else(|_| panic!("no number {name} in {self:?}"))
     }
@@ -81,7 +81,7 @@ impl Talk {
         Talk { user, ..self }
     }
 
-    /// Waits so long for each answer.
+    /// Sets the timeout for each response.
     pub fn waiting(self, patience: Duration) -> io::Result<Talk> {
         self.stream.set_read_timeout(Some(patience)).map(|()| self)
     }
@@ -98,7 +98,7 @@ impl Talk {
         self.stream.local_addr()
     }
 
-    /// Sends a request and waits for its answer; other answers that come before it are passed over.
+    /// Sends a request and waits for its response, skipping other responses.
     pub fn call(&mut self, code: RequestCode, ext: &impl EncodeExt, body: &[u8]) -> io::Result<Answer> {
         let opaque = self.send(code, ext, body)?;
         loop {
@@ -118,7 +118,7 @@ impl Talk {
         Ok(self.opaque)
     }
 
-    /// Sends a request that is never answered.
+    /// Sends a one-way request.
     pub fn tell(&mut self, code: RequestCode, ext: &impl EncodeExt, body: &[u8]) -> io::Result<()> {
         self.opaque += 1;
         let mut out = Vec::new();
@@ -132,17 +132,17 @@ impl Talk {
         self.stream.write_all(bytes)
     }
 
-    /// Waits for the next answer; returns its opaque id with it. Requests of the server are passed over.
+    /// Waits for the next response and returns it with its opaque id. Skips requests from the server.
     pub fn receive(&mut self) -> io::Result<(i32, Answer)> {
         self.next(true)
     }
 
-    /// Waits for the next request of the server; returns its code and its custom fields. Answers are passed over.
+    /// Waits for the next request from the server and returns its code and custom fields. Skips responses.
     pub fn asked(&mut self) -> io::Result<(RequestCode, Vec<(String, String)>)> {
         self.next(false).map(|(_, request)| (RequestCode(request.code.0), request.fields))
     }
 
-    /// Waits for the next request of the server, answers it with a code, and returns it in the form of an answer.
+    /// Waits for the next request from the server, responds with `code`, and returns the request as an [`Response`].
     pub fn serve(&mut self, code: ResponseCode) -> io::Result<Answer> {
         let (opaque, request) = self.next(false)?;
         let head =
@@ -189,7 +189,7 @@ impl Talk {
         Ok(closed)
     }
 
-    /// Takes the next answer out of what was read, or the next request, which looks like one.
+    /// Takes the next buffered response or, if the flag is false, the next request. Discards frames of the other kind.
     fn take(&mut self, answers: bool) -> io::Result<Option<(i32, Answer)>> {
         loop {
             let (found, used) = match frame::decode(&self.buffer) {

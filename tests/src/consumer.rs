@@ -1,4 +1,4 @@
-//! A consumer that notes everything it read and goes on where it was after every crash of its broker.
+//! Test consumer that records every message it reads and resumes from its committed offsets after a broker crash.
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -11,7 +11,7 @@ use protocol::requests::Fields;
 use crate::ledger::{messages, pull};
 use crate::talk::Talk;
 
-/// A consumer group of one, with its offsets kept by the broker.
+/// A single-member consumer group whose offsets are stored on the broker.
 #[derive(Debug)]
 pub struct Consumer {
     group: &'static str,
@@ -36,14 +36,14 @@ impl Consumer {
         self.resumed.load(Ordering::Relaxed)
     }
 
-    /// Reads `queues` queues in turn until told to stop, through crashes.
+    /// Reads `queues` queues round-robin until `stop` is set, reconnecting after crashes.
     pub fn keep_reading(&self, addr: &str, queues: i32, stop: &AtomicBool) {
         while !stop.load(Ordering::Relaxed) {
             let Ok(mut talk) = Talk::connect(addr) else {
                 std::thread::sleep(Duration::from_millis(5));
                 continue;
             };
-            // A lost connection is what this is about.
+            // Connection errors are expected: the test kills the broker.
             let _ = self.read(&mut talk, queues, stop);
         }
     }

@@ -1,4 +1,4 @@
-//! A gateway beside a cluster, with settings that the test writes. It ends with the value.
+//! Test fixture that runs a gateway with custom settings next to a cluster. Dropping it stops the process.
 
 use std::ops::Deref;
 
@@ -7,7 +7,7 @@ use testkit::ports::Slot;
 
 use crate::server::{Program, Server};
 
-/// A gateway and its ports on loopback. As a [`Server`] it is killed, restarted and asked for metrics.
+/// A gateway and its loopback ports. Dereferences to [`Server`] for kills, restarts and metrics.
 pub struct Gateway {
     pub mqtt: u16,
     pub mqtt_tls: u16,

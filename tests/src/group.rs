@@ -1,5 +1,5 @@
-//! A broker group whose links can be cut: a name server, a master and its slaves, each Gantry's or Apache's, as plain
-//! processes. Every slave reaches its master through relays, both for the log and for requests.
+//! Test fixture for a broker group with network faults: a name server, a master and its slaves, each a Gantry or Java
+//! process. Slaves reach the master through relays, for both replication and requests.
 
 use std::path::Path;
 
@@ -13,25 +13,25 @@ use crate::server::{Program, Server};
 
 /// The broker's name, which is the group's.
 pub const NAME: &str = "pair";
-/// The master registers with this address; relays stand at its ports there. (A Java slave goes where the name server
-/// says; one with `haMasterAddress` goes nowhere, because its HA client is not there yet when that is read.)
+/// Address that the master registers; relays listen on the master's ports there. A Java slave has to get this address
+/// from the name server: it ignores `haMasterAddress`, which is read before its HA client exists.
 const RELAYED: &str = "127.0.1.1";
 
-/// Whose program a member runs.
+/// Broker implementation that a member runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Maker {
-    /// This one.
+    /// This project's broker.
     Gantry,
     /// Apache RocketMQ 5.3.3.
     Java,
 }
 
-/// What a test may want different from a Gantry pair that replicates asynchronously.
+/// Options of a broker group. The default is a Gantry master and slave with asynchronous replication.
 #[derive(Clone, Debug)]
 pub struct Setup<'a> {
-    /// Whose master.
+    /// Implementation of the master.
     pub master: Maker,
-    /// Whose slaves.
+    /// Implementation of the slaves.
     pub slave: Maker,
     /// How many slaves.
     pub slaves: u16,
@@ -43,9 +43,9 @@ pub struct Setup<'a> {
     pub master_config: &'a [(&'a str, &'a str)],
     /// Further settings of slaves.
     pub slave_config: &'a [(&'a str, &'a str)],
-    /// The master's store lies on a disk of its own with this many MiB, in memory.
+    /// Size in MiB of a private tmpfs for the master's store.
     pub master_disk: Option<u32>,
-    /// The stores of slaves lie on disks of their own with this many MiB, in memory.
+    /// Size in MiB of a private tmpfs for each slave's store.
     pub slave_disk: Option<u32>,
 }
 
@@ -65,12 +65,12 @@ impl Default for Setup<'_> {
     }
 }
 
-/// A slave with the link over which it gets the log.
+/// A slave and its replication link.
 #[derive(Debug)]
 pub struct Slave {
     /// The broker.
     pub server: Server,
-    /// Its link to the master's port for replicas.
+    /// Relay to the master's HA port.
     pub link: Relay,
 }
 
@@ -81,20 +81,17 @@ pub struct Group {
     pub slaves: Vec<Slave>,
     /// The master.
     pub master: Server,
-    /// The links of all slaves, and of whoever asks the name server, to the master's two ports for clients.
+    /// Relays to the master's two client ports, used by slaves and by clients that follow the route.
     requests: [Relay; 2],
     /// The name server.
     pub names: Server,
-    // Removed and given back last.
+    // Declared last so that they are dropped after the processes.
     _folder: TempDir,
     _slot: Slot,
 }
 
 impl Group {
-    /// Starts everything and waits until every slave has what the master has.
-    ///
-    /// # Panics
-    /// When that does not happen.
+    /// Starts all members and waits until every slave has caught up.
     pub fn start(setup: &Setup<'_>) -> Group {
         let group = Group::without_slaves(setup);
         group.slaves.iter().for_each(|slave| slave.server.start());
@@ -103,10 +100,7 @@ impl Group {
         group
     }
 
-    /// Starts name server and master; the slaves are there to be started.
-    ///
-    /// # Panics
-    /// When they do not become ready.
+    /// Starts the name server and the master. The slaves are configured but not started.
     pub fn without_slaves(setup: &Setup<'_>) -> Group {
         let slot = Slot::take();
         let folder = tempfile::Builder::new().prefix("gantry-test-").tempdir().expect("a temporary folder");
@@ -127,7 +121,7 @@ impl Group {
         // Java sends requests between brokers to the port two below.
         let requests = [port, port - 2].map(|port| relay(format!("{RELAYED}:{port}"), port));
         let slave = |ordinal: u16| {
-            // A Java slave asks the name server; a Java master takes that port at every address.
+            // A Java slave gets the address from the name server. A Java master binds that port on all interfaces.
             let listens = match (setup.slave, ordinal) {
                 (Maker::Java, 1) if setup.master == Maker::Gantry => format!("{RELAYED}:{}", port + 1),
                 // Two apart: until it knows its master, a slave sends its requests to the port below.
@@ -152,15 +146,12 @@ impl Group {
         &self.slaves[0].link
     }
 
-    /// Waits until every slave gets the log and has all of it.
-    ///
-    /// # Panics
-    /// When that does not happen.
+    /// Waits until every slave is connected and has caught up.
     pub fn wait_until_linked(&self) {
         for slave in &self.slaves {
             let what = format!("{} to be linked to its master", slave.server.name);
             let before = slave.link.forwarded(Way::There);
-            // A report after now: the connection is alive.
+            // A new offset report proves that the connection is alive.
             until(&what, || (slave.link.forwarded(Way::There) > before).then_some(()));
         }
         wait_until_equal(&self.replicas());
@@ -172,19 +163,19 @@ impl Group {
         self.requests.iter().for_each(Relay::cut);
     }
 
-    /// Loses everything that goes one way between the first slave and its master; connections stay open.
+    /// Blocks traffic in one direction between the first slave and its master. Connections stay open.
     pub fn stall(&self, way: Way) {
         self.link().stall(way);
         self.requests.iter().for_each(|relay| relay.stall(way));
     }
 
-    /// Loses everything between the first slave and its master; connections stay open.
+    /// Blocks all traffic between the first slave and its master. Connections stay open.
     pub fn stall_both(&self) {
         self.link().stall_both();
         self.requests.iter().for_each(Relay::stall_both);
     }
 
-    /// Makes both links good again.
+    /// Restores both links.
     pub fn heal(&self) {
         self.requests.iter().for_each(Relay::heal);
         self.link().heal();
@@ -196,7 +187,7 @@ impl Group {
         std::iter::once(&self.master).chain(slaves).map(Server::replica).collect()
     }
 
-    /// Waits until nothing moves, compares the logs of all members byte by byte, and returns the number of bytes
+    /// Waits for replication to catch up, compares all commit logs byte by byte, and returns the number of bytes
     /// compared.
     ///
     /// # Panics
@@ -213,7 +204,7 @@ impl Group {
     }
 }
 
-/// Prepares a name server below `folder`, with `offset` added to its ports.
+/// Configures a name server in a subdirectory of `dir`, with `offset` added to its ports.
 pub fn name_server(folder: &Path, offset: u16) -> Server {
     name_server_with(folder, offset, &[])
 }
@@ -261,7 +252,7 @@ fn settings_of(
         ("autoCreateTopicEnable", "true"),
         ("autoCreateSubscriptionGroup", "true"),
         ("slaveReadEnable", "true"),
-        // Machines that run tests are often fuller than servers should be.
+        // Test machines often have fuller disks than the defaults allow.
         ("diskMaxUsedSpaceRatio", "95"),
     ]);
     match maker {
@@ -276,7 +267,7 @@ fn settings_of(
             ("storePathCommitLog", &format!("{store}/commitlog")),
             ("storePathEpochFile", &format!("{store}/epochFileCheckpoint")),
             ("defaultTopicQueueNums", "8"),
-            // The test's machine is slow, and this is no test of Java's patience.
+            // Keeps Java from rejecting queued sends on a slow test machine.
             ("waitTimeMillsInSendQueue", "5000"),
             ("warmMapedFileEnable", "false"),
         ])),

@@ -1,4 +1,4 @@
-//! A client that behaves, on a topic of its own, while others do not: it must be served all the time.
+//! A well-behaved client on its own topic, used to verify that misbehaving clients do not affect others.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -16,7 +16,7 @@ use crate::talk::Talk;
 /// The longest that one round may take while other clients misbehave.
 const SERVED_WITHIN: Duration = Duration::from_secs(3);
 
-/// A client in the background; it sends, reads back and asks for the route, over and over.
+/// Background client that repeatedly sends a message, pulls it and queries the name server.
 pub struct Healthy {
     stop: Arc<AtomicBool>,
     rounds: Arc<AtomicU64>,

@@ -1,4 +1,4 @@
-//! Apache RocketMQ's own broker as a process: where its jars are, and how it is started; programs that use its jars.
+//! Starts the Apache RocketMQ broker and Java test programs that use its jars.
 
 use std::path::Path;
 use std::process::{Child, Command};
@@ -6,14 +6,14 @@ use std::sync::OnceLock;
 
 use crate::command::{output, script, spawn_with_log};
 
-/// A line of its output says that it serves.
+/// Text that the broker prints once it is ready.
 pub const SERVES: &str = "boot success";
 
-/// Starts a broker with a file of settings; it ends when its standard input does, like our own members. `home` gets
-/// its logs.
+/// Starts a Java broker with a configuration file. Like a Gantry member, it exits when its standard input closes. Logs
+/// go to `home`.
 pub fn broker(home: &Path, config: &Path, log: &Path) -> Child {
     let home_text = home.display();
-    // Java does not watch its standard input; somebody beside it does.
+    // The Java broker does not watch its standard input, so a background shell kills it at end of input.
     let watched = "exec 3<&0; (cat <&3 >/dev/null; grep -qsF \"$0\" /proc/$$/cmdline && kill -9 $$) 2>/dev/null & \
                    exec 3<&-; exec \"$@\" </dev/null";
     let mut command = Command::new("sh");
@@ -23,7 +23,7 @@ pub fn broker(home: &Path, config: &Path, log: &Path) -> Child {
         format!("-Duser.home={home_text}"),
         format!("-Drocketmq.client.logRoot={home_text}/logs"),
     ]);
-    // JDK 17 keeps from the store what it needs for its mapped files. The rest makes it start soon and stay small.
+    // On JDK 17 the store needs these exports for its mapped files. The other flags reduce startup time and memory.
     command.args([
         "--add-exports=java.base/sun.nio.ch=ALL-UNNAMED",
         "--add-opens=java.base/sun.nio.ch=ALL-UNNAMED",
@@ -45,7 +45,7 @@ pub fn program(name: &str) -> Command {
     program_with(name, "lib", &[])
 }
 
-/// The same with the jars of another directory, and with flags for the JVM.
+/// Prepares a program of `tests/compat/reference` with the jars in `lib` and extra JVM flags.
 pub fn program_with(name: &str, lib: &str, flags: &[String]) -> Command {
     let mut command = Command::new("java");
     command.args(flags).args(["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp"]);

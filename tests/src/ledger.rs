@@ -1,5 +1,5 @@
-//! Every send with what became of it, and the judge: what was acknowledged must be readable at exactly the place it
-//! was acknowledged with, queues have no holes, nothing appears that nobody sent.
+//! Records the outcome of every send and verifies it against the broker: acknowledged messages are readable at their
+//! acknowledged position, queues have no gaps, and no unsent message appears.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
@@ -15,14 +15,14 @@ use protocol::requests::{Fields, SendMessage};
 use crate::sizes::Sizes;
 use crate::talk::{Answer, Talk};
 
-/// A place in a topic: queue and offset in it.
+/// Position in a topic: queue id and queue offset.
 pub type Place = (i32, i64);
 
-/// A message that a broker said it stored.
+/// A message that the broker reported as stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Stored {
     id: u64,
-    /// Where it lies in the broker's log, from the message id of the answer.
+    /// Physical offset, taken from the message id in the response.
     physical: u64,
 }
 
@@ -31,39 +31,39 @@ struct Stored {
 pub struct Ledger {
     next: AtomicU64,
     acknowledged: Mutex<BTreeMap<Place, Stored>>,
-    /// Stored, and answered with a code that promises less than what was asked for.
+    /// Stored, but the response reported a flush or replication failure.
     late: Mutex<BTreeMap<Place, (ResponseCode, Stored)>>,
-    /// Refused with a definite code.
+    /// Rejected with an error code.
     refused: Mutex<BTreeMap<u64, Answer>>,
     unanswered: AtomicU64,
     slowest: AtomicU64,
-    /// What consumers were given, from any member.
+    /// Messages delivered to consumers by any member.
     delivered: Mutex<BTreeSet<(Place, u64)>>,
-    /// Masters change, so a record that was not acknowledged may be cut off.
+    /// Whether the master can change, in which case unacknowledged records may be truncated.
     fails_over: bool,
 }
 
-/// What the judge found; `verdict` is the list of broken promises.
+/// Result of verifying a ledger against a broker.
 #[derive(Debug, Default)]
 pub struct Report {
     /// Messages acknowledged.
     pub acknowledged: usize,
-    /// Messages stored with less than what was asked for.
+    /// Messages stored with a flush or replication failure.
     pub late: usize,
     /// Messages found.
     pub stored: usize,
-    /// Broken promises, in words; empty when all is well.
+    /// Descriptions of violated guarantees; empty on success.
     pub broken: Vec<String>,
 }
 
 impl Ledger {
-    /// Returns a ledger for a group with controllers. There a message that was answered late, or with code 14, may or may
-    /// not be in the log in the end.
+    /// Returns a ledger for a group with controllers. There, a send that got a flush or replication failure or
+    /// `SERVICE_NOT_AVAILABLE` may or may not end up in the log.
     pub fn with_failover() -> Ledger {
         Ledger { fails_over: true, ..Ledger::default() }
     }
 
-    /// Notes that a consumer was given a message: it must stay at that place for ever.
+    /// Records that a consumer received a message, which must then stay at that position.
     pub fn note_delivery(&self, place: Place, id: u64) {
         self.delivered.lock().unwrap_or_else(|e| e.into_inner()).insert((place, id));
     }
@@ -73,7 +73,7 @@ impl Ledger {
         self.delivered.lock().unwrap_or_else(|e| e.into_inner()).len()
     }
 
-    /// Returns how many messages were sent so far, whatever became of them.
+    /// Returns the number of sends so far, regardless of outcome.
     pub fn sent(&self) -> u64 {
         self.next.load(Ordering::Relaxed)
     }
@@ -83,31 +83,31 @@ impl Ledger {
         self.acknowledged.lock().unwrap_or_else(|e| e.into_inner()).len()
     }
 
-    /// Returns how many messages were stored with a code that promises less than what was asked for.
+    /// Returns how many messages were stored with the given flush or replication failure code.
     pub fn late(&self, code: ResponseCode) -> usize {
         let late = self.late.lock().unwrap_or_else(|e| e.into_inner());
         late.values().filter(|(found, _)| *found == code).count()
     }
 
-    /// Returns how many sends were not answered within [`crate::talk::timeout`] although their connection was open.
+    /// Returns how many sends got no response within [`crate::talk::timeout`] although their connection was open.
     pub fn unanswered(&self) -> u64 {
         self.unanswered.load(Ordering::Relaxed)
     }
 
-    /// Returns the longest that an answer took since this was asked last.
+    /// Returns the highest send latency since the previous call.
     pub fn take_slowest(&self) -> Duration {
         Duration::from_micros(self.slowest.swap(0, Ordering::Relaxed))
     }
 
-    /// Returns the answers of refused sends, and forgets them.
+    /// Removes and returns the responses of rejected sends.
     pub fn take_refused(&self) -> Vec<Answer> {
         std::mem::take(&mut *self.refused.lock().unwrap_or_else(|e| e.into_inner())).into_values().collect()
     }
 
-    /// Sends one message and notes its fate; returns whether it was acknowledged.
+    /// Sends one message, records the outcome, and returns whether it was acknowledged.
     ///
     /// # Errors
-    /// The connection broke: the fate of the message is unknown, and the caller connects anew.
+    /// The connection broke: the outcome is unknown and the caller must reconnect.
     ///
     /// # Panics
     /// When two messages are stored at one place.
@@ -121,7 +121,7 @@ impl Ledger {
         Ok(self.send_for_code(talk, topic, queue, sizes)? == ResponseCode::SUCCESS)
     }
 
-    /// As [`Ledger::send`], and returns the code of the answer.
+    /// Like [`Ledger::send`], but returns the response code.
     ///
     /// # Panics
     /// Also when the message is placed before one of its queue that was acknowledged before it was sent.
@@ -179,7 +179,7 @@ impl Ledger {
         Ok(!is_late)
     }
 
-    /// Sends until told to stop, through crashes: connects anew as long as it takes.
+    /// Sends until `stop` is set, reconnecting after crashes.
     pub fn keep_sending(
         &self,
         addr: &str,
@@ -198,7 +198,7 @@ impl Ledger {
         }
     }
 
-    /// Reads everything back and judges it.
+    /// Reads all messages back and verifies them.
     ///
     /// # Panics
     /// When the broker does not serve.
@@ -206,7 +206,7 @@ impl Ledger {
         self.judge_before(addr, topic, queues, u64::MAX)
     }
 
-    /// Reads everything back from a member that has the log up to `end`, and judges that: the rest may be missing.
+    /// Verifies a member whose log reaches physical offset `end`. Later messages may be missing.
     ///
     /// # Panics
     /// When the broker does not serve.
@@ -256,11 +256,11 @@ impl Ledger {
     }
 }
 
-/// Codes of messages that are stored, but not yet as safely as was asked for.
+/// Response codes for a message that is stored but not flushed or replicated as required.
 const STORED_BUT: [ResponseCode; 3] =
     [ResponseCode::FLUSH_DISK_TIMEOUT, ResponseCode::SLAVE_NOT_AVAILABLE, ResponseCode::FLUSH_SLAVE_TIMEOUT];
 
-/// Reads the offset in the log from a message id as brokers write it: an address, then 16 digits.
+/// Extracts the physical offset, the last 16 hex digits, from a broker-assigned message id.
 fn physical(id: &str) -> u64 {
     let digits = id.get(id.len().saturating_sub(16)..).unwrap_or_default();
     u64::from_str_radix(digits, 16).unwrap_or_else(|_| panic!("{id:?} is not the id of a stored message"))
@@ -269,7 +269,7 @@ fn physical(id: &str) -> u64 {
 /// Sends the message with an id, one body of [`body`], and waits for the answer.
 pub fn send(talk: &mut Talk, topic: &str, queue: i32, id: u64, size: usize) -> std::io::Result<Answer> {
     let body = body(id, size);
-    // A body too short for its id leaves it to a key.
+    // If the body is too short for the id, the message key carries it.
     let properties = if body.len() < ID { format!("KEYS\u{1}{id}\u{2}") } else { String::new() };
     let header = SendMessage {
         producer_group: FieldValue::of("ledger"),
@@ -299,7 +299,7 @@ pub fn pull(
     suspend: u32,
 ) -> std::io::Result<Answer> {
     let [queue, offset, suspend] = [queue.to_string(), offset.to_string(), suspend.to_string()];
-    // Bit 1: may be parked; bit 2: carries a subscription.
+    // Bit 1: may be suspended; bit 2: carries a subscription.
     let sys_flag = if suspend == "0" { "4" } else { "6" };
     let fields = [
         ("consumerGroup", group),
@@ -346,7 +346,7 @@ pub fn messages(body: &[u8]) -> Vec<(i64, u64)> {
 /// Bytes of an id at the beginning of a body.
 const ID: usize = 8;
 
-/// Returns the body of the message with an id: the id if there is room for it, and bytes that follow from it.
+/// Generates a message body: the id, if it fits, followed by bytes derived from it.
 pub fn body(id: u64, size: usize) -> Vec<u8> {
     let cycle: Vec<u8> = (0..256).map(|i| (id as usize).wrapping_mul(31).wrapping_add(i) as u8).collect();
     let mut body = Vec::with_capacity(size + cycle.len());
@@ -410,7 +410,7 @@ mod tests {
         Answer { code, remark: String::new(), fields, body: Vec::new() }
     }
 
-    /// Messages 0 and 1 acknowledged, 2 refused, 3 late, 4 without an answer.
+    /// Messages 0 and 1 are acknowledged, 2 is rejected, 3 times out on replication, 4 gets no response.
     fn ledger() -> Ledger {
         let ledger = Ledger::default();
         ledger.next.store(5, Ordering::Relaxed);

@@ -1,19 +1,16 @@
 //! Fixtures for tests that run Gantry as processes: clusters that can be killed, a ledger of acknowledged messages, and
 //! malformed input. `docs/testing.md` describes the test suites; helpers that need no server are in `testkit`.
 //!
-//! - [`cluster`]: `gantry up` and its members; [`options`]: what it may look like; [`command`]: how it is started;
-//!   [`process`]: what /proc knows of them; [`lone_broker`]: a broker without a name server;
-//!   [`acceptance`]: clusters for clients that are not ours
-//! - [`group`]: a master and its slaves with links that can be cut ([`relay`]); [`server`]: one of them; [`java`]:
-//!   Apache's; [`replica`], [`logs`]: their logs compared
-//! - [`talk`]: one connection that speaks the wire; [`ledger`]: what was sent, and the judge; [`load`]: senders in the
-//!   background, [`sizes`] of what they send; [`consumer`], [`reader`]: what was read; [`waiting`]: messages that wait for
-//!   their time or a verdict, and their judge
-//! - [`gateway`]: a gateway beside a cluster
-//! - [`migration`]: a Java cluster with applications, and the stages that replace it
-//! - [`replies`]: both sides of request-reply; [`takeover`]: what waits on a Java master
-//! - [`healthy`]: a client that must be served whatever others do
-//! - [`mutate`]: breaks good bytes; [`requests`]: good bytes to break
+//! - Clusters: [`cluster`] runs `gantry up` with [`options`]; [`acceptance`] runs one for third-party clients
+//! - Single processes: [`server`], [`lone_broker`], [`gateway`], [`java`]; [`command`] starts them and [`process`]
+//!   inspects them
+//! - Replication: [`group`] connects a master and slaves through a [`relay`]; [`replica`] and [`logs`] compare commit
+//!   logs
+//! - Clients: [`connection`] is a remoting connection; [`load`], [`sizes`], [`consumer`], [`reader`], [`replies`] and
+//!   [`healthy`] generate traffic
+//! - Verification: [`ledger`] for ordinary messages, [`pending_messages`] for scheduled and half messages
+//! - Migration from Java RocketMQ: [`migration`], [`takeover`]
+//! - Fuzzing: [`mutate`] corrupts the valid samples in [`requests`]
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod acceptance;

@@ -1,4 +1,4 @@
-//! Senders in the background that go on through every fault and write what became of it into a ledger.
+//! Background senders that keep sending through faults and record each outcome in a ledger.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,10 +9,10 @@ use crate::ledger::Ledger;
 use crate::sizes::Sizes;
 use crate::talk::Talk;
 
-/// How long a sender rests after a send that was refused or is not stored as was asked for.
+/// Delay after a send that was not acknowledged.
 const AFTER_A_REFUSAL: Duration = Duration::from_millis(50);
 
-/// What is sent, to whom.
+/// Target and parameters of a load.
 #[derive(Clone, Debug)]
 pub struct Plan {
     /// The broker, `ip:port`.
@@ -25,7 +25,7 @@ pub struct Plan {
     pub senders: u32,
     /// Sizes of bodies.
     pub sizes: Sizes,
-    /// How long a sender rests after each send.
+    /// Delay after each acknowledged send.
     pub pause: Duration,
     /// Sends in all; without it, until the load is stopped.
     pub count: Option<u64>,
@@ -49,15 +49,15 @@ impl Load {
         Load { senders: senders.collect(), stop }
     }
 
-    /// Says whether all has been sent that was planned.
+    /// Returns whether all planned messages have been sent.
     pub fn is_over(&self) -> bool {
         self.senders.iter().all(JoinHandle::is_finished)
     }
 
-    /// Stops the senders; each ends with the send it waits for.
+    /// Stops the senders after their in-flight sends complete.
     ///
     /// # Panics
-    /// When a sender did: an answer was not what it must be.
+    /// When a sender panicked on an invalid response.
     pub fn stop(mut self) {
         self.stop.store(true, Ordering::Relaxed);
         for sender in self.senders.drain(..) {
@@ -69,7 +69,7 @@ impl Load {
 impl Drop for Load {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
-        // Whoever drops it without stopping it is failing already.
+        // A load is dropped without `stop` only in a failing test, so sender panics are ignored.
         self.senders.drain(..).for_each(|sender| drop(sender.join()));
     }
 }

@@ -1,5 +1,5 @@
-//! Commit logs as they lie on the disk, byte by byte. Knows files named after the offset they begin at, which is all
-//! that Java brokers and ours have in common there.
+//! Compares commit logs on disk byte by byte. Relies only on segments being named after their start offset, which holds
+//! for both Java and Gantry brokers.
 
 use std::fs::{self, File};
 use std::io;
@@ -8,23 +8,23 @@ use std::path::{Path, PathBuf};
 
 const CHUNK: usize = 1 << 20;
 
-/// The commit log of a member and the range that it says it has.
+/// A member's commit log and the offset range that it reports.
 #[derive(Clone, Debug)]
 pub struct Log {
-    /// Who has it, for messages.
+    /// Member name, for error messages.
     pub name: String,
-    /// The folder with its segments.
+    /// Directory of the segments.
     pub folder: PathBuf,
     /// First offset.
     pub begin: u64,
-    /// Behind the last record; what files hold beyond it is not looked at.
+    /// Offset after the last record. File contents beyond it are ignored.
     pub end: u64,
 }
 
 /// Compares two logs from the larger beginning to the end and returns how many bytes were compared.
 ///
 /// # Errors
-/// In words: where they differ first, or that one ends before the other, or cannot be read.
+/// Describes the first difference, a length mismatch or a read failure.
 pub fn compare(a: &Log, b: &Log) -> Result<u64, String> {
     if a.end != b.end {
         return Err(format!("{} ends at {}, {} at {}", a.name, a.end, b.name, b.end));

@@ -1,11 +1,11 @@
-//! A broker alone, without a name server, with settings and limits of its own.
+//! Test fixture for a standalone broker without a name server, with custom settings and limits.
 
 use tempfile::TempDir;
 use testkit::ports::Slot;
 
 use crate::server::{Program, Server};
 
-/// The broker; its folder and ports go with it.
+/// A standalone broker. Dropping it releases its directory and ports.
 pub struct LoneBroker {
     pub server: Server,
     _folder: TempDir,
@@ -13,8 +13,7 @@ pub struct LoneBroker {
 }
 
 impl LoneBroker {
-    /// Starts one and waits until it is ready; `soft_limit` is how many files it may have open as long as it does nothing
-    /// about it.
+    /// Starts a broker and waits until it is ready. `soft_limit` is its initial soft limit on open files.
     pub fn start(more: &[(&str, &str)], soft_limit: u32) -> LoneBroker {
         let slot = Slot::take();
         let folder = tempfile::Builder::new().prefix("gantry-test-").tempdir().expect("a temporary folder");
@@ -28,7 +27,7 @@ impl LoneBroker {
             ("haListenPort", &ha),
             ("healthPort", &probes),
             ("storePathRootDir", &store),
-            // Machines that run tests are often fuller than servers should be.
+            // Test machines often have fuller disks than the defaults allow.
             ("diskMaxUsedSpaceRatio", "95"),
             ("diskSpaceCleanForciblyRatio", "97"),
             ("diskSpaceWarningLevelRatio", "98"),

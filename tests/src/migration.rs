@@ -1,4 +1,4 @@
-//! A Java cluster under load is replaced by `gantry migrate`. Where the new cluster runs is the caller's business.
+//! Replaces a Java cluster under load with `gantry migrate`. The caller provides the new cluster.
 //!
 //! `MIGRATE_RATE` is the messages per second in all. `MIGRATE_ROUTE_SECONDS` is `--route-time`, and the clients' timers are in
 //! proportion to it: at 60 they are the defaults.
@@ -19,7 +19,7 @@ use testkit::wait::until_within;
 const TIMEOUT: Duration = Duration::from_secs(400);
 const ORDERED: &str = "--ordered ordered-4,ordered-5";
 
-/// Adds what names the new cluster to the words of a command, and returns the command.
+/// Builds a `gantry` command from arguments, adding those that select the new cluster.
 pub type Gantry<'a> = &'a dyn Fn(&[&str]) -> Command;
 
 /// A migration with an application of each client version.
@@ -42,7 +42,7 @@ impl<'a> Migration<'a> {
         migration
     }
 
-    /// Goes as far as the old brokers being read-only, and all the way back. Every stage is killed once.
+    /// Migrates until the old brokers are read-only, then rolls back. Every stage is killed once.
     pub fn there_and_back(&mut self) {
         self.refused("drain", "run gantry migrate join first");
         self.killed("check", "");
@@ -61,11 +61,12 @@ impl<'a> Migration<'a> {
         self.killed("join --undo", "ReadOnly");
         self.done("join --undo");
         assert_eq!(self.old.brokers().len(), 4, "only the old brokers are registered");
-        // What had been left on the new brokers could not be read any more.
+        // Messages left on the new brokers would be unreadable after the rollback.
         self.all_is_consumed();
     }
 
-    /// Replaces the old brokers, switches them off, and returns figures. One group is away meanwhile, and one is stuck.
+    /// Replaces the old brokers, shuts them down, and returns a summary. One consumer group is offline meanwhile and
+    /// one is stalled.
     pub fn replace(&mut self) -> String {
         self.all_is_consumed();
         self.tell("stop nightly");
@@ -109,7 +110,7 @@ impl<'a> Migration<'a> {
         self.grows("ordered");
     }
 
-    /// Waits until every group has got all that has been acknowledged by now.
+    /// Waits until every group has received all messages acknowledged so far.
     fn all_is_consumed(&mut self) {
         self.tell("mark");
         for application in &mut self.applications {

@@ -1,11 +1,11 @@
-//! Breaks good bytes: what bad networks, old clients and attackers send. Knows bytes, not what they mean.
+//! Format-agnostic mutation of valid input, for fuzzing the decoders.
 
 use testkit::random::Random;
 
 /// No mutation makes its input longer than this.
 pub const MAX_LENGTH: usize = 256 * 1024;
 
-/// Words that turn up at the edges of every format here: lengths, signs, counts, separators.
+/// Boundary values of the wire formats: lengths, signs, counts and magic numbers.
 #[rustfmt::skip]
 const WORDS: &[u32] = &[
     0, 1, 2, 3, 4, 5, 7, 8, 16, 20, 91, 127, 128, 255, 256, 1023, 1024, 4095, 4096, 32767, 32768, 65535, 65536,
@@ -22,7 +22,7 @@ const TEXTS: &[&[u8]] = &[
     b"[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[",
 ];
 
-/// Returns `good` with one to eight things broken. `others` are further good inputs, pieces of which may be mixed in.
+/// Returns `good` with one to eight mutations. Parts of the valid inputs in `others` may be spliced in.
 pub fn mutate(random: &mut Random, good: &[u8], others: &[Vec<u8>]) -> Vec<u8> {
     let mut bytes = good.to_vec();
     for _ in 0..1 + random.below(8).min(random.below(8)) {

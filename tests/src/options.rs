@@ -1,6 +1,6 @@
-//! What a test may want different about its cluster, and the manifest that follows.
+//! Options of a test cluster and the manifest generated from them.
 
-/// What a test may want different from a name server and a broker with automatic topics.
+/// Cluster options. The default is one name server and one broker with automatic topic creation.
 #[derive(Clone, Debug)]
 pub struct Options<'a> {
     /// Name servers.
@@ -17,7 +17,7 @@ pub struct Options<'a> {
     pub config: &'a [(&'a str, &'a str)],
     /// Entries of `nameServers.config`.
     pub name_server_config: &'a [(&'a str, &'a str)],
-    /// The data lies on a disk of its own with this many MiB, in memory.
+    /// Size in MiB of a private tmpfs for the data directory.
     pub small_disk: Option<u32>,
 }
 

@@ -1,6 +1,5 @@
-//! Messages that wait, in all their ways at once: delayed ones, timers, some that a consumer fails on, and transactions whose
-//! producers answer when they are asked. Then the judge: each that was acknowledged has come once, none early, and none that
-//! was rolled back or recalled.
+//! Generates delayed, timer, retry and transactional messages concurrently. Verifies that each acknowledged one is
+//! delivered exactly once and not early, and that none is delivered after a rollback or recall.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Result;
@@ -16,7 +15,7 @@ use testkit::wait::until;
 use crate::ledger::{bound, pull};
 use crate::talk::{Answer, Talk, tester};
 
-/// Settings of a broker under this load: delays of a second or two, and producers that are asked as often.
+/// Broker settings for this load: delays of one or two seconds, and frequent transaction checks.
 pub const CONFIG: &[(&str, &str)] = &[
     ("messageDelayLevel", "1s 2s 1s 1s"),
     ("timerEntriesInMemory", "256"),
@@ -29,18 +28,18 @@ pub const CONFIG: &[(&str, &str)] = &[
 pub const HEARTBEAT: &[u8] =
     br#"{"clientID":"p","producerDataSet":[{"groupName":"Paying"}],"consumerDataSet":[]}"#;
 
-/// Where the messages of each way come from and go to; the second is where they are looked for.
+/// Each kind of message and the topic it is finally delivered to.
 const WAYS: [(Way, &str); 4] = [
     (Way::Delay, "Delayed"),
     (Way::Retry, "%RETRY%Failing"),
     (Way::Transaction, "Transactions"),
     (Way::Timer, "Timers"),
 ];
-/// The delay of every way at least, ms.
+/// Minimum delay of delayed, timer and retry messages.
 const DELAY_MS: i64 = 1_000;
 const QUEUES: i32 = 2;
 
-/// In which way a message waits.
+/// Reason why a message is not delivered immediately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Way {
     Delay,
@@ -49,16 +48,16 @@ enum Way {
     Timer,
 }
 
-/// What is known of a message.
+/// Record of a sent message.
 #[derive(Clone, Copy, Debug)]
 struct Sent {
-    /// Before it was sent, ms since 1970.
+    /// Time just before the send, in ms since the Unix epoch.
     at: i64,
-    /// The broker said that it has it.
+    /// Whether the broker acknowledged the send.
     acknowledged: bool,
 }
 
-/// All messages of one test, by their ids, which are unique over all ways.
+/// All messages of one test by id. Ids are unique across kinds.
 #[derive(Debug, Default)]
 pub struct Waiting {
     next: AtomicU64,
@@ -68,14 +67,14 @@ pub struct Waiting {
 }
 
 impl Waiting {
-    /// Returns how many messages are acknowledged, of the way that has the fewest.
+    /// Returns the lowest number of acknowledged messages among the kinds.
     pub fn acknowledged(&self) -> usize {
         let count =
             |sent: &Mutex<BTreeMap<u64, Sent>>| lock(sent).values().filter(|s| s.acknowledged).count();
         self.sent.iter().map(count).min().unwrap_or(0)
     }
 
-    /// Sends in every way until told to stop, through crashes.
+    /// Sends every kind of message until `stop` is set, reconnecting after crashes.
     pub fn keep_sending(&self, addr: &str, stop: &AtomicBool) {
         std::thread::scope(|scope| {
             for way in 0..WAYS.len() {
@@ -84,10 +83,10 @@ impl Waiting {
         });
     }
 
-    /// Reads until all that was acknowledged has come, and says what is wrong.
+    /// Reads the delivered messages and returns the violations found.
     ///
     /// # Errors
-    /// The broker does not serve, or does not have everything yet.
+    /// The broker is unavailable, or an acknowledged message has not been delivered yet.
     pub fn judge(&self, addr: &str) -> Result<Vec<String>> {
         let mut talk = Talk::connect(addr)?;
         let mut broken = Vec::new();
@@ -140,13 +139,13 @@ impl Waiting {
                     {
                         lock(&self.recalled).insert(id);
                     }
-                    // After a recall that failed it may come or not.
+                    // After a failed recall the message may or may not be delivered.
                     return Ok(());
                 }
                 answer.code == ResponseCode::SUCCESS
             }
             Way::Retry => {
-                // Whoever sends this back is its consumer.
+                // Acts as a consumer that fails and sends the message back.
                 let answer = put(talk, "Hard", id, &key)?;
                 if answer.code != ResponseCode::SUCCESS {
                     return Ok(());
@@ -161,7 +160,7 @@ impl Waiting {
                 note(false);
                 let half = format!("TRAN_MSG\u{1}true\u{2}PGROUP\u{1}Paying\u{2}{key}");
                 let answer = put(talk, "Transactions", id, &half)?;
-                // Every other one leaves it to the question.
+                // Half of the transactions are left to the broker's transaction check.
                 if answer.code == ResponseCode::SUCCESS && id % 4 < 2 {
                     end(talk, answer.field("queueOffset"), &physical(&answer), id)?;
                 }
@@ -171,13 +170,13 @@ impl Waiting {
         if is_done {
             lock(&self.sent[way]).entry(id).and_modify(|sent| sent.acknowledged = true);
         }
-        // Some hundred a second are enough to hit something.
+        // A few hundred messages per second are enough to coincide with faults.
         std::thread::sleep(Duration::from_millis(1));
         Ok(())
     }
 }
 
-/// Says whether the producer of a message wants it to be delivered.
+/// Returns whether the transaction with this id commits. The others roll back.
 pub fn is_committed(id: u64) -> bool {
     id.is_multiple_of(2)
 }
@@ -188,12 +187,12 @@ fn through_crashes(addr: &str, stop: &AtomicBool, mut next: impl FnMut(&mut Talk
             std::thread::sleep(Duration::from_millis(5));
             continue;
         };
-        // A lost connection is what this is about.
+        // Connection errors are expected: the test kills the broker.
         while !stop.load(Ordering::Relaxed) && next(&mut talk).is_ok() {}
     }
 }
 
-/// Answers what the producers of the transactions are asked, until told to stop, through crashes.
+/// Responds to transaction checks until `stop` is set, reconnecting after crashes.
 pub fn keep_answering(addr: &str, stop: &AtomicBool) {
     while !stop.load(Ordering::Relaxed) {
         let serve = || -> Result<()> {
@@ -222,7 +221,7 @@ pub fn keep_answering(addr: &str, stop: &AtomicBool) {
     }
 }
 
-/// Sends a half message with an even id, commits it when the producer is asked, and waits until `master` has the message.
+/// Sends a half message with an even id, commits it on the transaction check, and waits until `master` has the message.
 pub fn commit_when_asked(producer: &mut Talk, master: &str, id: u64) {
     let half = format!("TRAN_MSG\u{1}true\u{2}PGROUP\u{1}Paying\u{2}UNIQ_KEY\u{1}{id:032X}\u{2}");
     let sent = until("a half message to be stored", || {
@@ -240,7 +239,7 @@ pub fn commit_when_asked(producer: &mut Talk, master: &str, id: u64) {
     });
 }
 
-/// Says what becomes of a half message, as official clients do: nobody hears whether it worked.
+/// Commits or rolls back a half message with a one-way request, as official clients do.
 pub fn end(talk: &mut Talk, offset: &str, physical: &str, id: u64) -> Result<()> {
     let id_text = format!("{id:032X}");
     let fields = [
@@ -264,7 +263,7 @@ pub fn put(talk: &mut Talk, topic: &str, id: u64, properties: &str) -> Result<An
     )
 }
 
-/// Returns the fields of a send in V2 letters.
+/// Returns the single-letter header fields of a `SEND_MESSAGE_V2` request.
 pub fn message<'a>(
     topic: &'a str,
     queue: &'a str,
@@ -287,14 +286,14 @@ pub fn message<'a>(
     ]
 }
 
-/// Returns where the message of an answer is in the log.
+/// Returns the physical offset encoded in the message id of a send response.
 pub fn physical(answer: &Answer) -> String {
     let id = answer.field("msgId");
     let digits = &id[id.len().saturating_sub(16)..];
     u64::from_str_radix(digits, 16).unwrap_or_else(|_| panic!("{id:?} is no offset id")).to_string()
 }
 
-/// Returns when the broker stored each message of a topic, as often as it is there.
+/// Reads a topic and returns, for each message id, the store timestamp of every copy.
 pub fn read(talk: &mut Talk, topic: &str) -> Result<BTreeMap<u64, Vec<i64>>> {
     let mut came: BTreeMap<u64, Vec<i64>> = BTreeMap::new();
     for queue in 0..QUEUES {
@@ -340,7 +339,7 @@ pub fn pop<'a>(
     ]
 }
 
-/// Tells threads to stop, also when a test panics.
+/// Sets a stop flag when dropped, so that threads also stop when a test panics.
 pub struct StopAtEnd<'a>(pub &'a AtomicBool);
 
 impl Drop for StopAtEnd<'_> {

@@ -1,4 +1,4 @@
-//! Processes as /proc shows them: children, memory, signals. Linux only, like the rings that use it.
+//! Inspects processes through `/proc` and sends signals. Linux only, like the test suites that use it.
 
 use std::fs;
 
@@ -20,7 +20,7 @@ impl Process {
             .collect()
     }
 
-    /// Returns its resident memory in bytes, 0 when it is gone.
+    /// Returns its resident memory in bytes, or 0 if it has exited.
     pub fn resident(self) -> u64 {
         self.status("VmRSS:") * 1024
     }
@@ -57,7 +57,7 @@ impl Process {
         fs::read_dir(format!("/proc/{}/fd", self.0)).map_or(0, Iterator::count)
     }
 
-    /// Says whether it still runs.
+    /// Returns whether the process is running and is not a zombie.
     pub fn runs(self) -> bool {
         matches!(self.stat(), Some((state, _)) if state != "Z")
     }
@@ -70,7 +70,7 @@ impl Process {
             .all(|(state, _)| matches!(state.as_str(), "T" | "t" | "Z"))
     }
 
-    /// Sends a signal; a process that is gone already is no error.
+    /// Sends a signal. Does nothing if the process has exited.
     pub fn signal(self, signal: Signal) {
         if let Some(pid) = i32::try_from(self.0).ok().and_then(Pid::from_raw) {
             let _ = kill_process(pid, signal);
@@ -110,7 +110,7 @@ mod tests {
     fn a_child_is_found_killed_and_gone() {
         let mut child = Command::new("sleep").arg("60").spawn().unwrap();
         let process = Process(child.id());
-        // A process that has just been made has no command line for a moment.
+        // A new process briefly has no command line.
         until("the child to be among the children", || {
             let children = Process(std::process::id()).children();
             children.iter().any(|(p, command)| *p == process && command.contains("sleep")).then_some(())

@@ -1,5 +1,5 @@
-//! A consumer that finds its broker as official clients do where there are slaves: by the route, at the member that the
-//! last answer suggested, at another one when that is not in the route. It notes every delivery.
+//! Test consumer that selects a broker as official clients do: the member suggested by the last response, or another
+//! one if that is not in the route. Records every delivery.
 
 use std::collections::BTreeMap;
 use std::io::{Error, Result};
@@ -16,7 +16,7 @@ use crate::consumer::{committed, tell_offset};
 use crate::ledger::{Place, messages, pull};
 use crate::talk::Talk;
 
-/// A consumer group of one.
+/// A single-member consumer group.
 #[derive(Debug)]
 pub struct Reader {
     group: &'static str,
@@ -25,9 +25,9 @@ pub struct Reader {
     name_server: String,
     /// How often each message was delivered.
     delivered: Mutex<BTreeMap<Place, usize>>,
-    /// Where the next message of each queue is expected; what a client loses when its process ends.
+    /// Next expected offset of each queue. A client loses this state when it restarts.
     next: Mutex<BTreeMap<i32, i64>>,
-    /// Deliveries by the broker id that gave them.
+    /// Number of deliveries per broker id.
     by_broker: Mutex<BTreeMap<i64, usize>>,
 }
 
@@ -53,30 +53,30 @@ impl Reader {
         lock(&self.by_broker).get(&id).copied().unwrap_or(0)
     }
 
-    /// Forgets where it was, as a process that is started anew: it begins at what is committed.
+    /// Simulates a client restart: reading resumes from the committed offsets.
     pub fn forget(&self) {
         lock(&self.next).clear();
     }
 
-    /// Reads until it has seen `enough` messages or is told to stop, through the loss of any member; commits after every
-    /// `batches` batches.
+    /// Reads until it has seen `enough` messages or `stop` is set, tolerating the loss of any member. Commits after
+    /// every `batches` batches.
     ///
     /// # Panics
     /// When a queue skips a message.
     pub fn keep_reading(&self, batches: usize, enough: usize, stop: &AtomicBool) {
         let done = || stop.load(Ordering::Relaxed) || self.seen() >= enough;
         while !done() {
-            // A member that is lost is what this is about: the next round asks for the route again.
+            // Member failures are expected. The next round fetches the route again.
             if self.read(batches, &done).is_err() {
                 std::thread::sleep(Duration::from_millis(20));
             }
         }
     }
 
-    /// Commits everything it has read, and waits until the member it told knows.
+    /// Commits all offsets and waits until the broker has stored them.
     ///
     /// # Errors
-    /// No member takes it.
+    /// No member accepts the commit.
     pub fn commit(&self) -> Result<()> {
         let mut talk = Members::find(&self.name_server, self.topic)?.talk(MASTER_ID)?.1;
         let next = lock(&self.next).clone();
@@ -89,7 +89,7 @@ impl Reader {
 
     fn read(&self, batches: usize, done: &impl Fn() -> bool) -> Result<()> {
         let members = Members::find(&self.name_server, self.topic)?;
-        // Offsets are the master's business as long as there is one in the route.
+        // Offsets go to the master whenever the route has one.
         let (_, mut offsets) = members.talk(MASTER_ID)?;
         let (mut id, mut talk) = members.talk(MASTER_ID)?;
         let mut since_commit = 0;

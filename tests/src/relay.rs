@@ -1,5 +1,4 @@
-//! A wire that can be cut: listens in front of a server and forwards to it, until told that the link is down. Knows
-//! connections and bytes, not what they mean.
+//! TCP proxy for fault injection: forwards bytes to a server and can close, refuse or stall connections.
 
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -14,16 +13,16 @@ use testkit::wait::until;
 /// Bytes forwarded at once.
 const CHUNK: usize = 64 * 1024;
 
-/// A direction, seen from whoever connects.
+/// Direction of traffic through the relay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Way {
-    /// From the one that connects to the server.
+    /// From the client to the server.
     There,
-    /// From the server to the one that connected.
+    /// From the server to the client.
     Back,
 }
 
-/// A link to a server. It ends with the value.
+/// A proxied link to a server. Dropping it closes all connections.
 #[derive(Debug)]
 pub struct Relay {
     link: Arc<Link>,
@@ -43,7 +42,7 @@ struct Link {
 struct State {
     /// New connections are refused.
     down: bool,
-    /// Nothing is forwarded that way; connections stay open.
+    /// Per direction, whether forwarding is paused. Connections stay open.
     stalled: [bool; 2],
     listening: bool,
     over: bool,
@@ -103,7 +102,7 @@ impl Relay {
         self.link.changed.notify_all();
     }
 
-    /// Stops forwarding one way and leaves every connection open: packets that way are lost, and nobody is told.
+    /// Silently stops forwarding in one direction. Connections stay open.
     pub fn stall(&self, way: Way) {
         self.link.lock().stalled[way as usize] = true;
     }
@@ -113,7 +112,7 @@ impl Relay {
         self.link.lock().stalled = [true; 2];
     }
 
-    /// Makes the link good again, also what was held back. Connections that were closed stay closed.
+    /// Restores the link and forwards stalled data. Closed connections stay closed.
     pub fn heal(&self) {
         {
             let mut state = self.link.lock();
@@ -134,7 +133,7 @@ impl Relay {
     }
 
     fn wake_acceptor(&self) {
-        // Nobody listens any more when it fails, which is as good.
+        // A failure means the acceptor is not listening, so it needs no wakeup.
         let _ = TcpStream::connect(self.link.listens);
     }
 }
@@ -226,12 +225,12 @@ impl Link {
             }
             self.forwarded[way as usize].fetch_add(length as u64, Ordering::Relaxed);
         }
-        // The end of a connection is a packet too.
+        // A stall also delays the close of the connection.
         self.may_pass(id, way);
         self.close(id);
     }
 
-    /// Waits while nothing goes this way; false when the connection is closed meanwhile.
+    /// Blocks while the direction is stalled. Returns false if the connection was closed meanwhile.
     fn may_pass(&self, id: u64, way: Way) -> bool {
         let is_open = |state: &State| state.open.iter().any(|pair| pair.id == id);
         let state = self.lock();
@@ -250,7 +249,7 @@ impl Link {
 
 impl Pair {
     fn close(&self) {
-        // An end that is closed already is what was wanted.
+        // The socket may be closed already.
         self.ends.iter().for_each(|end| drop(end.shutdown(Shutdown::Both)));
     }
 }

@@ -1,5 +1,4 @@
-//! The members of a group side by side: how far each one's log reaches, as it says itself, and whether they are the
-//! same on the disk once nothing moves.
+//! Queries the commit log range of each member of a broker group and compares their logs on disk.
 
 use std::collections::BTreeMap;
 use std::io::{Error, Result};
@@ -14,14 +13,14 @@ use testkit::wait::until;
 use crate::logs::{Log, compare};
 use crate::talk::Talk;
 
-/// A member that runs, and where its log lies.
+/// A running member and the location of its commit log.
 #[derive(Clone, Debug)]
 pub struct Replica {
     /// Its name, for messages.
     pub name: String,
     /// Its address, `ip:port`.
     pub addr: String,
-    /// The folder with the segments of its commit log.
+    /// Directory of its commit log segments.
     pub folder: PathBuf,
 }
 
@@ -29,26 +28,26 @@ impl Replica {
     /// Returns the member's log as it is now.
     ///
     /// # Errors
-    /// The member does not serve, or its answer is not the one it was taken for.
+    /// The member is unavailable or its response is malformed.
     pub fn log(&self) -> Result<Log> {
         let (begin, end) = bounds(&self.addr)?;
         Ok(Log { name: self.name.clone(), folder: self.folder.clone(), begin, end })
     }
 }
 
-/// Asks a broker where its log begins and ends.
+/// Queries the start and end offsets of a broker's commit log.
 ///
 /// # Errors
-/// The broker does not serve, or its answer is not the one it was taken for.
+/// The broker is unavailable or its response is malformed.
 pub fn bounds(addr: &str) -> Result<(u64, u64)> {
     let table = runtime_info(addr)?;
-    // An empty Java broker says that its log begins at -1.
+    // An empty Java broker reports a start offset of -1.
     let number = |key: &str| Some(table.get(key)?.parse::<i64>().ok()?.max(0) as u64);
     let bounds = number("commitLogMinOffset").zip(number("commitLogMaxOffset"));
     bounds.ok_or_else(|| Error::other(format!("{addr} does not say where its log ends: {table:?}")))
 }
 
-/// Asks a broker for its runtime info.
+/// Queries a broker's runtime info.
 ///
 /// # Errors
 /// The broker does not serve.
@@ -77,7 +76,7 @@ pub fn wait_until_equal(replicas: &[Replica]) -> Vec<Log> {
     })
 }
 
-/// Waits until nothing moves, compares every byte the members have in common, and returns how many there are.
+/// Waits for replication to catch up, compares the range common to all members, and returns its length in bytes.
 ///
 /// # Panics
 /// When they differ.

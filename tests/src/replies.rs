@@ -1,4 +1,4 @@
-//! The two sides of request-reply, as Java's client speaks them.
+//! Requester and responder side of request-reply messaging, as the Java client implements them.
 
 use std::io;
 
@@ -8,29 +8,29 @@ use protocol::requests::Fields;
 use crate::talk::{Answer, Talk};
 use crate::waiting::message;
 
-/// Sends a message that asks for replies to `client`; a refusal is an error.
+/// Sends a message that requests replies to `client`. An error response is returned as an error.
 pub fn request(talk: &mut Talk, topic: &str, client: &str) -> io::Result<()> {
     let properties = properties(client);
     let fields = message(topic, "0", "1", &properties);
     expect(ResponseCode::SUCCESS, &talk.call(RequestCode::SEND_MESSAGE_V2, &Fields(&fields), b"request")?)
 }
 
-/// Makes an error of an answer with another code.
+/// Returns an error unless the response has the given code.
 pub fn expect(code: ResponseCode, answer: &Answer) -> io::Result<()> {
     if answer.code == code { Ok(()) } else { Err(io::Error::other(format!("{answer:?}"))) }
 }
 
-/// Sends a reply for `client` without waiting for the broker's answer.
+/// Sends a reply for `client` without waiting for the broker's response.
 pub fn reply(talk: &mut Talk, topic: &str, client: &str, body: &[u8]) -> io::Result<()> {
     let properties = properties(client) + "MSG_TYPE\u{1}reply\u{2}";
     talk.send(RequestCode::SEND_REPLY_MESSAGE_V2, &Fields(&message(topic, "0", "1", &properties)), body)
         .map(drop)
 }
 
-/// Waits for a pushed reply, answers with `code`, and returns its fields and body.
+/// Waits for a pushed reply, responds with `code`, and returns its fields and body.
 ///
 /// # Panics
-/// When the broker asks something else.
+/// When the broker sends a different request.
 pub fn take(talk: &mut Talk, code: ResponseCode) -> io::Result<Answer> {
     let pushed = talk.serve(code)?;
     assert_eq!(RequestCode(pushed.code.0), RequestCode::PUSH_REPLY_MESSAGE_TO_CLIENT);

@@ -1,5 +1,5 @@
-//! One good request of every kind that clients, tools and brokers send: the seeds of everything that is broken on
-//! purpose. All names begin with `Broken`, so that no mutation of them can meet the topics of a healthy client.
+//! One valid request of every kind that clients, tools and brokers send, used as fuzzing seeds. All names start with
+//! `Broken`, so that mutations cannot hit the topics of a healthy client.
 
 use protocol::frame::{CommandHead, encode};
 use protocol::header::Serialization;
@@ -142,7 +142,7 @@ const VERSION: &str = r#"{"counter":12,"stateVersion":0,"timestamp":170000000000
 const CHECK: &str = r#"{"clientId":"broken@1","group":"BrokenGroup","namespace":"","subscriptionData":{"codeSet":[],"expressionType":"SQL92","subString":"a > 1 AND (b IS NULL OR c IN ('x'))","subVersion":1,"tagsSet":[],"topic":"BrokenTopic"}}"#;
 const ASSIGNMENT: &str = r#"{"clientId":"broken@1","consumerGroup":"BrokenGroup","messageModel":"CLUSTERING","strategyName":"AVG","topic":"BrokenTopic"}"#;
 
-/// Every JSON body above, and some that only answers carry.
+/// Returns the JSON request bodies of the samples and some response bodies.
 pub fn json_bodies() -> Vec<Vec<u8>> {
     let answers = [
         r#"{"offsetTable":{{"brokerName":"a","queueId":0,"topic":"T1"}:{"brokerOffset":10,"consumerOffset":8,"lastTimestamp":1,"pullOffset":9}},"consumeTps":0.5}"#,
@@ -224,7 +224,7 @@ pub fn frames(samples: &[Sample]) -> Vec<Vec<u8>> {
         .collect()
 }
 
-/// Writes the true length of a frame and keeps the header's within it, so that what is broken deeper in is reached.
+/// Corrects the frame length and clamps the header length to it, so that decoding reaches the mutated content.
 pub fn mend_lengths(frame: &mut Vec<u8>, header_length: usize) {
     if frame.len() < 8 {
         frame.resize(8, 0);

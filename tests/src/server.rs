@@ -1,5 +1,5 @@
-//! One server as a process of its own, with settings that the test writes. It is started, suspended, killed and
-//! stopped when the test says so; nobody else starts it again.
+//! Test fixture for a single server process with custom settings. The test starts, suspends, kills and stops it; it is
+//! never restarted automatically.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -18,10 +18,10 @@ use crate::replica::{Replica, bounds};
 use crate::talk::Talk;
 use crate::{command, java};
 
-/// How long a start may take; a debug build on a busy machine is slow, a broken one does not get better.
+/// Generous, because a debug build starts slowly on a busy machine.
 const START: Duration = Duration::from_secs(180);
 
-/// What runs.
+/// Kind of server to run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Program {
     /// Our name server.
@@ -36,16 +36,16 @@ pub enum Program {
     JavaBroker,
 }
 
-/// A server that may run. It ends with the value.
+/// A configured server, running or not. Dropping it stops the process.
 #[derive(Debug)]
 pub struct Server {
-    /// Its name, also that of its folder.
+    /// Name of the server and of its directory.
     pub name: String,
     program: Program,
     folder: PathBuf,
     port: u16,
     health: u16,
-    /// MiB of the disk its store lies on; the disk is empty again at every start.
+    /// Size in MiB of a private tmpfs for the store. It is empty at every start.
     small_disk: Option<u32>,
     soft_limit: Option<u32>,
     running: Mutex<Running>,
@@ -59,7 +59,7 @@ struct Running {
 }
 
 impl Server {
-    /// Prepares a server in a folder of its own below `parent`; it does not run yet.
+    /// Configures a server in its own directory under `parent` without starting it.
     pub fn new(
         parent: &Path,
         name: &str,
@@ -76,7 +76,7 @@ impl Server {
         Server { name: name.to_owned(), program, folder, port, health, small_disk, soft_limit: None, running }
     }
 
-    /// Lets it start with a soft limit of so many open files.
+    /// Sets the soft limit on open files for the process.
     pub fn with_few_files(mut self, files: u32) -> Server {
         self.soft_limit = Some(files);
         self
@@ -89,7 +89,7 @@ impl Server {
         fs::write(path, format!("{settings}{key}={value}\n")).expect("a file in our own folder");
     }
 
-    /// Has its next starts run the `gantry` of another release, or with `None` this one.
+    /// Selects the `gantry` binary of another release for later starts. `None` selects this build.
     pub fn set_release(&self, program: Option<&Path>) {
         self.lock().release = program.map(Path::to_owned);
     }
@@ -126,7 +126,7 @@ impl Server {
         self.wait_ready();
     }
 
-    /// Waits until it says it is ready and takes connections.
+    /// Waits until it reports readiness and accepts connections.
     ///
     /// # Panics
     /// When it ends, or takes too long.
@@ -141,7 +141,7 @@ impl Server {
         });
     }
 
-    /// Says whether it is ready now.
+    /// Returns whether its readiness probe succeeds.
     pub fn is_ready(&self) -> bool {
         http::is_ready(self.health)
     }
@@ -150,20 +150,20 @@ impl Server {
     pub fn kill(&self) {
         let child = self.lock().child.take();
         if let Some(mut child) = child {
-            // It may be gone already, which is what was wanted.
+            // The process may have exited already.
             let _ = child.kill();
             let _ = child.wait();
         }
     }
 
-    /// Stops it as an operator does and returns whether it ended by itself with success.
+    /// Sends SIGTERM and returns whether it exited successfully.
     pub fn stop(&self) -> bool {
         let Some(mut child) = self.lock().child.take() else { return false };
         Process(child.id()).signal(Signal::TERM);
         until(&format!("{} to stop", self.name), || child.try_wait().ok().flatten()).success()
     }
 
-    /// Stops its time, as a machine that hangs would. Returns when no thread is in a system call any more.
+    /// Sends SIGSTOP to simulate a hung machine. Returns once no thread is in a system call.
     pub fn suspend(&self) {
         if let Some(process) = self.process() {
             process.signal(Signal::STOP);
@@ -171,7 +171,7 @@ impl Server {
         }
     }
 
-    /// Lets its time go on.
+    /// Sends SIGCONT to a suspended server.
     pub fn resume(&self) {
         self.process().into_iter().for_each(|process| process.signal(Signal::CONT));
     }
@@ -193,12 +193,12 @@ impl Server {
         format!("127.0.0.1:{}", self.port)
     }
 
-    /// Returns the port that tells its health and its metrics.
+    /// Returns the port of its probes and metrics.
     pub fn health(&self) -> u16 {
         self.health
     }
 
-    /// Returns the folder of its store. A disk of its own is seen through its owner's eyes.
+    /// Returns the store directory. A private tmpfs is accessed through `/proc/<pid>/root`.
     pub fn store(&self) -> PathBuf {
         let store = self.folder.join("store");
         match (self.small_disk, self.process()) {
@@ -215,7 +215,7 @@ impl Server {
         Replica { name: self.name.clone(), addr: self.addr(), folder: self.store().join("commitlog") }
     }
 
-    /// Returns where its log ends, as it says itself.
+    /// Returns the commit log end offset that it reports.
     ///
     /// # Panics
     /// When it does not serve.
@@ -228,12 +228,12 @@ impl Server {
         http::metric(self.health, name, labels)
     }
 
-    /// Returns what it wrote so far.
+    /// Returns its output so far.
     pub fn log(&self) -> String {
         fs::read_to_string(self.folder.join("log")).unwrap_or_default()
     }
 
-    /// Returns its warnings and errors; only ours are asked for what they complain about.
+    /// Returns the warnings and errors it logged. Always empty for a Java broker.
     pub fn complaints(&self) -> Vec<String> {
         if self.program == Program::JavaBroker {
             return Vec::new();
@@ -279,7 +279,7 @@ impl Drop for Server {
     }
 }
 
-/// Says whether a log line is a warning or an error. Audit lines name codes such as `SYSTEM_ERROR`, which are no levels.
+/// Returns whether a log line is a warning or an error. Codes such as `SYSTEM_ERROR` in audit lines are not log levels.
 pub(crate) fn is_complaint(line: &str) -> bool {
     line.contains("WARN") || line.replace("_ERROR", "").contains("ERROR")
 }

@@ -1,14 +1,14 @@
-//! How large the messages of a load are.
+//! Message size distributions for generated load.
 
 use testkit::random::Random;
 
 /// Sizes of bodies; the same message has the same size in every run.
 #[derive(Clone, Copy, Debug)]
 pub enum Sizes {
-    /// All alike.
+    /// A fixed size.
     Each(usize),
-    /// What users send together: most up to 1 KiB, one of ten up to 64 KiB, one of five thousand 1 MiB; from one byte
-    /// on, 4 KiB on average.
+    /// A realistic mix from 1 byte up, 4 KiB on average: most up to 1 KiB, 1 in 10 up to 64 KiB, 1 in 5,000 exactly 1
+    /// MiB.
     Mixed,
 }
 

@@ -1,4 +1,5 @@
-//! Messages of every kind that wait on a Java master, and the check that each comes once from the broker that replaces it.
+//! Leaves scheduled, half and in-flight POP messages on a Java master, and verifies that the broker replacing it
+//! delivers each exactly once.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
@@ -21,19 +22,19 @@ pub const CONFIG: &[(&str, &str)] = &[
     ("transactionCheckInterval", "1000"),
     ("transactionCheckMax", "1000"),
 ];
-/// Java rolls its timers after seconds instead of days, and writes one pop after the other to the same queue.
+/// Makes Java roll its timers after seconds instead of days, and write all POP checkpoints to one revive queue.
 pub const JAVA: &[(&str, &str)] = &[("timerRollWindowSlot", "4"), ("reviveQueueNum", "1")];
 const HALF: &str = "TRAN_MSG\x01true\x02PGROUP\x01Paying\x02";
 const HOUR_MS: i64 = 3_600_000;
 
-/// What was sent to the Java master of the group `broker-a`.
+/// Pending messages on the Java master of group `broker-a`.
 pub struct Pending {
     due: BTreeMap<u64, i64>,
     held: Popped,
 }
 
 impl Pending {
-    /// Sends and pops. Calls `follow`, and returns when the master is in the middle of delivering.
+    /// Sends and pops messages, calls `follow`, and returns while the master is still delivering.
     pub fn on(master: &str, follow: impl FnOnce()) -> Pending {
         let mut java = Talk::connect(master).expect("the master listens");
         let pending = Pending { due: send_what_waits(&mut java), held: pop_some(&mut java) };
@@ -42,7 +43,7 @@ impl Pending {
         until("Java to store its open half messages again", || {
             bound(&mut java, RequestCode::GET_MAX_OFFSET, HALF_TOPIC, 0).ok().filter(|halves| *halves > 20)
         });
-        // Java lists verdicts seconds later.
+        // Java records commits and rollbacks only seconds later.
         for id in 200..204 {
             let half = send(&mut java, "Late", id, HALF);
             end(&mut java, half.field("queueOffset"), &physical(&half), id).expect("the master runs");
@@ -50,7 +51,7 @@ impl Pending {
         pending
     }
 
-    /// Waits for all of it at the new master, whose metrics `read_metric` returns.
+    /// Verifies that the new master delivers all pending messages. `read_metric` returns its metrics.
     pub fn judge(&self, addr: &str, read_metric: impl Fn(&str) -> Option<f64>) {
         let (Pending { due, held }, stop) = (self, AtomicBool::new(false));
         let waits = |metric: &str, wanted: f64| {
@@ -90,7 +91,7 @@ impl Pending {
     }
 }
 
-/// Returns the earliest time of each message that is to come.
+/// Sends delayed, timer and half messages. Returns the earliest delivery time of each one that must be delivered.
 fn send_what_waits(java: &mut Talk) -> BTreeMap<u64, i64> {
     let mut due = BTreeMap::new();
     for (level, delay) in (1..).zip(CONFIG[1].1.split(' ')) {
@@ -110,8 +111,8 @@ fn send_what_waits(java: &mut Talk) -> BTreeMap<u64, i64> {
     due
 }
 
-/// Pops four messages. The first is acknowledged, the second expires on Java and the third later. Returns the pop of the
-/// fourth, which its consumer holds. A fifth is not popped.
+/// Pops four messages. The first is acknowledged, the second expires on Java and the third later. Returns the fourth,
+/// which stays in flight. A fifth message is not popped.
 fn pop_some(java: &mut Talk) -> Popped {
     let [first, _, _, held] =
         [(0, HOUR_MS), (1, 2_000), (2, 25_000), (3, HOUR_MS)].map(|(id, invisible_ms)| {

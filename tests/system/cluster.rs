@@ -1,5 +1,5 @@
-//! Clusters as a user has them: every example manifest, restarts, two masters, clean stops, small when idle, groups
-//! that go and join; messages and dead letters as the command line shows them.
+//! End-to-end tests of clusters started with `gantry up`: example manifests, restarts, two masters, clean stops, idle
+//! footprint, adding and draining broker groups, and the CLI's message and dead-letter commands.
 
 mod drains;
 mod examples;

@@ -1,14 +1,16 @@
-//! Groups with controllers, from outside and under load. Whatever happens to masters, slaves, links, disks and controllers,
-//! what was acknowledged or delivered stays at its place, each queue keeps its order, and all logs end with the same bytes.
+//! Black-box failover tests of broker groups with controllers, under load. After any fault of masters, slaves, links,
+//! disks or controllers, acknowledged and delivered messages keep their offsets, each queue keeps its order, and all
+//! logs end up identical.
 //!
-//! A busy machine may cause an election at any moment, so no test relies on who leads unless it has left no choice.
+//! A busy machine may cause an election at any time, so a test relies on a particular master only if it has forced that
+//! choice.
 //!
-//! | Variable | Default | Is |
+//! | Variable | Default | Meaning |
 //! |---|---|---|
 //! | `FAILOVER_KILLS` | 3 | kills of a master |
 //! | `FAILOVER_SWITCHOVERS` | 4 | switchovers |
-//! | `FAILOVER_TABLES` | 3 | kills right after an answered change of topics, groups and offsets |
-//! | `FAILOVER_USERS` | 2 | kills right after the answered deletion of a user |
+//! | `FAILOVER_TABLES` | 3 | kills right after an acknowledged change of topics, groups and offsets |
+//! | `FAILOVER_USERS` | 2 | kills right after the acknowledged deletion of a user |
 //! | `FAILOVER_TOPICS`, `FAILOVER_GROUPS` | 40, 0 | topics and groups at a failover; 0: 570 groups that exceed a frame |
 //! | `FAILOVER_ROUNDS` | 1 | repetitions of each other fault |
 //! | `FAILOVER_FAULTS`, `FAILOVER_SEED` | 3, 1 | faults in each random mix, and its seed |
@@ -16,8 +18,8 @@
 //! | `FAILOVER_RATE` | 300 | messages offered per second |
 //! | `FAILOVER_MESSAGES` | 30 | messages acknowledged between two faults, at least |
 //!
-//! The rig: `group` and `quorum` are the processes, `traffic` their clients, `fault` and `damage` what is done to them, `run`
-//! all of it together.
+//! The harness: `group` and `quorum` run the processes, `traffic` runs their clients, `fault` and `damage` inject
+//! faults, and `run` combines them.
 
 mod clocks;
 mod controllers;

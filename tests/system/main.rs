@@ -1,4 +1,4 @@
-//! Gantry as real processes, under faults and load, observed from outside.
+//! Black-box tests that run Gantry as real processes, under faults and load.
 #![allow(clippy::unwrap_used)]
 
 mod cluster;

@@ -37,7 +37,7 @@ fn a_java_cluster_is_replaced_under_load_after_every_way_back_and_every_kill() {
 fn a_killed_broker_leaves_the_old_name_server_and_returns(old: &OldCluster, new: &Cluster) {
     let is_known = || old.brokers().contains(&new.broker(0));
     assert!(is_known());
-    // Else it would be back before anybody has looked.
+    // Otherwise `gantry up` would restart the broker before the check.
     new.gantry().signal(Signal::STOP);
     new.process(&new.broker_member(0)).unwrap().signal(Signal::KILL);
     until_within("the name server to drop it", TIMEOUT, || (!is_known()).then_some(()));

@@ -1,4 +1,4 @@
-//! The gateway's MQTT side, as a process beside a real cluster.
+//! Tests of the gateway's MQTT listener, run as a process next to a real cluster.
 //!
 //! `MQTT_KILLS` and `MQTT_PACKETS` make it longer, `MQTT_SEED` chooses the faults, `GANTRY_GATEWAY` names another binary.
 

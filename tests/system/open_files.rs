@@ -1,4 +1,4 @@
-//! Brokers that may have few files open: the usual limit of a shell or a container, and one that cannot be raised.
+//! Tests brokers with a low open-file limit: the usual limit of a shell or container, and one that cannot be raised.
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::NoFields;
@@ -8,10 +8,10 @@ use tests::ledger::Ledger;
 use tests::lone_broker::LoneBroker;
 use tests::talk::Talk;
 
-/// Files of the log that hold two messages of [`BODY`] bytes each.
+/// Segments that hold two messages of [`BODY`] bytes each.
 const SMALL_FILES: [(&str, &str); 2] = [("mappedFileSizeCommitLog", "131072"), ("maxMessageSize", "61440")];
 const BODY: usize = 60_000;
-/// Of shells, services and containers.
+/// The default soft open-file limit of shells, services and containers.
 const USUAL_LIMIT: u32 = 1024;
 
 #[test]
@@ -73,7 +73,7 @@ fn where_files_are_few_clients_are_refused_in_words_and_sends_go_on() {
         );
     }
     drop(crowd);
-    // The broker sees them go one by one.
+    // The broker notices the closed connections one by one.
     until("clients are taken again", || {
         let mut client = Talk::connect(&addr).ok()?;
         client.call(RequestCode::GET_BROKER_RUNTIME_INFO, &NoFields, b"").ok()

@@ -1,9 +1,9 @@
-//! Masters and slaves, from outside: whatever is killed, suspended, cut off or full, slaves have what was acknowledged
-//! as it was promised, catch up by themselves, and end with the same bytes as their master; also when one side is
-//! Apache's.
+//! Black-box tests of master-slave replication. After kills, suspensions, partitions and full disks, slaves have every
+//! message that the mode guarantees, catch up on their own, and end with the same bytes as the master. This also holds
+//! when one side is Apache RocketMQ.
 //!
-//! How often and how much: `REPLICATION_KILLS`, `SLAVE_FAULTS`, `MESSAGES`, `CUTS`, `CATCH_UP_MIB`, `REPLICATION_SEED`;
-//! see `docs/chaos.md`.
+//! Variables that scale the tests: `REPLICATION_KILLS`, `SLAVE_FAULTS`, `MESSAGES`, `CUTS`, `CATCH_UP_MIB`,
+//! `REPLICATION_SEED`; see `docs/chaos.md`.
 
 mod catch_up;
 mod damage;
@@ -28,8 +28,8 @@ use tests::sizes::Sizes;
 const TOPIC: &str = "Ledger";
 const QUEUES: u32 = 4;
 
-/// Small segments, so that faults also meet the change from one to the next. The timeouts are so long that a slow
-/// machine does not reach them; a test that waits for one shortens it.
+/// Small segments, so that faults also hit a segment rollover. The timeouts are too long for a slow machine to reach; a
+/// test that needs one shortens it.
 const CONFIG: &[(&str, &str)] = &[
     ("mappedFileSizeCommitLog", "4194304"),
     ("maxMessageSize", "1048576"),
@@ -42,13 +42,13 @@ const SHORT_SLAVE_TIMEOUT: (&str, &str) = ("slaveTimeout", "1000");
 const SHORT_HOUSEKEEPING: (&str, &str) = ("haHousekeepingInterval", "2000");
 /// The value of [`SHORT_SLAVE_TIMEOUT`].
 const SLAVE_TIMEOUT: Duration = Duration::from_secs(1);
-/// What an answer may take beyond what it has to wait for, on a busy machine without optimisation.
+/// Extra response time allowed for a debug build on a busy machine.
 const SLOWNESS: Duration = Duration::from_secs(2);
 
 /// What a master says of a slave that hangs or is no longer heard.
 const SLAVE_IS_SILENT: &[&str] = &["follower closed: it reported nothing for 2s (haHousekeepingInterval)"];
 
-/// Eight senders of messages of 1,000 bytes to a group's master, without rest and end.
+/// Returns a load of eight senders that send 1,000-byte messages to the master, with no pause or limit.
 fn plan(group: &Group) -> Plan {
     Plan {
         addr: group.master.addr(),
@@ -68,7 +68,7 @@ fn send(group: &Group, ledger: &Arc<Ledger>, count: u64) {
     load.stop();
 }
 
-/// Judges a member that has everything, also what was answered late.
+/// Asserts that a member has all messages, including those whose response reported a timeout.
 fn assert_has_everything(ledger: &Arc<Ledger>, addr: &str) {
     assert_is_complete(&ledger.judge(addr, TOPIC, QUEUES as i32), addr);
 }

@@ -1,8 +1,8 @@
-//! Messages that wait for their time, for another try or for a verdict, from outside: brokers are killed with them, and there
-//! are very many. Whatever was acknowledged comes once, none early, and no verdict flips.
+//! Black-box tests of scheduled messages, retries and half messages, with broker kills and large volumes. Every
+//! acknowledged message is delivered once and never early, and no transaction outcome changes.
 //!
-//! How often and how much: `WAITING_KILLS`, `WAITING_SEED`, `FAILING_GROUPS`, `OPEN_HALVES`, `DELAYED_MESSAGES`, `PENDING_TIMERS`; see
-//! `docs/chaos.md`.
+//! Variables that scale the tests: `WAITING_KILLS`, `WAITING_SEED`, `FAILING_GROUPS`, `OPEN_HALVES`,
+//! `DELAYED_MESSAGES`, `PENDING_TIMERS`; see `docs/chaos.md`.
 
 mod kills;
 mod many;

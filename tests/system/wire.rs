@@ -1,5 +1,5 @@
-//! Bad input through real servers: it ends its own connection and nothing else. A healthy client is served all the
-//! time, and memory stays inside its budget.
+//! Sends bad input to real servers. It must close only its own connection, while a healthy client is served throughout
+//! and memory stays within its budget.
 //!
 //! `WIRE_FRAMES` (default 10,000) is the number of broken frames per server, `WIRE_SEED` starts another series.
 
@@ -16,7 +16,8 @@ use tests::cluster::Cluster;
 use tests::options::Options;
 use tests::process::Process;
 
-/// A broker that asks about open transactions at once, and does not give them up while a slow test answers.
+/// Settings for a broker that checks open transactions immediately, and does not discard them while a slow test
+/// responds.
 const ASKS_SOON: [(&str, &str); 3] =
     [("transactionTimeOut", "1"), ("transactionCheckInterval", "50"), ("transactionCheckMax", "1000")];
 

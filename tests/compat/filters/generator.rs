@@ -1,11 +1,11 @@
-//! Random filter expressions, mostly sound ones, and messages they may be about.
+//! Generates random filter expressions, mostly valid, and message properties to evaluate them on.
 
 use testkit::random::Random;
 
 use crate::filters::Case;
 
 const NAMES: &[&str] = &["a", "b", "c", "TAGS", "$x_1"];
-/// Names that look like something else.
+/// Identifiers that resemble keywords or literals.
 const ODD_NAMES: &[&str] = &["A", "_", "$", "nothing", "is_null", "inn", "TRUE1", "e5", "L", "NaN"];
 const NUMBERS: &[&str] = &[
     "0",
@@ -84,22 +84,22 @@ const WORDS: &[&str] = &[
     "ENDSWITH",
 ];
 
-/// Parts that numbers are made of, in this order: a sign, digits, a fraction, a power, a type.
+/// Parts of a number, in order: sign, digits, fraction, exponent, type suffix.
 const SIGNS: &[&str] = &["", "", "", "-", "+", " "];
 const FRACTIONS: &[&str] = &["", "", "", ".", ".0", ".5", ".25", ".000001"];
 const POWERS: &[&str] = &["", "", "", "", "e0", "E3", "e-3", "e+18", "e308", "E-324", "e"];
 const TYPES: &[&str] = &["", "", "", "", "L", "l", "f", "D"];
-/// Parts that texts are made of; one sign is two for Java.
+/// Parts of a string. The emoji is two UTF-16 code units in Java.
 const PIECES: &[&str] = &[
     "a", "A", "b", "x", "1", "0", ".", "-", " ", "%", "_", "é", "e\u{301}", "ß", "😀", "\\", "\"", "=", "--",
     "/*",
 ];
 
-/// Draws a number as it may stand in a message.
+/// Generates a numeric property value.
 fn number(random: &mut Random) -> String {
     let digits = match random.below(5) {
         0 => String::new(),
-        // Around what fits a type.
+        // Near the limits of the numeric types.
         1 => {
             let edge = *random.pick(&[1i128 << 31, 1 << 32, 1 << 53, 1 << 63, 1 << 64]);
             (edge + random.below(5) as i128 - 2).to_string()
@@ -112,12 +112,12 @@ fn number(random: &mut Random) -> String {
     [sign, &digits, fraction, power, kind].concat()
 }
 
-/// Draws a text.
+/// Generates a string.
 fn text(random: &mut Random) -> String {
     (0..random.below(5)).map(|_| *random.pick(PIECES)).collect()
 }
 
-/// Draws what a message has under a name.
+/// Generates a property value.
 fn value(random: &mut Random) -> String {
     match random.below(6) {
         0 | 1 => number(random),
@@ -126,7 +126,7 @@ fn value(random: &mut Random) -> String {
     }
 }
 
-/// Draws an expression and a message.
+/// Generates an expression and message properties.
 pub fn case(random: &mut Random) -> Case {
     let mut expression = Expression { random, parts: Vec::new() };
     expression.condition(3);
@@ -228,7 +228,7 @@ impl Expression<'_> {
             self.one_of(&["<", "<=", ">", ">="]);
             self.number();
         }
-        // Compared once more.
+        // Occasionally chain another comparison.
         match self.random.below(24) {
             0 => {
                 self.one_of(&["=", "<>", "<", ">="]);
@@ -275,7 +275,7 @@ impl Expression<'_> {
         }
     }
 
-    /// A side of `=`: anything.
+    /// Generates an operand of `=`, of any type.
     fn side(&mut self, depth: usize) {
         match self.random.below(12) {
             0..5 => self.name(),
@@ -291,7 +291,7 @@ impl Expression<'_> {
         }
     }
 
-    /// A side of `<`, mostly.
+    /// Generates an operand of `<`, usually numeric.
     fn number(&mut self) {
         match self.random.below(60) {
             0 => self.one_of(REFUSED_NUMBERS),

@@ -1,4 +1,5 @@
-//! What no JMS client sends: frames written by hand, and seeded damage to them (`JMS_FRAMES`, `JMS_SEED`).
+//! Sends the gateway AMQP frames that no JMS client would: handcrafted ones and seeded mutations (`JMS_FRAMES`,
+//! `JMS_SEED`).
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpStream};

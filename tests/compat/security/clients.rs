@@ -1,5 +1,5 @@
-//! Apache's clients, unmodified, against `gantry up`: a cluster for each group of the Java program beside this file.
-//! README.md says how checks are chosen.
+//! Runs Apache's unmodified clients against `gantry up`, with one cluster per check group of the Java program next to
+//! this file. README.md explains how to select checks.
 
 use std::env::var;
 use std::fs;
@@ -13,11 +13,11 @@ use tests::options::Options;
 
 const USER: &str = "acceptance-admin";
 const PASSWORD: &str = "acceptance-secret";
-/// Group `acl` against a cluster that keeps rights but enforces none, where each of its checks must fail.
+/// Runs group `acl` against a cluster that only reports ACL violations, where each of its checks must fail.
 const OPEN: &str = "open";
 
 const GROUPS: [&str; 7] = ["tls-disabled", "tls-permissive", "tls-enforcing", "mtls", "both", "acl", OPEN];
-/// What runs by default: group, client, checks.
+/// Default runs: group, client version, checks.
 const QUICK: [[&str; 3]; 3] = [
     ["mtls", "4.9.8", "client-certificate"],
     ["both", "5.3.3", "signature,rights"],
@@ -62,7 +62,7 @@ fn passes(folder: &Path, [group, client, only]: [&str; 3]) -> bool {
             all_passed
         }
     });
-    // Refusals are warnings, and are what these checks ask for.
+    // Rejected requests are logged as warnings, which these checks provoke on purpose.
     let complaints = cluster.complaints().join("\n");
     let passed = passed && !complaints.contains(r#""level":"ERROR""#);
     if !passed {

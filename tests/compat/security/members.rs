@@ -1,4 +1,5 @@
-//! TLS between members comes, is renewed and goes while every send succeeds; while it is enforced, strangers get nothing.
+//! Tests that TLS between members can be enabled, renewed and disabled without a failed send, and that non-members are
+//! rejected while it is enforced.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -22,7 +23,7 @@ use tls::testing::Authority;
 use crate::security::rig::{Rig, TOKEN, wait_for};
 
 const TOPIC: &str = "Secret";
-/// Ports, counted from a server's main one.
+/// Port offsets relative to a server's main port.
 const SECURE: i16 = -1;
 const LOG: i16 = 1;
 const OUTSIDE: i16 = 1;
@@ -106,7 +107,8 @@ fn tells_status(rig: &Rig, server: &Server, port: i16, tls: &Connector) -> bool 
     http::admin(rig.tunnel(server, port, tls).port(), TOKEN, "GET /admin/v1/status", "").is_ok()
 }
 
-/// Callers, and whether each is a member: plain, a TLS client, two with the members' name from other authorities, a member.
+/// Returns connectors and whether each is a member: plaintext, a TLS client, two with the members' name from other CAs,
+/// and a real member.
 fn callers(rig: &Rig) -> [(Connector, bool); 5] {
     let [company, namesake, cluster] =
         [&rig.company, &Authority::new("cluster"), &rig.cluster].map(|issuer| rig.member(issuer));

@@ -1,4 +1,5 @@
-//! A name server, two brokers and perhaps controllers as plain processes, each with a `tls.config.file` of its own.
+//! TLS test fixture: a name server, two brokers and optional controllers as processes, each with its own
+//! `tls.config.file`.
 
 use std::fs;
 use std::time::Duration;
@@ -26,9 +27,9 @@ pub struct Rig {
     pub controllers: Vec<Server>,
     /// The master first.
     pub brokers: Vec<Server>,
-    /// Issues what clients see,
+    /// CA of the server certificates that clients see.
     pub company: Authority,
-    /// and what members show each other.
+    /// CA of the certificates that members present to each other.
     pub cluster: Authority,
     runtime: Runtime,
     folder: TempDir,
@@ -134,7 +135,7 @@ impl Rig {
             });
         }
         self.servers().for_each(Server::wait_ready);
-        // Only a master has a connection at its port for the log.
+        // Only a master has a connection on its HA port.
         let leads = |broker: &Server| broker.metric("gantry_connections", "members") == Some(1.0);
         let master = until("a slave to follow", || self.brokers.iter().position(leads));
         self.brokers.swap(0, master);
@@ -160,7 +161,7 @@ impl Rig {
         }
     }
 
-    /// Sets `tls.internal.mode` of these servers, and waits until it holds.
+    /// Sets `tls.internal.mode` on these servers and waits until it is in effect.
     pub fn switch(&self, servers: &[&Server], mode: tls::Mode) {
         for server in servers {
             self.write(
@@ -183,7 +184,7 @@ impl Rig {
         Connector::client(self.company.pem().as_bytes(), None, Some("localhost")).unwrap()
     }
 
-    /// Returns one that calls as a member, with a certificate from `issuer`.
+    /// Returns a connector that presents a member certificate from `issuer`.
     pub fn member(&self, issuer: &Authority) -> Connector {
         let own = issuer.issue(&[MEMBER_NAME]);
         Connector::member(
@@ -195,7 +196,7 @@ impl Rig {
         .unwrap()
     }
 
-    /// Returns a plain port that leads, by way of `tls`, to the port `beside` a server's main one.
+    /// Returns a local plaintext address that forwards through `tls` to the server's main port plus an offset.
     pub fn tunnel(&self, server: &Server, beside: i16, tls: &Connector) -> std::net::SocketAddr {
         let mut target: std::net::SocketAddr = server.addr().parse().unwrap();
         target.set_port(target.port().wrapping_add_signed(beside));
@@ -226,7 +227,7 @@ pub fn wait_for(server: &Server, metric: &str, labels: &str, want: f64) {
         match server.metric(metric, labels) {
             Some(value) if value == want => Ok(()),
             other => {
-                // A scrape is work for a debug build.
+                // Poll slowly: a scrape is expensive in a debug build.
                 std::thread::sleep(Duration::from_millis(100));
                 Err(format!("it is {other:?}"))
             }

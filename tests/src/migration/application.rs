@@ -56,7 +56,7 @@ impl Application {
         Application { process, ledgers }
     }
 
-    /// Gives it a command and returns its ledger.
+    /// Sends a command to the application and returns its ledger.
     ///
     /// # Panics
     /// When a send has failed, or a message has come out of order, or twice without a reason.

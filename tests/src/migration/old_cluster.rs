@@ -29,7 +29,7 @@ const JAVA_SETTINGS: &str = "mappedFileSizeCommitLog=67108864 enableConsumeQueue
     brokerFastFailureEnable=false osPageCacheBusyTimeOutMills=600000 transactionOpBatchInterval=200 reviveQueueNum=1 \
     timerFlushIntervalMs=5000";
 
-/// A running Java cluster; it ends with the value.
+/// A running Java cluster. Dropping it stops the processes.
 pub struct OldCluster {
     version: String,
     host: String,
@@ -48,7 +48,7 @@ impl OldCluster {
         OldCluster::single_at("127.0.0.1", more)
     }
 
-    /// The same at another address of this host.
+    /// Starts a single master of version 5.3 at the given address of this host.
     pub fn single_at(host: &str, more: &str) -> OldCluster {
         OldCluster::launch(("single-async", 1), "5.3", host, more)
     }
@@ -114,8 +114,8 @@ impl OldCluster {
         self.call_masters(RequestCode::SET_MESSAGE_REQUEST_MODE, &[], &mode.to_string());
     }
 
-    /// With offsets. Java's broker has none for a new group on an empty queue, so the client asks for the queue's end, and
-    /// skips what has been sent between its two questions.
+    /// Creates a group with initial offsets. The Java broker has no offset for a new group on an empty queue, so the
+    /// client would query the queue's end and skip messages sent between its two queries.
     pub(super) fn create_group(&self, group: &str, topic: &str) {
         self.call_masters(
             RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP,

@@ -1,4 +1,4 @@
-//! What is asked of brokers before a group goes and done for one that joins, as the operator and `gantry up` do it.
+//! Tests the broker requests that the operator and `gantry up` use to drain a broker group and to add one.
 
 use std::collections::BTreeMap;
 
@@ -38,7 +38,7 @@ fn a_group_is_held_by_who_has_not_read_and_by_name_servers_that_lead_to_it() {
     };
     assert_eq!(held(), DrainFacts::default(), "nobody reads it, and producers are led to it");
 
-    // Connected to the other group alone, and never read anything here.
+    // This consumer is connected only to the other broker group and has never consumed from this one.
     let reader = connect(&cluster.broker(1));
     let lags = |text: &str| vec![text.to_owned()];
     let expected = DrainFacts { remaining: 5, top_lags: lags("readers on Held: 5"), ..DrainFacts::default() };
@@ -213,7 +213,7 @@ fn draining(cluster: &Cluster) -> Draining {
     }
 }
 
-/// Connects a consumer; it is gone when the connection is dropped.
+/// Registers a consumer, which stays online until the connection is dropped.
 fn connect(broker: &str) -> Talk {
     let subscription = SubscriptionData {
         topic: TOPIC.to_owned(),

@@ -1,4 +1,4 @@
-//! Every manifest that users are given starts, serves, stops cleanly and has nothing to complain about.
+//! Checks that every example manifest starts, serves and stops cleanly, without logging warnings or errors.
 
 use std::path::Path;
 

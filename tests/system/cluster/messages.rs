@@ -1,5 +1,5 @@
-//! Whoever is on call asks the command line where a message is, and sends dead letters again: on a cluster with slaves, whole and
-//! with each kind of member away.
+//! Tests the CLI commands that find messages and resend dead letters, on a replicated cluster, both healthy and with
+//! each kind of member down.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader};
@@ -22,7 +22,7 @@ use tests::talk::Talk;
 
 const GROUP: &str = "billing";
 
-/// A cluster and who looks after it.
+/// Runs CLI commands against a cluster.
 struct Desk(Cluster);
 
 impl Desk {
@@ -58,7 +58,7 @@ impl Desk {
         said.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect()
     }
 
-    /// Returns what a command complains about.
+    /// Runs a command that must fail and returns its standard error.
     fn refused(&self, line: &str) -> String {
         let (status, _, notes) = self.run(line);
         assert_eq!(status, 1, "gantry {line}: {notes}");
@@ -69,7 +69,7 @@ impl Desk {
         until("all brokers to be there and in sync", || (self.run("status").0 == 0).then_some(()));
     }
 
-    /// Kills a member, and keeps the runner from starting it again while `then` looks around.
+    /// Kills a member and keeps `gantry up` from restarting it while `then` runs.
     fn without(&self, member: &str, then: impl FnOnce()) {
         self.0.assert_logs_identical();
         self.0.gantry().signal(Signal::STOP);
@@ -83,7 +83,7 @@ impl Desk {
         self.wait_until_well();
     }
 
-    /// Returns the number of a broker group.
+    /// Returns the index of the broker group that stores the message.
     fn group_of(&self, message: &Value) -> u32 {
         let name = text(&message["broker"]);
         let number = name.rsplit('-').next().and_then(|number| number.parse().ok());
@@ -123,7 +123,7 @@ fn text(value: &Value) -> &str {
     value.as_str().expect("a text")
 }
 
-/// Gives a message back as a consumer does that failed on it; with a negative level it is given up.
+/// Sends a message back like a consumer that failed to process it. A negative level makes it a dead letter.
 fn give_back(broker: &mut Talk, log_offset: i64, delay_level: &str) {
     let fields = [("offset", &*log_offset.to_string()), ("group", GROUP), ("delayLevel", delay_level)];
     let answer = broker.call(RequestCode::CONSUMER_SEND_MSG_BACK, &Fields(&fields), b"");
@@ -148,7 +148,7 @@ fn a_message_is_found_and_followed_and_sent_again_whoever_is_away() {
             "message find --key order-17".to_owned(),
             format!("message show --topic orders --broker {broker} --queue {queue} --offset {offset}"),
         ];
-        // The oldest comes first: what it became later, and what was sent again, has the same id or key.
+        // Results are sorted oldest first. Retries and resent copies have the same id or key.
         for line in others {
             assert_eq!(desk.json(&line)[0], shown[0], "{line}");
         }
@@ -196,7 +196,7 @@ fn refusals(desk: &Desk, id: &str) {
     let nothing = desk.refused("message show NOBODY --topic orders");
     let expected = "gantry: no message with id NOBODY is found in topic orders; without --topic all topics are looked through\n";
     assert_eq!(nothing, expected);
-    // Somebody listens there, who is no broker of the cluster.
+    // A listener that is not a broker of the cluster.
     let outside = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
     outside.set_nonblocking(true).expect("a socket that does not wait");
     let address = outside.local_addr().expect("its address");
@@ -211,7 +211,7 @@ fn refusals(desk: &Desk, id: &str) {
     assert!(refused.ends_with("create it with: gantry topic create gone\n"), "{refused}");
 }
 
-/// A message on its way through a group: waiting for it, taken, failed, given up.
+/// Checks the reported state of a message in a consumer group: pending, consumed, retried, dead letter.
 fn consumers(desk: &Desk, id: &str, message: &Value) {
     let states = || -> Vec<Value> {
         let groups = desk.json(&format!("message consumers {id}"));
@@ -236,7 +236,7 @@ fn consumers(desk: &Desk, id: &str, message: &Value) {
     commit(&mut broker, GROUP, "orders", 0, 1).expect("the broker answers");
     becomes("consumed", 0);
     let log_offset = message["log_offset"].as_i64().expect("a position");
-    // Longer than this test takes.
+    // The delay of level 18 is longer than this test takes.
     give_back(&mut broker, log_offset, "18");
     becomes("tried_again", 1);
     give_back(&mut broker, log_offset, "-1");
@@ -291,7 +291,7 @@ fn dead_letters_are_listed_and_sent_again_once_whoever_is_away() {
         assert_eq!([&rows[0]["group"], &rows[0]["topics"]], [&json!(GROUP), &json!(["bills", "orders"])]);
         (rows[0]["letters"].as_u64(), rows[0]["sent_again"].as_u64())
     };
-    // How many have each result.
+    // Counts the dead letters per result.
     let resend = |rest: &str| -> BTreeMap<String, usize> {
         let mut results = BTreeMap::new();
         for letter in desk.json(&format!("dead-letters resend {GROUP}{rest}")) {
@@ -334,7 +334,7 @@ fn dead_letters_are_listed_and_sent_again_once_whoever_is_away() {
     });
     assert_eq!(resend(""), [("sent_before".to_owned(), 10)].into());
     assert_eq!([desk.json("consume orders").len(), desk.json("consume bills").len()], [12, 8]);
-    // A letter whose topic is gone waits for somebody to decide.
+    // A dead letter whose topic was deleted is not resent: an administrator must decide.
     desk.good("topic delete bills");
     let (status, said, notes) = desk.run("dead-letters resend billing");
     assert_eq!((status, notes.starts_with("gantry: some letters cannot be sent")), (1, true), "{notes}");

@@ -1,4 +1,4 @@
-//! A clean stop and a new start on the same data: everything is as it was.
+//! Tests that a clean restart preserves all state, and that two clusters cannot share ports or data.
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;

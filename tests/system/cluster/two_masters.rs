@@ -1,4 +1,4 @@
-//! Two masters and two name servers that know nothing of each other: topics on both, also after a crash of one.
+//! Tests routing with two independent masters and two name servers, also after one master crashes.
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;
@@ -52,7 +52,7 @@ fn create_topic(broker: &str) {
     assert_eq!(answer.code, ResponseCode::SUCCESS, "{}", answer.remark);
 }
 
-/// Says for each master whether a name server routes the topic to it.
+/// Returns, for each master, whether a name server routes the topic to it.
 fn routed(cluster: &Cluster, index: u32) -> [bool; 2] {
     let mut talk = Talk::connect(&cluster.name_server(index)).expect("the name server serves");
     let answer = talk.call(RequestCode::GET_ROUTEINFO_BY_TOPIC, &Fields(&[("topic", TOPIC)]), b"");

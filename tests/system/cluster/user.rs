@@ -1,4 +1,4 @@
-//! A first minute with the command line, and what a cluster costs that nobody uses.
+//! Tests first use of the CLI, and the startup time and memory use of an idle cluster.
 
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -16,7 +16,7 @@ fn a_message_sent_with_the_command_line_is_read_back_with_it() {
     let cluster = Cluster::start("minute", &Options::default());
     let address = cluster.name_server(0);
     run(&["produce", "First", "--body", "hello from the first minute", "-n", &address]);
-    // Name servers hear of a new topic a moment after its first message.
+    // Name servers learn of a new topic shortly after its first message.
     until("the topic to be routed", || {
         run(&["topic", "list", "-n", &address]).contains("First").then_some(())
     });
@@ -42,7 +42,7 @@ fn an_idle_cluster_is_small_and_serves_soon_after_its_start() {
     let mut talk = Talk::connect(&cluster.broker(0)).expect("the broker serves");
     assert!(Ledger::default().send(&mut talk, "Soon", 0, 100).expect("the broker answers"));
     let served = start.elapsed();
-    // Of a build that is not optimised most is code; what it has beside that must be as little.
+    // The resident memory of a debug build is mostly code, so only its writable memory is measured.
     let memory = |member: String| {
         let process = cluster.process(&member).expect("a member that runs");
         let bytes = if cfg!(debug_assertions) { process.writable() } else { process.resident() };
@@ -55,6 +55,6 @@ fn an_idle_cluster_is_small_and_serves_soon_after_its_start() {
         name_server < most.0 && broker < most.1,
         "name server {name_server} MiB, broker {broker} MiB of {most:?}"
     );
-    // An optimised build on a quiet machine stays below one second; this one only must not be slow.
+    // A release build on an idle machine needs less than one second. This bound only catches gross regressions.
     assert!(served < bound(Duration::from_secs(5)), "served after {served:?}");
 }

@@ -1,5 +1,5 @@
-//! A disk that fills up: sends are refused with a definite code, reads go on, nothing acknowledged is lost, and sends
-//! go on when there is space again.
+//! Tests of a full disk: sends are rejected with a definite code, reads continue, no acknowledged message is lost, and
+//! sends resume when space is freed.
 
 use std::fs::File;
 use std::io::Write;
@@ -72,7 +72,7 @@ struct Filler(PathBuf);
 
 impl Drop for Filler {
     fn drop(&mut self) {
-        // It may be gone with its disk.
+        // The disk may already be unmounted.
         let _ = std::fs::remove_file(&self.0);
     }
 }
@@ -103,7 +103,7 @@ impl SmallDisk {
         self.ledger.take_refused();
     }
 
-    /// Writes a file of so many bytes, or as many as there is space for.
+    /// Writes a file of `bytes` bytes, or until the disk is full.
     fn fill(&self, bytes: u64) -> Filler {
         let path = self.cluster.data().join("filler");
         let mut file = File::create(&path).expect("a file on the small disk");

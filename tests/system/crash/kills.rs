@@ -1,4 +1,4 @@
-//! kill -9 of servers under load, again and again; `gantry up` starts them anew.
+//! Kills servers under load repeatedly with SIGKILL. `gantry up` restarts them.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -16,15 +16,15 @@ use tests::talk::Talk;
 
 const QUEUES: i32 = 4;
 const TOPIC: &str = "Ledger";
-/// Small segments, so that crashes also meet the change from one to the next, and offsets written often enough that
-/// there are some to resume from.
+/// Segments are small so that crashes also hit a segment rollover. `CONFIG` also persists consumer offsets often, so
+/// that there are some to resume from.
 const SEGMENT: u64 = 4 << 20;
 const CONFIG: &[(&str, &str)] = &[
     ("mappedFileSizeCommitLog", "4194304"),
     ("maxMessageSize", "1048576"),
     ("flushConsumerOffsetInterval", "200"),
 ];
-/// A member that was ready this long is not given up by `gantry up`, however often it dies.
+/// `gantry up` keeps restarting a member that was ready for this long, however often it dies.
 const HEALTHY: Duration = Duration::from_millis(1_100);
 
 #[test]
@@ -50,7 +50,7 @@ fn kill_under_load(flush: &str, kills: u64) {
             scope.spawn(move || ledger.keep_sending(addr, TOPIC, queue, 1_000, stop));
         }
         scope.spawn(|| consumer.keep_reading(&addr, QUEUES, &stop_reading));
-        // Whatever goes wrong in between, the others must hear of the end.
+        // Stops the other threads even if this one panics.
         let _stop = (StopAtEnd(&stop_sending), StopAtEnd(&stop_reading));
         for kill in 0..kills {
             kill_in_the_middle(&cluster, &broker, &ledger, &mut Random::nth(seed, kill));
@@ -65,7 +65,8 @@ fn kill_under_load(flush: &str, kills: u64) {
     assert!(report.broken.is_empty(), "seed {seed}: {report:#?}");
     let scanned = scanned_at_starts(&cluster.log(&broker));
     assert_eq!(scanned.len() as u64, kills + 1, "one start for each kill");
-    // The last segment, and at most two before it whose indexes were still being written: more hold appends back.
+    // The last segment, and at most two before it whose indexes were still being written. A larger backlog blocks
+    // appends.
     assert!(
         scanned.iter().all(|bytes| *bytes <= 3 * SEGMENT),
         "seed {seed}: starts scanned {scanned:?} bytes"
@@ -121,7 +122,7 @@ fn committed_offsets_and_queue_ends_survive_a_kill() {
     assert_eq!(ledger.judge(&addr, TOPIC, 1).broken, Vec::<String>::new());
 }
 
-/// Says whether any file of the broker's configuration mentions the group.
+/// Returns whether a file in the broker's config directory contains the group and the offset.
 fn holds(cluster: &Cluster, broker: &str, group: &str, offset: i64) -> bool {
     let folder = cluster.data().join(broker).join("store/config");
     let files = std::fs::read_dir(folder).into_iter().flatten().flatten();

@@ -1,5 +1,5 @@
-//! A group with access control: nobody gets past the gate at any port, a withdrawal outlives its master, and modes and
-//! secrets change member by member without a gap.
+//! Tests access control in a broker group: every port rejects unauthorized requests, a revocation survives failover,
+//! and modes and secrets change member by member without an outage.
 
 use std::fs;
 use std::path::Path;
@@ -20,12 +20,12 @@ use tests::{ledger, replies, requests, waiting};
 
 use crate::failover::group::{Group, Setup};
 
-/// Part of every password, to search for.
+/// Part of every password, so that leaks can be found by searching.
 const MARK: &str = "s3cr3t";
 const REFUSED: ResponseCode = ResponseCode::NO_PERMISSION;
-/// What name servers answer to everybody.
+/// Request codes that name servers serve without authentication.
 const PUBLIC: [i32; 11] = [101, 105, 106, 206, 219, 224, 304, 311, 312, 313, 901];
-/// The files of name server, controllers and brokers.
+/// File name prefixes for the name server, the controllers and the brokers.
 const ROLES: [&str; 3] = ["names", "controllers", "brokers"];
 
 #[test]
@@ -106,7 +106,7 @@ fn every_request_at_every_port_is_refused_without_permission_and_changes_nothing
         http::admin(rig.group.quorum.servers[0].health() + 1, "wrong", "GET /admin/v1/status", "").is_err()
     );
 
-    // The inner user has never spoken from this address.
+    // The inner user has never authenticated from this address.
     until("the log's port to refuse a stranger", || {
         let master = rig.group.broker(rig.group.wait_whole());
         let mut stranger = Talk::connect_from([127, 0, 0, 9], &beside(master, 1)).ok()?;
@@ -150,7 +150,7 @@ fn rights_go_by_the_record_and_the_real_address_also_through_a_slave_and_no_pass
         assert_eq!(ledger::send(&mut far, "Near", 0, 2, 100).expect("an answer").code, REFUSED);
     }
 
-    // Name servers hear from masters who administers the cluster, and who no longer does.
+    // Masters notify name servers when a user gains or loses cluster admin permission.
     let (names, key) = (rig.group.names.addr(), [("namespace", "n"), ("key", "k"), ("value", "v")]);
     let bob = rig.add_user("bob", &[("Cluster:Tests", "All")]);
     expect(ResponseCode::SUCCESS, || ask(&names, &bob, Code::PUT_KV_CONFIG, &key, ""));
@@ -202,7 +202,7 @@ fn a_stranger_in_a_producer_group_neither_sees_nor_ends_its_transactions() {
         expect(ResponseCode::SUCCESS, || put().expect("an answer"))
     };
     let (anns, _) = (half(&users[0], "Ann"), half(&users[1], "Bob"));
-    // Ann's half comes first in every round. An election in between takes another connection.
+    // Ann's half message is checked first in every round. An election in between requires a new connection.
     until("questions to bob", || {
         let mut bob = Talk::connect(&rig.master()).ok()?.signing(Some(users[1].clone()));
         bob.tell(Code::HEART_BEAT, &Fields(&[]), beat).ok()?;
@@ -234,7 +234,7 @@ fn a_user_who_claims_the_client_id_of_another_gets_none_of_its_replies() {
         replies::request(&mut asks, "Ask", "anns").ok()?;
         replies::reply(&mut answers, "Ask", "anns", b"private").ok().map(|()| (asks, answers))
     };
-    // An election in between takes other connections.
+    // An election in between requires new connections.
     until("the reply to be refused", || {
         let master = rig.master();
         let thief = thief.insert(connect(&master, Some(&bob)));
@@ -267,7 +267,7 @@ fn a_user_that_was_deleted_is_gone_when_its_master_is_killed_at_once() {
         assert_eq!(login(&successor, &stays).code, ResponseCode::SUCCESS);
         rig.group.broker(master).start();
     }
-    // A member without a disk gets users from the table: it skips the log's old records.
+    // A member with an empty disk gets users from the table, because it skips the old user records in the log.
     let member = rig.group.next(rig.group.wait_whole());
     crate::failover::fault::replace_disk(&rig.group, member);
     let slave = rig.group.broker(member);
@@ -284,7 +284,7 @@ fn modes_and_secrets_change_role_by_role_and_no_member_is_ever_refused() {
         until(mode, || {
             rig.of(role).iter().all(|s| s.metric("gantry_acl_mode", "") == Some(number)).then_some(())
         });
-        // A new topic takes a registration, and its message a slave.
+        // Sending to a new topic exercises both registration with the name server and replication.
         rig.send(&ann, &format!("T{role}{mode}"));
     };
     let (stranger, broker) = (user("stranger"), rig.group.broker(0));
@@ -325,7 +325,7 @@ fn modes_and_secrets_change_role_by_role_and_no_member_is_ever_refused() {
         assert_eq!(refused, 0.0, "{}", server.log());
     }
     assert_eq!(login(&broker.addr(), &user("inner")).code, REFUSED);
-    // The old secret is nowhere now, so passwords must have been sealed anew.
+    // The old secret has been removed everywhere, so this works only if passwords were encrypted with the new one.
     rig.group.brokers().for_each(Server::kill);
     rig.group.brokers().for_each(Server::start);
     rig.send(&ann, "Rotated");
@@ -352,7 +352,7 @@ fn a_stranger_that_followed_the_log_before_enforce_is_closed_and_a_member_is_not
     };
     let is_expelled =
         |ip: &str| master.log().lines().any(|line| line.contains("rights are enforced") && line.contains(ip));
-    // On a busy machine followers may be closed for their silence first.
+    // On a busy machine, the connections may be closed for inactivity first.
     until("the stranger to be closed", || {
         set_mode("report", 1.0);
         let follow = |ip| Talk::connect_from(ip, &beside(master, 1)).ok();
@@ -458,7 +458,7 @@ impl Rig {
         expect(ResponseCode::SUCCESS, send)
     }
 
-    /// What the samples would change; without versions, which an election changes too.
+    /// Returns the state that the sample requests would change. Omits versions, which an election also changes.
     fn state(&self) -> Vec<Value> {
         let (master, names) = (self.master(), self.group.names.addr());
         let fields = [
@@ -486,7 +486,7 @@ impl Rig {
     }
 }
 
-/// Returns a request that would be carried out: the fields of all samples, its own first, and a body that fits.
+/// Returns a valid request for a code: the fields of all samples (this code's take precedence) and a matching body.
 fn sample<'a>(code: i32, id: &'a str, offset: &'a str) -> (Vec<(&'a str, &'a str)>, Vec<u8>) {
     let mut known = [requests::to_a_broker(), requests::to_a_name_server()].concat();
     known.sort_by_key(|(own, ..)| *own != code);
@@ -523,7 +523,7 @@ fn ask(addr: &str, user: &Credentials, code: Code, fields: &[(&str, &str)], body
     connect(addr, Some(user)).call(code, &Fields(fields), body.as_bytes()).expect("an answer")
 }
 
-/// An empty heartbeat takes no right.
+/// Checks authentication with an empty heartbeat, which requires no permission.
 fn login(addr: &str, user: &Credentials) -> Answer {
     ask(addr, user, Code::HEART_BEAT, &[], r#"{"clientID":"c"}"#)
 }

@@ -1,4 +1,4 @@
-//! Wall clocks that jump. Nothing that is promised may depend on them.
+//! Tests that no guarantee depends on the wall clock, by making it jump.
 
 use std::time::SystemTime;
 
@@ -14,13 +14,14 @@ use crate::failover::fault::switch_over;
 use crate::failover::group::{Group, Setup};
 use crate::failover::run::Run;
 
-/// Messages are kept for longer, so that retention takes none.
+/// A jump of one day is shorter than the retention time, so it deletes no messages.
 const DAY_S: i64 = 86_400;
 
 #[test]
 fn clocks_that_jump_by_a_day_lose_nothing_and_hold_up_no_election() {
     let mut run = Run::start(&Setup { own_clocks: true, ..Setup::default() });
-    // Controllers count lives and versions from their clock: the rebuilt ones begin below what brokers hold.
+    // Controllers derive incarnations and versions from their clock, so the rebuilt ones start below the brokers'
+    // values.
     for (ahead_s, fault) in [(DAY_S, MasterKilled), (-DAY_S, MasterRestarted), (-DAY_S, ControllersRebuilt)] {
         let master = run.settle();
         run.group.broker(master).set_clock(ahead_s);
@@ -35,7 +36,7 @@ fn clocks_that_jump_by_a_day_lose_nothing_and_hold_up_no_election() {
     run.judge();
 }
 
-/// After a suspension a process finds the wall clock ahead and the monotonic one where it was.
+/// After a machine suspend, the wall clock has advanced but the monotonic clock has not.
 #[test]
 fn a_master_that_is_alone_gives_up_its_lease_when_its_machine_was_suspended() {
     let controller_config = &[("leaseDurationMillis", "200000"), ("electionTimeoutMillis", "300000")];

@@ -1,4 +1,4 @@
-//! Controllers that fail: one, a majority, all of them with their disks.
+//! Tests controller failures: one controller, a majority, and all of them including their disks.
 
 use std::time::{Duration, Instant};
 
@@ -40,14 +40,14 @@ fn with_stop_writes_nothing_is_acknowledged_without_controllers() {
     run.judge();
 }
 
-/// As on a drained node: the leader stops with the master, or is gone a moment before.
+/// Simulates a node drain: the controller leader stops together with the master, or just before it.
 #[test]
 fn a_master_that_stops_with_the_leader_of_the_controllers_hands_over() {
     let run = Run::start(&Setup { controllers: 3, ..Setup::with_long_timeouts() });
     let group = &run.group;
     for round in 0..2 * setting("FAILOVER_ROUNDS", 1) {
         let (leader, master) = (&group.quorum.servers[group.quorum.wait_whole()], run.settle());
-        // The next leader hears from the master first, and so has to refuse its first request.
+        // The next leader hears from the master before the slaves, so it must reject the master's first request.
         let others = || (0..3).filter(|member| *member != master).map(|member| &group.members[member]);
         if round % 2 == 0 {
             others().flat_map(|member| &member.to_controllers).for_each(Relay::stall_both);

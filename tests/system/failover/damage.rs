@@ -1,4 +1,4 @@
-//! What power cuts and bad disks do to the files of a broker that does not run.
+//! Simulates power cuts and disk corruption on the files of a stopped broker.
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
@@ -10,10 +10,10 @@ use tests::server::Server;
 
 const OURS: &str = "files in our own folder";
 
-/// Kills brokers as a power cut would: they come back on a machine that has booted, without what they had not flushed.
+/// Kills brokers as a power cut would: they restart with a new boot id and without their unflushed data.
 ///
-/// Where answers wait for the flush, the logs are left as they are: the flushed offset moves between asking and killing, and
-/// no power cut takes what was flushed.
+/// With `sync_flush` the logs are left intact, because the flushed offset advances between reading it and the kill, and
+/// a power cut never loses flushed data.
 pub fn cut_power(brokers: &[&Server], sync_flush: bool) {
     let flushed = |broker: &&Server| {
         until("the flushed offset", || broker.metric("gantry_broker_log_flushed_bytes", "")) as u64
@@ -32,11 +32,11 @@ pub fn cut_power(brokers: &[&Server], sync_flush: bool) {
     }
 }
 
-/// Makes the log end at an offset, as if nothing behind it had reached the disk.
+/// Truncates the log at an offset, as if nothing after it had reached the disk.
 pub fn lose_end(store: &Path, physical: u64) {
     unseal(store, physical);
     truncate(store, physical);
-    // These follow the flush.
+    // These files are written only after the flush.
     let (first, _) = segment(store, physical);
     let checksums = files(&store.join("checksums")).filter(|(base, _)| *base >= first).map(|(_, path)| path);
     checksums.chain([store.join("confirmed")]).for_each(|path| fs::remove_file(path).expect(OURS));
@@ -50,7 +50,7 @@ pub fn truncate(store: &Path, physical: u64) {
     file.set_len(physical - base).expect(OURS);
 }
 
-/// Inverts a sector's worth of bytes from an offset on, as far as its segment reaches.
+/// Inverts one sector of bytes from an offset, up to the end of its segment.
 pub fn corrupt(store: &Path, physical: u64) {
     let (base, file) = segment(store, physical);
     let mut bytes = [0; 512];

@@ -1,4 +1,4 @@
-//! Power cuts, and a disk of one member that is damaged, lost or full.
+//! Tests power cuts, and a damaged, lost or full disk on one member.
 
 use std::fs::{self, File};
 use std::process::Command;
@@ -47,7 +47,7 @@ fn a_member_whose_log_was_truncated_after_a_clean_stop_gets_it_back() {
     run.judge();
 }
 
-/// If it led, the others would cut their logs back to its own.
+/// If it became the master, the other members would truncate their logs to match its log.
 #[test]
 fn a_member_that_lost_its_end_does_not_lead_for_being_back_first() {
     let power_cut = |broker: &Server| damage::cut_power(&[broker], false);
@@ -60,7 +60,7 @@ fn a_member_that_lost_its_end_does_not_lead_for_being_back_first() {
     let (group, controller) = (&run.group, &run.group.quorum.servers[0]);
     for lose_end in [power_cut as fn(&Server), truncation] {
         let master = run.settle();
-        // Both stay in the set: nobody is there to change it.
+        // Both stay in the sync state set, because no controller is running to change it.
         controller.kill();
         group.broker(group.next(master)).kill();
         lose_end(group.broker(master));
@@ -77,7 +77,7 @@ fn a_member_that_lost_its_end_does_not_lead_for_being_back_first() {
     run.judge();
 }
 
-/// A start does not read what index files cover.
+/// Startup does not read the part of the log that index files cover.
 #[test]
 fn damage_in_an_indexed_part_of_the_log_is_found_by_a_check_and_repaired_by_the_scrub() {
     let run = Run::start(&Setup::default());
@@ -99,7 +99,7 @@ fn damage_in_an_indexed_part_of_the_log_is_found_by_a_check_and_repaired_by_the_
 
 #[test]
 fn a_master_repairs_damage_in_the_middle_of_its_log_before_a_new_member_copies_it() {
-    // No election by a timeout: the new member must meet this master.
+    // Prevents an election by timeout: the new member must replicate from this master.
     let controller_config = &[("electionTimeoutMillis", "300000")];
     let config = &[ONE_SEGMENT, &[("scrubBytesPerSecond", "0")]].concat();
     let run = Run::start(&Setup { config, controller_config, ..Setup::default() });

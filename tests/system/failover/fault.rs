@@ -1,4 +1,5 @@
-//! Every fault that a whole group must survive: how it is caused, what must happen meanwhile, and how it is repaired.
+//! The faults that a healthy broker group must survive: how each is injected, what must hold during it, and how it is
+//! repaired.
 
 use std::fs;
 use std::time::{Duration, Instant};
@@ -14,24 +15,24 @@ use crate::failover::traffic::Traffic;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fault {
-    /// kill -9; it is started again when another one leads.
+    /// SIGKILL. The broker is restarted once another member is the master.
     MasterKilled,
-    /// kill -9; it is started again at once, in a race with the election.
+    /// SIGKILL. The broker is restarted immediately, racing with the election.
     MasterRestarted,
     MasterTerminated,
     MasterSuspended,
-    /// It exchanges nothing with controllers and slaves; connections stay open.
+    /// No traffic passes between the master and the controllers or slaves. Connections stay open.
     MasterIsolated,
-    /// It hears controllers and slaves, and they do not hear it.
+    /// The master receives from controllers and slaves, but its outgoing traffic is stalled.
     MasterMute,
-    /// Controllers and slaves hear it, and it does not hear them.
+    /// The master sends to controllers and slaves, but its incoming traffic is stalled.
     MasterDeaf,
     MasterCutFromControllers,
     MasterCutFromSlaves,
-    /// Its connections to controllers and slaves close, as if it had died.
+    /// The master's connections to controllers and slaves close, as if it had crashed.
     MasterConnectionsReset,
     MasterPowerCut,
-    /// Killed; acknowledged messages are missing from its log, and nothing tells it so.
+    /// The master is killed and silently loses acknowledged messages from its log.
     MasterLogTruncated,
     MasterLogCorrupted,
     Switchover,
@@ -40,13 +41,13 @@ pub enum Fault {
     SlavePowerCut,
     SlaveLogTruncated,
     SlaveDiskReplaced,
-    /// The controllers' leader and the master at once.
+    /// The controller leader and the master are killed together.
     LeaderAndMasterKilled,
-    /// All controllers but one; a slave restarts meanwhile.
+    /// All controllers but one are killed, and a slave restarts during the outage.
     QuorumLost,
-    /// All controllers with their disks, and the master with them.
+    /// All controllers are lost with their disks, and the master is killed.
     ControllersRebuilt,
-    /// All brokers and controllers at once; where answers wait for the flush, by a power cut.
+    /// All brokers and controllers are killed together, by a power cut if the flush is synchronous.
     AllKilled,
 }
 
@@ -61,7 +62,7 @@ impl Fault {
         LeaderAndMasterKilled, QuorumLost, ControllersRebuilt, AllKilled,
     ];
 
-    /// Returns the pause in writes that 99 of 100 such faults must stay within, where one is promised.
+    /// Returns the p99 target for the write pause that this fault causes, if there is one.
     pub fn target(self) -> Option<Duration> {
         match self {
             Switchover | MasterTerminated => Some(Duration::from_millis(500)),
@@ -73,7 +74,7 @@ impl Fault {
         }
     }
 
-    /// Causes the fault in a whole group, and removes its cause.
+    /// Injects the fault into a healthy group, then removes its cause.
     pub fn inflict(self, group: &Group, traffic: &Traffic, master: usize) {
         let (scene, slave) = (Scene { group, traffic }, group.next(master));
         let links = &group.members[master];
@@ -119,7 +120,7 @@ impl Fault {
     }
 }
 
-/// Makes a member the master. An attempt is given up when the target is slow, which it may be on a busy machine.
+/// Makes a member the master. Retries, because a switchover is aborted if the target is slow, as on a busy machine.
 pub fn switch_over(group: &Group, to: usize) {
     let order = Order::Switchover { group: NAME.to_owned(), from: None, to: Some(to as u32) };
     until("a switchover", || group.quorum.order(&order));
@@ -143,7 +144,7 @@ struct Scene<'a> {
 }
 
 impl Scene<'_> {
-    /// Waits until the others take messages without this member.
+    /// Waits until the group accepts messages without this member.
     fn go_on_without(&self, member: usize) {
         self.traffic.wait_served_by([self.group.wait_for_successor(member)]);
         self.traffic.wait_for_more(30);
@@ -161,7 +162,7 @@ impl Scene<'_> {
         self.group.broker(member).resume();
     }
 
-    /// Kills a member, damages its log at an offset with acknowledged messages behind it, and starts it at once.
+    /// Kills a member, damages its log before some acknowledged messages, and restarts it immediately.
     fn restart_damaged(&self, member: usize, damage: impl FnOnce(&std::path::Path, u64)) {
         let broker = self.group.broker(member);
         let within_a_record = broker.end() + 50;
@@ -171,15 +172,16 @@ impl Scene<'_> {
         broker.start();
     }
 
-    /// A partition that must end in an election. The old master has producers all the while, and the ledger holds it to
-    /// whatever it acknowledges.
+    /// Creates a partition that must cause an election. Producers keep sending to the old master, and the ledger
+    /// verifies everything it acknowledges.
     fn depose(&self, master: usize, cut: impl FnOnce()) {
         cut();
         self.go_on_without(master);
         self.group.members[master].heal();
     }
 
-    /// A partition in which controllers still hear the master. Writes must go on, with a smaller set or another master.
+    /// Creates a partition in which the master still reaches the controllers. Writes must continue, with a smaller sync
+    /// state set or another master.
     fn partition(&self, master: usize, cut: impl FnOnce()) {
         cut();
         let now = Instant::now();
@@ -197,7 +199,7 @@ impl Scene<'_> {
         until("the last controller to lead no more", || quorum.leader().err());
         let expired = Instant::now() + lease;
         until("writes without a lease", || self.traffic.acknowledged_since(master, expired).then_some(()));
-        // Nobody can take a slave out of the set now, so it has to find its master by itself.
+        // Without a quorum the slave cannot be removed from the sync state set, so it must find its master on its own.
         let slave = self.group.broker(self.group.next(master));
         slave.kill();
         slave.start();

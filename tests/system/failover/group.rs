@@ -1,5 +1,5 @@
-//! A name server, controllers and one broker group as plain processes. Members reach controllers and each other through
-//! relays; clients reach every member directly, so they are on both sides of any partition.
+//! Runs a name server, controllers and one broker group as plain processes. Members reach the controllers and each
+//! other through relays. Clients reach every member directly, so they are on both sides of any partition.
 
 use std::fs;
 use std::path::Path;
@@ -20,11 +20,11 @@ pub const CLUSTER: &str = "Tests";
 pub const NAME: &str = "group";
 pub const TOKEN: &str = "the-token-of-a-test-cluster";
 
-/// What a test may want different from one controller and three members that flush asynchronously.
+/// Options of a test group. The default is one controller and three members with asynchronous flush.
 #[derive(Clone, Copy)]
 pub struct Setup<'a> {
     pub controllers: u16,
-    /// 2 or 3; the floor is one less.
+    /// 2 or 3. `minInSyncReplicas` is one less.
     pub members: u16,
     pub sync_flush: bool,
     pub config: &'a [(&'a str, &'a str)],
@@ -34,7 +34,7 @@ pub struct Setup<'a> {
     pub small_disks: Option<u32>,
     /// Each broker and controller has a wall clock that can be set.
     pub own_clocks: bool,
-    /// Brokers and controllers start as this `gantry` of another release.
+    /// Path of another release's `gantry` binary to start brokers and controllers with.
     pub release: Option<&'a Path>,
 }
 
@@ -55,7 +55,7 @@ impl Default for Setup<'_> {
 }
 
 impl Setup<'_> {
-    /// With timeouts so long that a slow machine causes no election and ends no handover.
+    /// Uses timeouts long enough that a slow machine causes no election and aborts no switchover.
     pub fn with_long_timeouts() -> Self {
         Setup {
             config: &[("slaveTimeout", "60000")],
@@ -65,10 +65,10 @@ impl Setup<'_> {
     }
 }
 
-/// A broker with its links.
+/// A broker and the relays of its connections.
 pub struct Member {
     pub server: Server,
-    /// How other members reach it: with requests, and for its log.
+    /// Relays through which other members reach this one: for requests and for replication.
     pub from_members: [Relay; 2],
     pub to_controllers: Vec<Relay>,
 }
@@ -79,13 +79,13 @@ pub struct Group {
     pub quorum: Quorum,
     pub names: Server,
     pub sync_flush: bool,
-    // Removed and given back last.
+    // Declared last, so that they are dropped after the processes.
     _folder: TempDir,
     _slot: Slot,
 }
 
 impl Group {
-    /// Starts everything and waits until the group is whole.
+    /// Starts all processes and waits until the group is healthy.
     pub fn start(setup: &Setup<'_>) -> Group {
         let slot = Slot::take();
         let folder = tempfile::Builder::new().prefix("gantry-test-").tempdir().expect("a temporary folder");
@@ -105,10 +105,10 @@ impl Group {
             ("autoCreateTopicEnable", "true"),
             ("autoCreateSubscriptionGroup", "true"),
             ("slaveReadEnable", "true"),
-            // Small segments, so that faults also meet the change from one to the next.
+            // Small segments, so that faults also hit a segment rollover.
             ("mappedFileSizeCommitLog", "1048576"),
             ("maxMessageSize", "65536"),
-            // Machines that run tests are often fuller than servers should be.
+            // Disks of test machines are often fuller than the default limits allow.
             ("diskMaxUsedSpaceRatio", "95"),
             ("diskSpaceCleanForciblyRatio", "97"),
             ("diskSpaceWarningLevelRatio", "98"),
@@ -138,7 +138,7 @@ impl Group {
         &self.members[member].server
     }
 
-    /// Returns the member behind this one, in a circle.
+    /// Returns the next member's index, wrapping around.
     pub fn next(&self, member: usize) -> usize {
         (member + 1) % self.members.len()
     }
@@ -147,7 +147,7 @@ impl Group {
         self.brokers().map(Server::replica).collect()
     }
 
-    /// Waits until what controllers know of the group meets a condition.
+    /// Waits until the controllers' status of the group meets a condition.
     pub fn wait_for(&self, what: &str, condition: impl Fn(&GroupStatus) -> bool) -> GroupStatus {
         until(what, || {
             for server in self.brokers().chain(&self.quorum.servers) {
@@ -166,7 +166,8 @@ impl Group {
         self.wait_for("controllers to know the group", |_| true)
     }
 
-    /// Waits until every member is in the set, trusted, ready and in the master's epoch. Returns the master.
+    /// Waits until every member is in the sync state set, ready, in the master's epoch and not flagged for an unclean
+    /// shutdown. Returns the master.
     pub fn wait_whole(&self) -> usize {
         let status = self.wait_for("all members to be in the set", |status| {
             let epoch = status.state.epoch.to_string();
@@ -182,7 +183,7 @@ impl Group {
         master_of(&status)
     }
 
-    /// Waits until another member than this one leads and can acknowledge, and returns it.
+    /// Waits until a member other than `member` is a writable master, and returns it.
     pub fn wait_for_successor(&self, member: usize) -> usize {
         let what = format!("another master than member {member}");
         master_of(&self.wait_for(&what, |status| status.writable && master_of(status) != member))
@@ -190,7 +191,7 @@ impl Group {
 }
 
 impl Drop for Group {
-    /// Clean stops have their own test; here they would only take time.
+    /// Kills the processes to save time. Clean stops have their own test.
     fn drop(&mut self) {
         self.brokers().chain(&self.quorum.servers).for_each(Server::kill);
     }
@@ -235,13 +236,13 @@ impl Member {
         self.from_members.iter().chain(&self.to_controllers)
     }
 
-    /// Nothing that it sends arrives.
+    /// Stalls all outgoing traffic to controllers and other members.
     pub fn mute(&self) {
         self.from_members.iter().for_each(|link| link.stall(Way::Back));
         self.to_controllers.iter().for_each(|link| link.stall(Way::There));
     }
 
-    /// Nothing arrives at it.
+    /// Stalls all incoming traffic from controllers and other members.
     pub fn deafen(&self) {
         self.from_members.iter().for_each(|link| link.stall(Way::There));
         self.to_controllers.iter().for_each(|link| link.stall(Way::Back));
@@ -252,7 +253,7 @@ impl Member {
     }
 }
 
-/// Returns who was elected last.
+/// Returns the most recently elected master.
 pub fn master_of(status: &GroupStatus) -> usize {
     status.state.master.as_ref().expect("a group that has had an election").member as usize
 }

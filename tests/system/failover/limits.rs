@@ -1,4 +1,4 @@
-//! Failover depends neither on the size of the tables nor on free connections.
+//! Tests that failover depends neither on the size of the metadata tables nor on free connection slots.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -22,7 +22,7 @@ use crate::failover::traffic::Traffic;
 const BATCH: u64 = 200;
 /// Topics whose cost is measured, at the beginning and at the end.
 const SAMPLE: u64 = 500;
-/// So many groups with [`PADDING`] bytes each exceed a frame.
+/// This many groups with [`PADDING`] bytes each exceed the maximum frame size.
 const PADDED_GROUPS: u64 = 570;
 const PADDING: usize = 30_000;
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -104,18 +104,18 @@ fn connected_clients_go_on_after_a_failover_at_the_connection_limit() {
             });
         }
     }
-    // It needs new connections to the name server and to its master.
+    // The restarted broker needs new connections to the name server and to its master.
     group.broker(master).start();
     group.wait_whole();
     until("the limit to be reported", || {
-        // Refusals are reported for a minute only.
+        // Rejected connections are reported for only one minute.
         clients[successor].extend(served(group.broker(successor)));
         let info = runtime_info(&group.broker(successor).addr()).ok()?;
         info["attention"].contains("ConnectionLimit: ").then_some(())
     });
 }
 
-/// Connects clients until the server refuses one.
+/// Connects clients until the server rejects one.
 fn fill(server: &Server) -> Vec<Talk> {
     let clients: Vec<Talk> = std::iter::from_fn(|| served(server)).take(9).collect();
     assert!((1..=8).contains(&clients.len()), "{} has {} clients", server.name, clients.len());
@@ -131,7 +131,7 @@ fn served(server: &Server) -> Option<Talk> {
 fn cost_of_topics(group: &Group, master: usize, numbers: Range<u64>) -> Vec<u64> {
     let servers = || [&group.names].into_iter().chain(group.brokers());
     let ticks = |server: &Server| server.process().expect("it runs").cpu_ticks();
-    // The cheapest of five rounds, scaled up: the periodic registration and copy of all tables are no cost of a topic.
+    // Takes the cheapest of five rounds and scales it up, to exclude the periodic registration and table sync.
     let round = (numbers.end - numbers.start).div_ceil(5);
     let mut least = vec![u64::MAX; servers().count()];
     for from in numbers.clone().step_by(round as usize) {

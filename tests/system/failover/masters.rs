@@ -1,4 +1,4 @@
-//! A master that dies, hangs, is cut off or hands over.
+//! Tests a master that crashes, hangs, is partitioned or hands over.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -28,7 +28,7 @@ fn a_killed_master_is_replaced_and_routes_name_its_successor() {
     run.judge();
 }
 
-/// After an ordinary close a Java consumer 4.x would wait 30 s for its held pulls.
+/// After an ordinary close, a Java 4.x consumer would wait 30 s for its suspended pulls.
 #[test]
 fn the_connections_of_a_killed_master_are_reset() {
     let group = Group::start(&Setup::default());
@@ -104,7 +104,7 @@ fn no_send_fails_in_a_switchover() {
     run.judge();
 }
 
-/// The master has id 0, every other member its ordinal + 1.
+/// Waits until the route lists the master with broker id 0 and every other member with its ordinal + 1.
 fn wait_for_route(group: &Group) {
     until("the route to name the master", || {
         let master = group.wait_whole();

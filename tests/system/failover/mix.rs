@@ -1,4 +1,4 @@
-//! All faults in a random order, so that each meets what the others have left behind.
+//! Injects all faults in random order, so that each runs on the state that the others left.
 
 use testkit::random::Random;
 use testkit::setting::setting;
@@ -22,7 +22,7 @@ fn mix(sync_flush: bool) {
     println!("FAILOVER_SEED={seed}");
     let mut random = Random::nth(seed, u64::from(sync_flush));
     let mut run = Run::start(&Setup { controllers: 3, sync_flush, ..Setup::default() });
-    // Drawn like cards: every fault comes once before any comes again.
+    // Samples without replacement: every fault occurs once before any repeats.
     let mut deck = Vec::new();
     for _ in 0..setting("FAILOVER_FAULTS", 3) {
         if deck.is_empty() {

@@ -1,4 +1,4 @@
-//! The controllers of a test as plain processes, and what an operator asks of them.
+//! Runs a test's controllers as plain processes and calls their admin API as the operator does.
 
 use std::fs;
 use std::path::Path;
@@ -11,13 +11,13 @@ use tests::server::{Program, Server};
 
 use crate::failover::group::{CLUSTER, Setup, TOKEN};
 
-/// One Raft group.
+/// The controllers of one Raft group.
 pub struct Quorum {
     pub servers: Vec<Server>,
 }
 
 impl Quorum {
-    /// Prepares the controllers below `folder`; none runs yet.
+    /// Configures the controllers under a directory, without starting them.
     pub fn new(folder: &Path, offset: u16, token_file: &str, setup: &Setup<'_>) -> Quorum {
         let port = |ordinal: u16| 9678 + 10 * ordinal + offset;
         let address = |ordinal| format!("127.0.0.1:{}", port(ordinal));
@@ -69,14 +69,14 @@ impl Quorum {
         })
     }
 
-    /// Returns who leads now, and what it knows.
+    /// Returns the current leader's index and status.
     pub fn leader(&self) -> Result<(usize, ControllerStatus), String> {
         let answers = self.servers.iter().map(|server| call(server, "GET /admin/v1/status", ""));
         let mut known = answers.enumerate().filter_map(|(index, status)| Some((index, status.ok()?)));
         known.find(|(_, status)| status.leads).ok_or_else(|| "no controller leads".to_owned())
     }
 
-    /// Gives the leader an order, once.
+    /// Sends a command to the leader, without retrying.
     pub fn order(&self, order: &Order) -> Result<ControllerStatus, String> {
         post(&self.servers[self.leader()?.0], order)
     }

@@ -1,4 +1,5 @@
-//! Request-reply between clients whose routes name different members, as they do for up to 30 s after a change of master.
+//! Tests request-reply between clients whose routes name different members, as they do for up to 30 s after the master
+//! changes.
 
 use std::io::Result;
 
@@ -29,7 +30,8 @@ fn a_reply_finds_its_requester_through_members_that_forward() {
     });
 }
 
-/// Asks at one member and replies at another, twice: the requester takes the first reply and refuses the second.
+/// Sends a request through one member and two replies through another. The requester accepts the first reply and
+/// rejects the second.
 fn exchange(group: &Group, members: [usize; 2], client: &str, between: impl FnOnce()) -> Result<()> {
     let [requester, replier] = members.map(|member| Talk::connect(&group.broker(member).addr()));
     let (mut requester, mut replier) = (requester?, replier?);

@@ -1,4 +1,5 @@
-//! A group under load: faults one after another, the pause that each caused, and the verdict.
+//! Runs a broker group under load, injects faults in sequence, measures the write pause of each, and verifies the
+//! result.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -21,7 +22,7 @@ pub struct Run {
     started: Instant,
 }
 
-/// Inflicts each of the faults `FAILOVER_ROUNDS` times on a new group, and judges it.
+/// Injects each fault `FAILOVER_ROUNDS` times into a new group, and verifies that nothing is lost.
 pub fn survives(setup: &Setup<'_>, faults: &[Fault]) {
     let mut run = Run::start(setup);
     for _ in 0..setting("FAILOVER_ROUNDS", 1) {
@@ -41,7 +42,7 @@ impl Run {
         run
     }
 
-    /// Waits until the group is whole and sends succeed at every member. Returns the master.
+    /// Waits until the group is healthy and sends succeed at every member. Returns the master.
     pub fn settle(&self) -> usize {
         self.group.wait_whole();
         self.traffic.wait_served_by(0..self.group.members.len());
@@ -49,7 +50,7 @@ impl Run {
         self.group.wait_whole()
     }
 
-    /// Inflicts a fault, repairs it, and returns what producers saw until the group was whole again.
+    /// Injects a fault, repairs it, and returns what producers observed until the group was healthy again.
     pub fn inflict(&mut self, fault: Fault) -> &Seen {
         let master = self.group.wait_whole();
         println!("{:6.1} s: {fault:?}, member {master} leads", self.started.elapsed().as_secs_f64());
@@ -68,7 +69,7 @@ impl Run {
         let (ledger, took) = (self.traffic.ledger(), self.started.elapsed());
         let bytes = assert_identical(&self.group.replicas());
         for broker in self.group.brokers() {
-            // A slave shows the last messages once it has heard that they are confirmed.
+            // A slave serves the last messages only once it has received the confirm offset.
             until(&format!("{} to have everything", broker.name), || {
                 let broken = ledger.judge(&broker.addr(), TOPIC, QUEUES).broken;
                 let first = &broken[..broken.len().min(10)];
@@ -93,7 +94,7 @@ impl Run {
     }
 }
 
-/// Prints the pauses of a fault and says whether they meet its target.
+/// Prints the pauses of a fault and returns whether they meet its target.
 fn report(fault: Fault, seen: &[Seen]) -> bool {
     let mut pauses: Vec<Duration> = seen.iter().map(|seen| seen.pause).collect();
     pauses.sort();

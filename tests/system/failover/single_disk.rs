@@ -1,4 +1,4 @@
-//! Single faults of one member's disk or table that once decided for its whole group.
+//! Tests that a single fault in one member's disk or metadata table does not affect the whole broker group.
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
@@ -24,7 +24,7 @@ use crate::failover::state::succeed;
 
 const TOPIC: &str = "T";
 const BODY: usize = 1000;
-/// Only a read or a start finds the damage.
+/// The scrubber is off, so only a read or a restart detects damage.
 const CONFIG: &[(&str, &str)] = &[("mappedFileSizeCommitLog", "262144"), ("scrubBytesPerSecond", "0")];
 
 /// A group without load, and what was sent to queue 0 of [`TOPIC`].
@@ -59,13 +59,13 @@ impl Idle {
         }
     }
 
-    /// Kills everything; the controllers start again and know nothing of how far the logs were.
+    /// Kills all processes and restarts the controllers, which then do not know the members' log ends.
     fn crash(&self) {
         self.group.quorum.servers.iter().chain(self.group.brokers()).for_each(Server::kill);
         self.group.quorum.servers.iter().for_each(Server::start);
     }
 
-    /// Starts one member alone, sees that it is not elected, and starts the others.
+    /// Starts one member alone, asserts that it is not elected, and starts the others.
     fn start_first(&self, first: usize) {
         self.group.broker(first).start();
         let status = self.group.wait_for("the controllers to decide", |status| {
@@ -122,7 +122,8 @@ fn committed(broker: &Server) -> i64 {
         .number("offset")
 }
 
-/// Alerts read the metric; `gantry status` and the console read the runtime information.
+/// Checks that a warning appears both in the metric (for alerts) and in the runtime info (for `gantry status` and the
+/// console).
 fn has_reason(broker: &Server, reason: &str) -> Option<()> {
     broker.metric("gantry_broker_attention", reason).filter(|value| *value > 0.0)?;
     runtime_info(&broker.addr()).ok()?["attention"].contains(&format!("{reason}: ")).then_some(())
@@ -161,7 +162,7 @@ fn a_member_restored_from_a_snapshot_that_starts_first_erases_nothing() {
     }
 }
 
-/// Nothing can bring the messages back here, but they are kept and reported.
+/// The messages cannot be restored here, but they are preserved and reported.
 #[test]
 fn confirmed_messages_that_the_master_lacks_are_set_aside_and_reported() {
     // A restarted member waits ten election timeouts for a second log.
@@ -248,7 +249,7 @@ fn a_slave_whose_disk_was_full_is_not_preferred_and_copies_back_what_it_deleted(
         fallocate(&file, FallocateFlags::empty(), 0, space.f_bavail * space.f_frsize - (400 << 10)).ok()
     });
     until("old segments to be deleted", || begin().filter(|begin| *begin > 0.0));
-    // So it would not win after a restart of everything either, however long its log.
+    // The flag also keeps it from being elected after a full restart, however long its log is.
     let is_doubtful = |expected: bool| {
         let noted = fs::read_to_string(group.broker(slave).store().join("doubt.json")).ok()?;
         noted.contains(&format!("\"doubtful\":{expected}")).then_some(())

@@ -1,4 +1,4 @@
-//! Slaves that fail, and who may lead afterwards.
+//! Tests slave failures, and which members may be elected afterwards.
 
 use std::time::Instant;
 

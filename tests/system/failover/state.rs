@@ -1,4 +1,5 @@
-//! What a new master must know beside messages: topics, groups, offsets, locks, delayed messages and open transactions.
+//! Tests that state other than messages survives a failover: topics, consumer groups, offsets, locks, delayed messages
+//! and open transactions.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -25,7 +26,7 @@ fn a_topic_a_group_and_an_offset_that_were_answered_outlive_their_master() {
     let rounds = setting("FAILOVER_TABLES", 3) as usize;
     for round in 0..rounds {
         let master = group.wait_whole();
-        // Every other time through a member that passes the requests on.
+        // Every other round goes through a member that forwards the requests.
         let addr = group.broker(if round % 2 == 0 { master } else { group.next(master) }).addr();
         let (name, offset) = (format!("Made{round}"), (round + 1).to_string());
         succeed(&addr, |talk| ledger::send(talk, TOPIC, 0, round as u64, 100));
@@ -46,7 +47,7 @@ fn a_topic_a_group_and_an_offset_that_were_answered_outlive_their_master() {
             (RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &[], &subscription),
             (RequestCode::UPDATE_CONSUMER_OFFSET, &commit, ""),
         ];
-        // Each is in turn the last before the kill.
+        // Rotates which change is the last before the kill.
         changes.rotate_left(round % 3);
         for (code, fields, body) in changes {
             succeed(&addr, |talk| talk.call(code, &Fields(fields), body.as_bytes()));
@@ -133,7 +134,7 @@ fn a_topic_that_only_an_isolated_master_deleted_is_back_when_it_rejoins() {
 #[test]
 fn delayed_messages_retries_and_transactions_come_once_through_failovers() {
     let group = Group::start(&Setup { config: waiting::CONFIG, ..Setup::default() });
-    // Their one address leads to a master, to nobody and to a slave in turn.
+    // The senders use one address, which is in turn a master, down, and a slave.
     let (waiting, addr) = (Waiting::default(), group.broker(0).addr());
     let stops = [AtomicBool::new(false), AtomicBool::new(false)];
     let [stop_sending, stop_answering] = &stops;
@@ -166,7 +167,7 @@ fn delayed_messages_retries_and_transactions_come_once_through_failovers() {
             let judge = || waiting.judge(&broker.addr()).map_err(|e| e.to_string());
             assert_eq!(until("all that waits to come", judge), [""; 0], "{}", broker.name);
         }
-        // Producers wait for questions until their connections end.
+        // Producers wait for transaction checks until their connections close.
         println!("{} bytes identical", assert_identical(&group.replicas()));
         group.brokers().for_each(|broker| broker.kill());
     });
@@ -200,7 +201,7 @@ pub fn succeed(addr: &str, request: impl Fn(&mut Talk) -> std::io::Result<Answer
     })
 }
 
-/// Whatever goes wrong, the threads of a scope must hear of its end.
+/// Sets the stop flags on drop, so that scoped threads also end after a panic.
 struct StopAtEnd<'a>(&'a [AtomicBool]);
 
 impl Drop for StopAtEnd<'_> {

@@ -1,5 +1,5 @@
-//! One member's disk flips bits, loses files or goes back in time, under load and also while everything restarts. Nobody
-//! repairs anything by hand.
+//! Injects random faults into one member's disk (bit flips, lost files, rollback to a snapshot), under load and during
+//! full restarts. The group must repair itself.
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
@@ -15,10 +15,10 @@ use tests::server::Server;
 use crate::failover::group::{Group, Setup};
 use crate::failover::run::Run;
 
-/// Small segments, so that there are sealed ones, and a scrub that soon comes round.
+/// Small segments, so that some are sealed, and a fast scrubber.
 const CONFIG: &[(&str, &str)] =
     &[("mappedFileSizeCommitLog", "262144"), ("scrubBytesPerSecond", "268435456")];
-/// Where faults strike; a directory that is listed several times is hit more often.
+/// Directories to damage. One that is listed several times is chosen more often.
 const DIRECTORIES: &[&str] =
     &["commitlog", "commitlog", "commitlog", "commitlog", "index", "checksums", "config", "config", "."];
 
@@ -114,7 +114,7 @@ fn stop<'a>(group: &'a Group, victim: &'a Server, all: bool) -> Vec<&'a Server> 
     group.brokers().collect()
 }
 
-/// Each gets the chance to be elected before the next one starts.
+/// Starts brokers one by one, so that each has a chance to be elected before the next starts.
 fn start_in_random_order(group: &Group, mut stopped: Vec<&Server>, random: &mut Random) {
     while !stopped.is_empty() {
         let broker = stopped.swap_remove(random.below(stopped.len()));
@@ -130,7 +130,7 @@ fn damage(store: &Path, directory: &str, kind: Kind, flushed: u64, random: &mut 
     let entries = fs::read_dir(store.join(directory))
         .expect("our own store")
         .map(|entry| entry.expect("our own store").path());
-    // Without an expected store id, a missing store.json is how people give a directory a new identity.
+    // Without an expected store id, deleting store.json is the supported way to give a directory a new identity.
     let is_target =
         |path: &PathBuf| path.is_file() && !(kind == Kind::LostFile && path.ends_with("store.json"));
     let used = |path: &PathBuf| {
@@ -165,7 +165,7 @@ fn damage(store: &Path, directory: &str, kind: Kind, flushed: u64, random: &mut 
     format!("{} byte {at}", path.strip_prefix(store).expect("a file of the store").display())
 }
 
-/// The next fault may come when the victim's log is whole again.
+/// Waits until the damaged log is repaired, so that faults do not overlap.
 fn wait_until_repaired(group: &Group, victim: &Server) {
     let end = group.brokers().map(Server::end).min().expect("members");
     let log = |broker: &Server| Log {

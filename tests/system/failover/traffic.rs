@@ -1,5 +1,5 @@
-//! Producers and a consumer at every member, whatever its role: clients whose routes are out of date for ever. They go on
-//! through every fault and keep a ledger.
+//! Runs producers and a consumer at every member regardless of its role, like clients with permanently stale routes.
+//! They continue through every fault and record results in a ledger.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,7 +18,7 @@ use crate::failover::{QUEUES, TOPIC};
 const BODY_BYTES: usize = 500;
 /// Messages per second that one producer offers at most; each has one send in flight.
 const RATE_OF_ONE: u64 = 200;
-/// How long a client rests after a failure, and a consumer that has read everything.
+/// Pause after a failure, and after a consumer has read everything.
 const REST: Duration = Duration::from_millis(20);
 
 /// Running clients; dropping it stops them.
@@ -27,12 +27,12 @@ pub struct Traffic {
     clients: Vec<JoinHandle<()>>,
 }
 
-/// What producers saw during some time.
+/// The write pause and the failures that producers observed in an interval.
 #[derive(Debug, Default)]
 pub struct Seen {
     /// The longest time in which no send was acknowledged.
     pub pause: Duration,
-    /// Sends that were not acknowledged, by member and by what became of them.
+    /// Number of unacknowledged sends, by member and error.
     pub failed: BTreeMap<(usize, String), u64>,
 }
 
@@ -45,7 +45,7 @@ struct Shared {
 struct Progress {
     seen: Seen,
     last_acknowledged: Instant,
-    /// For each member, when the latest send began that it acknowledged.
+    /// For each member, the start time of the latest send that it acknowledged.
     began: Vec<Option<Instant>>,
 }
 
@@ -82,7 +82,7 @@ impl Traffic {
         &self.shared.ledger
     }
 
-    /// Says whether a member has acknowledged a send that began after `moment`.
+    /// Returns whether a member has acknowledged a send that began after `moment`.
     pub fn acknowledged_since(&self, member: usize, moment: Instant) -> bool {
         self.shared.progress().began[member] > Some(moment)
     }
@@ -107,13 +107,13 @@ impl Traffic {
         self.wait(&format!("a send to member {member} to fail"), || failures() > before);
     }
 
-    /// Waits until so many further sends are acknowledged.
+    /// Waits until `count` more sends are acknowledged.
     pub fn wait_for_more(&self, count: usize) {
         let enough = self.ledger().acknowledged() + count;
         self.wait("sends to be acknowledged", || self.ledger().acknowledged() >= enough);
     }
 
-    /// Returns what producers saw since this was asked last.
+    /// Returns and resets the statistics collected since the last call.
     pub fn take_seen(&self) -> Seen {
         std::mem::take(&mut self.shared.progress().seen)
     }
@@ -137,7 +137,7 @@ impl Traffic {
 impl Drop for Traffic {
     fn drop(&mut self) {
         self.shared.stop.store(true, Ordering::Relaxed);
-        // Whoever drops it without stopping it is failing already.
+        // Panics are ignored: a test that did not call `stop` is already failing.
         self.clients.drain(..).for_each(|client| drop(client.join()));
     }
 }
@@ -153,7 +153,7 @@ impl Shared {
                 Ok(code) => self.note_failed(member, format!("code {}", code.0)),
                 Err(error) => self.note_failed(member, error.kind().to_string()),
             }
-            // Jitter is made up for, an outage is not.
+            // Catches up after jitter, but not after an outage.
             due = (due + interval).max(began - REST);
             sleep(due.saturating_duration_since(Instant::now()));
             code.map(drop)
@@ -171,7 +171,7 @@ impl Shared {
         *self.progress().seen.failed.entry((member, how)).or_default() += 1;
     }
 
-    /// Stays at the end of every queue, where a member would show what is cut off later.
+    /// Reads at the tail of every queue, where a member could expose messages that are later truncated.
     fn consume(&self, addr: &str) {
         let mut next = [0; QUEUES as usize];
         self.repeat(addr, |talk| {

@@ -34,7 +34,8 @@ fn a_group_of_an_older_release_is_upgraded_replica_by_replica() {
     }
 }
 
-/// Afterwards every member leads once, so that each release follows the other.
+/// Upgrades one process, then makes each member the master once, so that replication is tested in both directions
+/// between the releases.
 fn upgrade(run: &Run, server: &Server) {
     assert!(server.stop(), "{}", server.name);
     server.set_release(None);

@@ -1,4 +1,4 @@
-//! The users of a Java cluster with ACL 2.0 keep their passwords and rights.
+//! Tests that users of a Java cluster with ACL 2.0 keep their passwords and permissions after a migration.
 
 use std::fs;
 use std::process::Command;
@@ -67,7 +67,7 @@ fn users_keep_their_passwords_and_rights() {
     at_new("shop", "produce orders --body hello").unwrap();
     assert!(at_new("shop", "produce wages --body hello").unwrap_err().contains("no permission"));
 
-    // The way back needs nothing of the new cluster.
+    // The rollback works without the new cluster.
     let undo = format!("migrate drain --undo --from {from} --from-profile {profile}");
     let undo = command(&new, &undo.split(' ').collect::<Vec<_>>());
     assert!(new.stop());

@@ -1,4 +1,4 @@
-//! TLS, passwords and rights, also as they change under open connections.
+//! Tests MQTT with TLS, passwords and ACLs, including ACL changes while connections are open.
 
 use std::fs;
 use std::process::Command;
@@ -83,7 +83,7 @@ fn rights_are_checked_and_their_loss_ends_open_connections() {
     let with_will = Connect { last_will: Some(will("t")), ..hello(user("reader", PASSWORD)) };
     assert_eq!(Client::open(port).ask(with_will), ("CONNACK", 0x87));
 
-    // With the same client id, which is no takeover between users.
+    // Both use the same client id. Sessions of different users do not take each other over.
     let [mut writer, mut reader] =
         ["writer", "reader"].map(|name| Client::connect(port, user(name, PASSWORD)));
     assert_eq!([writer.subscribe("t", 1), reader.subscribe("t", 1)], [0x87, 1]);

@@ -1,4 +1,4 @@
-//! Memory per connection and messages per CPU; `make timed` runs it.
+//! Measures the gateway's memory per connection and messages per CPU second. Run by `make timed`.
 
 use std::time::{Duration, Instant};
 
@@ -53,7 +53,7 @@ fn connect(rig: &Rig, count: usize, window: usize, subscribes: bool) -> Vec<(Cli
     (0..count).map(|n| device(format!("load/{n}"))).collect()
 }
 
-/// Works on bare bytes, to be quick without optimisation.
+/// Publishes and acknowledges one round. Works on raw bytes, to be fast in debug builds.
 fn exchange(devices: &mut [(Client, Vec<u8>)], answers: usize) {
     devices.iter_mut().for_each(|(client, packets)| client.write(packets));
     for (client, _) in devices {

@@ -1,4 +1,4 @@
-//! An MQTT 5 client that does only what it is told.
+//! A minimal MQTT 5 test client with no automatic behaviour.
 
 use std::io::{BufReader, ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpStream};
@@ -64,7 +64,7 @@ impl Client {
         client
     }
 
-    /// A closed connection shows in the next read.
+    /// Ignores write errors: the next read reports a closed connection.
     pub fn write(&mut self, bytes: &[u8]) {
         let _ = self.0.get_mut().write_all(bytes);
     }
@@ -88,7 +88,7 @@ impl Client {
         Some(frame)
     }
 
-    /// Returns all that comes until the gateway closes the connection.
+    /// Returns all bytes received until the gateway closes the connection.
     pub fn rest(&mut self) -> Vec<u8> {
         std::iter::from_fn(|| self.frame()).flatten().collect()
     }
@@ -137,7 +137,7 @@ impl Client {
         message
     }
 
-    /// The same as `name payload`.
+    /// Receives and acknowledges the next message, and returns it as `name payload`.
     pub fn line(&mut self) -> String {
         let message = self.receive();
         format!("{} {}", message.topic_name, String::from_utf8_lossy(&message.payload))

@@ -1,4 +1,4 @@
-//! Who gets which messages, in which order and with what.
+//! Tests MQTT delivery: topic matching, order, properties and flow control.
 
 use std::collections::BTreeSet;
 
@@ -65,7 +65,7 @@ fn properties_and_subscription_options_are_honoured() {
     );
     assert_eq!(got.qos_pid.qos(), QoS::Level1);
 
-    // Overlapping filters gave one copy, so the next packet is the answer.
+    // Overlapping filters delivered one copy, so the next packet is the UNSUBACK.
     for code in [0, 0x11] {
         assert_eq!(
             subscriber.ask(Unsubscribe::new(Pid::default(), vec!["t/+".try_into().unwrap()])),
@@ -104,7 +104,7 @@ fn nothing_is_missed_in_new_queues_or_in_a_topic_that_is_created_again() {
     let mut subscriber = rig.subscriber("t");
     let mut talk = Talk::connect(&rig.cluster.broker(0)).unwrap();
     for deletes in [false, true] {
-        // Suspended, so that the messages are there before it learns of their queues.
+        // Suspends the gateway, so that the messages are stored before it learns of their queues.
         rig.gateway.suspend();
         if deletes {
             rig.gantry("topic delete t");

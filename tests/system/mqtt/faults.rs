@@ -1,4 +1,4 @@
-//! Broken packets, and processes that are killed under load.
+//! Tests the MQTT gateway with malformed packets, and with processes killed under load.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! A cluster with the topic `t`, and a gateway beside it.
+//! Test fixture: a cluster with the topic `t`, and a gateway.
 
 use std::process::Command;
 
@@ -75,7 +75,7 @@ impl Rig {
         });
     }
 
-    /// Waits until clients that have left hold nothing any more.
+    /// Waits until the gateway has released all resources of disconnected clients.
     pub fn await_empty(&self) {
         ["connections", "subscriptions", "buffered_bytes"]
             .iter()

@@ -1,4 +1,4 @@
-//! The manual's table of refusals, and the limits.
+//! Tests the MQTT rejections listed in the manual, and the gateway's limits.
 
 use mqtt_proto::v5::{ConnackProperties, Packet, UserProperty};
 use mqtt_proto::{Pid, QoS, QosPid};

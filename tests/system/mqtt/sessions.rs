@@ -1,4 +1,4 @@
-//! How connections end, and what is left of them.
+//! Tests how MQTT connections end: will messages, session takeover and shutdown.
 
 use mqtt_proto::QosPid;
 use mqtt_proto::v5::{Disconnect, DisconnectReasonCode, Packet};

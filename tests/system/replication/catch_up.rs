@@ -1,4 +1,4 @@
-//! A slave that joins late, beside load: it gets the whole log, no faster than it is allowed to, and sends go on.
+//! Tests that a slave that joins late, under load, gets the whole log within its throttle while sends continue.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -13,7 +13,7 @@ use tests::sizes::Sizes;
 
 use crate::replication::{assert_has_everything, plan};
 
-/// How long the longest catching up may take.
+/// Timeout for the longest catch-up.
 const LONG: Duration = Duration::from_secs(3_600);
 
 #[test]
@@ -33,7 +33,7 @@ fn a_cold_slave_catches_up_within_its_throttle_and_sends_lose_no_more_than_that(
     until_within("the master to have a log", LONG, || (group.master.end() >= size).then_some(()));
     load.stop();
 
-    // The load that must not suffer rests between its sends: a rate that the machine can keep.
+    // The measured load pauses between sends, for a rate that the machine can sustain.
     let load = Load::start(&fill, &Plan { pause: Duration::from_millis(4), ..plan(&group) });
     let alone = Rate::start(&fill);
     until("sends without a slave", || (alone.elapsed() > Duration::from_secs(2)).then_some(()));
@@ -63,7 +63,7 @@ fn a_cold_slave_catches_up_within_its_throttle_and_sends_lose_no_more_than_that(
         resident >> 20,
         memory.peak() >> 20
     );
-    // A tenth for the burst at the beginning.
+    // Allows 10% for the initial burst.
     assert!(rate < throttle as f64 * 1.1, "faster than allowed");
     if is_timed() {
         assert!(rate > throttle as f64 * 0.3, "far slower than allowed");

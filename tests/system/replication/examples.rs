@@ -1,4 +1,4 @@
-//! The two examples with slaves as a user has them: `gantry up`, messages, the same bytes on both sides, a clean stop.
+//! Runs the two example manifests with slaves through `gantry up`: sends messages, compares the logs and stops cleanly.
 
 use std::path::Path;
 use std::process::Command;
@@ -51,7 +51,7 @@ fn runs_for_real(example: &str) {
     assert_eq!(cluster.complaints(), Vec::<String>::new(), "{example}");
 }
 
-/// `gantry status` shows every member, and slaves that lack nothing.
+/// Waits until `gantry status` shows every member, and no lag on the slaves.
 fn shows_no_lag(cluster: &Cluster) {
     until("gantry status to show members in sync", || {
         let output = Command::new(gantry())

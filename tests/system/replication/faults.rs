@@ -1,5 +1,5 @@
-//! Everything that can happen to a slave, under load: the master serves on, or answers as sync double write promises,
-//! its memory stays bounded, and the slave catches up by itself.
+//! Tests slave faults under load. The master keeps serving (or reports slave timeouts under sync double write), its
+//! memory stays bounded, and the slave catches up on its own.
 
 use std::fs::File;
 use std::io::Write;
@@ -22,7 +22,7 @@ use crate::replication::{
     assert_has_everything, plan,
 };
 
-/// What a master's memory may grow by while a slave is in trouble: caches fill, nothing is kept for slaves.
+/// Allowed memory growth of the master during a slave fault. Caches fill up, but nothing is buffered for slaves.
 const ALLOWANCE: u64 = 32 << 20;
 /// Bytes that a slave's disk has left when it is full: less than a segment, and more than the percent from which old
 /// segments would be deleted to make room.
@@ -162,13 +162,13 @@ fn a_master_keeps_nothing_in_memory_for_a_slave_that_takes_nothing() {
     assert_eq!(group.complaints(&[]), Vec::<String>::new());
 }
 
-/// What happens to a slave, and how it is mended.
+/// A slave fault and its repair.
 struct Fault {
     strike: fn(&Group) -> Option<Filler>,
     mend: fn(&Group),
     slave_disk: Option<u32>,
     slave_config: &'static [(&'static str, &'static str)],
-    /// Complaints that it explains.
+    /// Warnings and errors that this fault is expected to cause.
     explained: &'static [&'static str],
 }
 
@@ -224,7 +224,7 @@ fn rounds_on_a_group(fault: &Fault, sync: bool, rounds: impl Iterator<Item = Ran
             let end = group.slave().replica().log().map_err(|e| e.to_string())?.end;
             if end >= target { Ok(()) } else { Err(format!("it ends at {end} of {target}")) }
         });
-        // In sync double write this says that the slave counts again.
+        // Under sync double write, this shows that the slave is in sync again.
         until_acknowledged(&ledger, 200);
         round += 1;
     }
@@ -246,7 +246,7 @@ fn rounds_on_a_group(fault: &Fault, sync: bool, rounds: impl Iterator<Item = Ran
     assert_eq!(group.complaints(fault.explained), Vec::<String>::new());
 }
 
-/// Asynchronous: nobody waits for the slave, which is left behind.
+/// Asserts that under asynchronous replication sends do not wait for the lagging slave.
 fn sends_go_on(group: &Group, ledger: &Ledger, slowly: bool) {
     // A disk is full when the next segment is due.
     let behind = if slowly { 64 << 10 } else { 0 };
@@ -261,11 +261,11 @@ fn sends_go_on(group: &Group, ledger: &Ledger, slowly: bool) {
     assert_eq!(ledger.late(ResponseCode::FLUSH_SLAVE_TIMEOUT), 0);
 }
 
-/// Sync double write: every send is stored, and says in time that the slave has it not.
+/// Asserts that under sync double write every send is stored and gets `FLUSH_SLAVE_TIMEOUT` in time.
 fn sends_are_late(ledger: &Ledger) {
     let late = || ledger.late(ResponseCode::FLUSH_SLAVE_TIMEOUT);
     let before = late();
-    // Every sender has had one by then, so that what was on its way at the fault is answered.
+    // By then every sender has had a timeout, so all sends in flight at the fault have completed.
     until("answers that the slave is late", || (late() >= before + 16).then_some(()));
     let acknowledged = ledger.acknowledged();
     let before = late();
@@ -290,7 +290,7 @@ struct Filler(PathBuf);
 
 impl Drop for Filler {
     fn drop(&mut self) {
-        // It may be gone with its disk.
+        // The disk may already be unmounted.
         let _ = std::fs::remove_file(&self.0);
     }
 }

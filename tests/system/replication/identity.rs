@@ -1,4 +1,4 @@
-//! A slave with somebody else's data: it does not start, or does not follow, and says whose data it has.
+//! Tests that a slave with data of another cluster or master does not start or does not replicate, and reports why.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -46,7 +46,7 @@ fn a_slave_whose_log_is_not_its_masters_does_not_follow_and_says_so() {
     std::fs::remove_dir_all(&theirs).expect("our own folder");
     copy(&other.slave().store(), &theirs);
     ours.slave().start();
-    // The reason is told to whoever asks for readiness, and once in the log.
+    // The reason appears in the readiness response, and once in the log.
     until("the slave to say why it does not follow", || {
         let answer = http::get(ours.slave().health(), "/readyz").unwrap_or_default();
         let warned = ours.slave().complaints();

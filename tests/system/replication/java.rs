@@ -1,6 +1,6 @@
-//! Apache's broker on the other side of the stream, which is how users move: its slave follows our master, our slave
-//! follows its master, while the link is cut and healed again and again. Afterwards both have the same bytes, and
-//! either serves every message.
+//! Tests replication with an Apache RocketMQ broker on one side, as in a migration: a Java slave of a Gantry master and
+//! the reverse, while the link is repeatedly cut and restored. Afterwards both have the same bytes and serve every
+//! message.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,10 +17,10 @@ use tests::talk::Talk;
 
 use crate::replication::{QUEUES, TOPIC, assert_has_everything, assert_is_complete, plan};
 
-/// How long a million messages may take.
+/// Timeout that is long enough for a million messages.
 const LONG: Duration = Duration::from_secs(3_600);
 
-/// A Java broker that has just started may stumble over a list of its own that is still empty; it is asked again.
+/// A Java broker that has just started may fail on an internal list that is still empty. The request is retried.
 const JAVA_IS_YOUNG: &[&str] =
     &["refused GET_BROKER_RUNTIME_INFO: 1 SYSTEM_ERROR, java.util.NoSuchElementException"];
 
@@ -46,7 +46,7 @@ fn our_slave_follows_a_java_master_with_sync_double_write() {
 
 fn follow_through_cuts(master: Maker, slave: Maker, sync: bool) {
     let (messages, cuts) = (setting("MESSAGES", 20_000), setting("CUTS", 2));
-    // Segments as users have them when there is enough to fill some, small ones otherwise.
+    // Uses the production segment size if there is enough data to fill several, and small segments otherwise.
     let segment = if messages >= 1_000_000 { "1073741824" } else { "16777216" };
     let config = [("mappedFileSizeCommitLog", segment), ("slaveTimeout", "1000")];
     let group = Group::start(&Setup { master, slave, sync, config: &config, ..Setup::default() });
@@ -81,13 +81,13 @@ fn follow_through_cuts(master: Maker, slave: Maker, sync: bool) {
         if sync { "sync" } else { "async" }
     );
     assert_eq!(ledger.unanswered(), 0);
-    // The cuts do that.
+    // The cuts cause slave timeouts, but only under sync double write.
     assert!(late == 0 || sync, "{late} of a master that waits for nobody");
     assert_eq!(ledger.take_refused().len(), 0);
     assert_eq!(group.complaints(JAVA_IS_YOUNG), Vec::<String>::new());
 }
 
-/// Takes the link down until the master cannot but notice.
+/// Cuts the link until the outage has affected the master, then restores it.
 fn cut_and_heal(group: &Group, ledger: &Ledger, sync: bool) {
     let (sent, late) = (ledger.sent(), ledger.late(ResponseCode::FLUSH_SLAVE_TIMEOUT));
     group.cut();
@@ -101,7 +101,8 @@ fn cut_and_heal(group: &Group, ledger: &Ledger, sync: bool) {
     group.heal();
 }
 
-/// A Java broker makes its queues from its log a moment later, and a Java slave asks for topics every ten seconds only.
+/// Waits until a member serves all queues. A Java broker builds its consume queues asynchronously, and a Java slave
+/// syncs topics only every ten seconds.
 fn wait_until_readable(member: &Server, master: &Server) {
     let ends = |addr: &str| -> std::io::Result<Vec<i64>> {
         let mut talk = Talk::connect(addr)?;

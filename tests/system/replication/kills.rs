@@ -1,4 +1,4 @@
-//! kill -9 of the master under load, and a look at the slave before the master is back.
+//! Kills the master under load and verifies the slave before the master restarts.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -14,7 +14,7 @@ use tests::sizes::Sizes;
 
 use crate::replication::{CONFIG, QUEUES, TOPIC, assert_has_everything, plan};
 
-/// The metric of a master that says what a slave does not have.
+/// The master's metric for a slave's lag.
 const LAG: &str = "gantry_broker_follower_lag_bytes";
 
 #[test]
@@ -29,7 +29,7 @@ fn whatever_sync_double_write_acknowledged_is_on_the_slave_when_its_master_is_ki
         let report = ledger.judge(&group.slave().addr(), TOPIC, QUEUES as i32);
         assert!(report.broken.is_empty(), "seed {seed}, kill {kill}: {report:#?}");
         println!("kill {kill}: {} acknowledged, {} on the slave", report.acknowledged, report.stored);
-        // The next acknowledgement says that the slave is back.
+        // The next acknowledgement shows that the slave has reconnected.
         group.master.start_and_wait();
     }
     finish(&group, &ledger, load);
@@ -49,7 +49,7 @@ fn what_async_replication_loses_with_its_master_is_a_suffix_no_longer_than_the_l
             group.stall(Way::Back);
             load_for_a_while(&ledger, &mut Random::nth(seed, kill));
         }
-        // In this order: what the slave has not, by the metric, of what was written before it was read.
+        // The order matters: the lag must be read after the log end, so that it covers everything up to that end.
         let written = group.master.end();
         let lag = group.master.metric(LAG, "").expect("a master that knows its slave") as u64;
         group.master.kill();
@@ -110,7 +110,7 @@ fn load_for_a_while(ledger: &Ledger, random: &mut Random) {
     });
 }
 
-/// Waits until a slave without a master has taken in what was still on its way, and returns where its log ends.
+/// Waits until a slave without a master has received the data in flight, and returns its log end.
 fn settled_end(group: &Group) -> u64 {
     let mut before = None;
     until("the slave's log to stand still", || {

@@ -1,4 +1,4 @@
-//! Changing the mode of replication while everything runs, and what a slave refuses.
+//! Tests changing the replication mode at runtime, and the requests that a slave rejects.
 
 use std::sync::Arc;
 

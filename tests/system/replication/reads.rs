@@ -1,5 +1,5 @@
-//! Consumers while the master is down: they read on from the slave, and when it is back nothing was skipped and nothing
-//! comes twice that they had committed.
+//! Tests that consumers read from the slave while the master is down, and that after its return they skip nothing and
+//! repeat nothing they had committed.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -55,13 +55,13 @@ fn a_running_consumer_reads_on_from_the_slave_and_goes_back_without_skipping_or_
     let reader = Reader::new(GROUP, TOPIC, QUEUES as i32, group.names.addr());
     until("messages to read", || (ledger.acknowledged() > 200).then_some(()));
     read(&reader, 200);
-    // Enough that it is in the middle of them at the kill.
+    // Enough that the consumer is still reading at the kill.
     until("a backlog", || (ledger.acknowledged() > 5_000).then_some(()));
     let stop = AtomicBool::new(false);
     std::thread::scope(|scope| {
-        // Commits seldom, as official clients do: what it remembers is ahead of what any member knows.
+        // Commits rarely, as official clients do, so its position is ahead of the offsets on any member.
         scope.spawn(|| reader.keep_reading(50, usize::MAX, &stop));
-        // Whatever goes wrong in between, the reader must hear of the end.
+        // Stops the reader even if this thread panics.
         let _stop = StopAtEnd(&stop);
         until("messages to be read", || (reader.seen() >= 300).then_some(()));
         group.master.kill();
@@ -92,7 +92,8 @@ fn a_slave_started_anew_without_its_master_serves_what_it_has_and_follows_when_t
     group.master.kill();
     group.slave().kill();
     group.slave().start();
-    // Asked directly: with both gone, no name server knows the topic until the master is back, as with Java's.
+    // Connects directly: after both were down, no name server knows the topic until the master is back, as in Java
+    // RocketMQ.
     until("the slave to serve", || Talk::connect(&group.slave().addr()).ok());
     assert_has_everything(&ledger, &group.slave().addr());
     assert_eq!(self::offsets(&group.slave().addr()).expect("the slave serves"), offsets);
@@ -104,7 +105,7 @@ fn a_slave_started_anew_without_its_master_serves_what_it_has_and_follows_when_t
     assert_eq!(group.complaints(&[]), Vec::<String>::new());
 }
 
-/// Reads until so many different messages were seen.
+/// Reads until `enough` distinct messages were seen.
 fn read(reader: &Reader, enough: usize) {
     let stop = AtomicBool::new(false);
     std::thread::scope(|scope| {
@@ -131,7 +132,7 @@ fn wait_for_offsets(from: &str, to: &str) {
     });
 }
 
-/// Returns what a member knows of the group's offsets.
+/// Returns the consumer group's committed offsets on a member.
 fn offsets(addr: &str) -> std::io::Result<Vec<Option<i64>>> {
     let mut talk = Talk::connect(addr)?;
     (0..QUEUES).map(|queue| committed(&mut talk, GROUP, TOPIC, queue as i32)).collect()

@@ -1,4 +1,4 @@
-//! A slave that was away so long that its master has dropped what it needs next: it starts over, loudly.
+//! Tests that a slave resets its log, with a warning, if the master has already deleted the segments it needs next.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ fn a_slave_that_fell_behind_its_masters_retention_starts_over_and_says_so() {
     });
     let ledger = Arc::new(Ledger::default());
     let load = Load::start(&ledger, &Plan { sizes: 10_000.into(), ..plan(&group) });
-    // A slave with nothing at all begins where its master does, without a word.
+    // The slave must have data: an empty slave starts at the master's first offset without a warning.
     until("messages on both", || {
         let on_the_slave = bounds(&group.slave().addr()).is_ok_and(|(_, end)| end > 0);
         (ledger.acknowledged() > 100 && on_the_slave).then_some(())

@@ -1,5 +1,4 @@
-//! kill -9 of a broker, alone and with a slave, while messages wait in every way: for their time, for another try, for a
-//! verdict.
+//! Kills a broker, with and without a slave, while scheduled messages, retries and half messages are pending.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -30,11 +29,11 @@ fn kill_while_all_waits(setup: &Setup<'_>) {
     std::thread::scope(|scope| {
         let sending = scope.spawn(|| waiting.keep_sending(&addr, &stop_sending));
         scope.spawn(|| waiting::keep_answering(&addr, &stop_answering));
-        // Whatever goes wrong in between, the others must hear of the end.
+        // Stops the other threads even if this one panics.
         let _stop = (StopAtEnd(&stop_sending), StopAtEnd(&stop_answering));
         for kill in 0..kills {
             let (ready, before) = (Instant::now(), waiting.acknowledged());
-            // Longer than most delays, so that something is being made at any moment.
+            // Longer than most delays, so that deliveries are in progress at any time.
             let moment = Duration::from_millis(1_500 + Random::nth(seed, kill).below(1_000) as u64);
             until("messages between two kills", || {
                 (waiting.acknowledged() >= before + 50 && ready.elapsed() >= moment).then_some(())

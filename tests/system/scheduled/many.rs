@@ -1,4 +1,5 @@
-//! Very many of them at once. Every test prints what it measured; figures that are kept are in `docs/chaos.md`.
+//! Tests large numbers of retries, open transactions and delayed messages. Each test prints its measurements; recorded
+//! figures are in `docs/chaos.md`.
 
 use std::collections::BTreeSet;
 use std::io::{Error, ErrorKind, Result};
@@ -17,16 +18,16 @@ use tests::ledger::{bound, pull};
 use tests::talk::{Answer, Talk};
 use tests::waiting::{end, is_committed, message, now_ms};
 
-/// Requests in flight on a connection that is to be fast.
+/// Maximum number of pipelined requests on a connection.
 const WINDOW: u64 = 256;
-/// Much is allowed to take long.
+/// Timeout for large volumes.
 pub const LONG: Duration = Duration::from_secs(600);
 
 fn start(config: &[(&str, &str)]) -> Group {
     Group::start(&Setup { slaves: 0, config, ..Setup::default() })
 }
 
-/// Sends messages to queue 0, many at a time in flight; all must be taken. Returns where the last one is in the log.
+/// Sends pipelined messages to queue 0 and asserts that all succeed. Returns the physical offset of the last one.
 pub fn pour(addr: &str, topic: &str, count: u64, properties: impl Fn(u64) -> String) -> u64 {
     let mut talk = Talk::connect(addr).expect("the broker serves");
     let (mut answered, mut last) = (0, String::new());
@@ -61,7 +62,7 @@ fn plain_sends_go_on_while_all_consumer_groups_fail_and_get_their_retries() {
         talk.call(RequestCode::SEND_MESSAGE_V2, &Fields(&fields), &[7; 1000])
     };
     let mut talk = Talk::connect(&addr).expect("the broker serves");
-    // Groups and their topics are there.
+    // Creates the consumer groups and their retry topics.
     (0..groups).for_each(|number| {
         assert_eq!(fail(&mut talk, number).expect("an answer").code, ResponseCode::SUCCESS)
     });
@@ -91,7 +92,8 @@ fn plain_sends_go_on_while_all_consumer_groups_fail_and_get_their_retries() {
     });
 }
 
-/// Does something for each number once a second, evenly, until told to stop; returns for how many whole seconds.
+/// Calls `each` for every number once a second, evenly spaced, until `stop` is set. Returns the number of complete
+/// rounds.
 fn once_a_second(
     addr: &str,
     count: u64,
@@ -113,7 +115,7 @@ fn once_a_second(
     unreachable!("rounds do not end by themselves")
 }
 
-/// Times of answers.
+/// Response times, sorted.
 struct Latency(Vec<Duration>);
 
 impl std::fmt::Display for Latency {
@@ -123,7 +125,7 @@ impl std::fmt::Display for Latency {
     }
 }
 
-/// Measures plain sends of 1,000 bytes, one at a time, beside something else.
+/// Measures the latency of sequential 1,000-byte sends while `beside` runs.
 fn latency(addr: &str, time: Duration, beside: impl FnOnce(&AtomicBool) + Send) -> Latency {
     let stop = AtomicBool::new(false);
     std::thread::scope(|scope| {
@@ -169,7 +171,7 @@ fn after_a_restart_producers_are_asked_about_every_open_transaction_once_a_round
         while asked_about().len() < count as usize {
             let (code, fields) = match talk.asked() {
                 Ok(question) => question,
-                // The other one gets the rest.
+                // The other producer gets the remaining checks.
                 Err(e) if e.kind() == ErrorKind::WouldBlock && begun.elapsed() < LONG => continue,
                 Err(e) => return Err(e),
             };
@@ -180,7 +182,7 @@ fn after_a_restart_producers_are_asked_about_every_open_transaction_once_a_round
                 let id = u64::from_str_radix(field("msgId"), 16).map_err(Error::other)?;
                 let mut asked = asked_about();
                 if !asked.insert(id) {
-                    // The other producer has heard the last question of the round.
+                    // The other producer has received the last check of the round.
                     assert_eq!(asked.len(), count as usize, "asked about {id} again before all others");
                     break;
                 }
@@ -190,7 +192,7 @@ fn after_a_restart_producers_are_asked_about_every_open_transaction_once_a_round
         println!("producer {number} was asked about {} of {count} within {:.1?}", own.len(), begun.elapsed());
         for some in own.chunks(WINDOW as usize) {
             some.iter().try_for_each(|(offset, physical, id)| end(&mut talk, offset, physical, *id))?;
-            // Reads the next round's questions away: a broker stops reading from a client that takes nothing.
+            // Drains the next round's checks: a broker stops reading from a client that does not read.
             talk.call(RequestCode::HEART_BEAT, &Fields(&[]), beat.as_bytes())?;
         }
         Ok(())
@@ -221,7 +223,7 @@ fn after_a_restart_producers_are_asked_about_every_open_transaction_once_a_round
 #[test]
 fn very_many_delayed_messages_all_come_and_none_early() {
     let count = setting("DELAYED_MESSAGES", 5_000);
-    // All of them wait at once.
+    // Long enough that all messages are pending at the same time.
     let delay = Duration::from_secs(2 + count / 20_000);
     let level = format!("{}s", delay.as_secs());
     let group = start(&[("messageDelayLevel", &level)]);

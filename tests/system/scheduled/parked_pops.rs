@@ -1,4 +1,4 @@
-//! What sends cost while very many pops wait. It prints what it measured; `PARKED_POPS` and `PARKED_SENDS` say how many.
+//! Measures the cost of sends while many POP requests are suspended. `PARKED_POPS` and `PARKED_SENDS` set the counts.
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;

@@ -1,5 +1,5 @@
-//! kill -9 of the master while consumers pop: nothing is missing, and an acknowledged message comes again only if the kill
-//! followed within 5 s. `POP_KILLS` says how often.
+//! Kills the master while consumers pop. No message may be lost, and an acknowledged message may be redelivered only if
+//! the kill followed within 5 s. `POP_KILLS` sets the number of kills.
 
 use std::collections::BTreeMap;
 use std::io::{Error, Result};
@@ -36,7 +36,7 @@ fn kill_while_popping(options: &Options<'_>) {
     let cluster = Cluster::start("pop", options);
     let (ledger, mut kills) = (Ledger::default(), Vec::new());
     let (stop_sending, stop_popping) = (AtomicBool::new(false), AtomicBool::new(false));
-    // Every member leads to the master.
+    // Every member forwards to the master.
     let members: Vec<String> = (0..options.replicas).map(|ordinal| cluster.member_addr(0, ordinal)).collect();
     let pinned = until("the first pop", || pin(&members[0]).map_err(|e| e.to_string()));
     std::thread::scope(|scope| {
@@ -64,7 +64,7 @@ fn kill_while_popping(options: &Options<'_>) {
             let is_open = |(_, fate): &(&u64, &Fate)| fate.is_sent && fate.acks.is_empty();
             ledger.fates().iter().find(is_open).map_or(Ok(()), |open| Err(format!("{open:?}")))
         });
-        // What a kill has undone comes when its invisible time is over.
+        // A message whose acknowledgement was lost in a kill is redelivered after its invisible time.
         until("only the pinned message to be in flight", || {
             let port = |ordinal| cluster.health_port(&cluster.member(0, ordinal));
             let in_flight =
@@ -75,14 +75,14 @@ fn kill_while_popping(options: &Options<'_>) {
     ledger.judge(&kills);
 }
 
-/// What became of a message; all times in ms since 1970.
+/// The delivery history of a message. All times are Unix milliseconds.
 #[derive(Debug, Default)]
 struct Fate {
     is_sent: bool,
     last_pop: i64,
-    /// Pop time, and when the accepted acknowledgement was sent and answered.
+    /// The pop time, send time and response time of each accepted acknowledgement.
     acks: Vec<(i64, i64, i64)>,
-    /// When retry copies were stored. A kill right behind one makes a second.
+    /// Store times of the retry copies. A kill right after one causes a second copy.
     copies: Vec<i64>,
 }
 
@@ -111,7 +111,7 @@ impl Ledger {
         Ok(())
     }
 
-    /// Acknowledges what it gets, but every tenth message only when it comes again.
+    /// Pops and acknowledges messages. Every tenth message is acknowledged only when it is redelivered.
     fn consume(&self, talk: &mut Talk) -> Result<()> {
         let answer = talk.call(RequestCode::POP_MESSAGE, &Fields(&pop("Work", "G", "2000", "500")), b"")?;
         if ![ResponseCode::SUCCESS, ResponseCode::POLLING_TIMEOUT].contains(&answer.code) {
@@ -132,7 +132,7 @@ impl Ledger {
             match acked {
                 Ok(true) => fate.acks.push((popped, sent, now_ms())),
                 Ok(false) => continue,
-                // Nobody knows whether it counted: the message need not come again, and may.
+                // The outcome is unknown: the message may or may not be redelivered.
                 Err(_) => fate.acks.push((i64::MAX, sent, sent)),
             }
             acked?;
@@ -166,8 +166,8 @@ impl Ledger {
     }
 }
 
-/// Keeps the first message in flight for good, so that the consumer offset alone would repeat everything behind it. Returns
-/// how many that are: a failed attempt may have stored one too.
+/// Keeps the first message in flight permanently, so that recovery from the consumer offset alone would redeliver
+/// everything after it. Returns the number of pinned messages: a failed attempt may have stored one too.
 fn pin(addr: &str) -> Result<i64> {
     let mut talk = Talk::connect(addr)?;
     let pinned = send(&mut talk, 0)? + 1;
@@ -190,7 +190,7 @@ fn send(talk: &mut Talk, id: u64) -> Result<i64> {
     }
 }
 
-/// Says whether it was accepted.
+/// Acknowledges a message and returns whether the broker accepted it.
 fn ack(talk: &mut Talk, record: &Record<'_>, popped: i64) -> Result<bool> {
     let (queue, offset) = (record.queue_id.to_string(), record.queue_offset.to_string());
     let made = format!("{offset} {popped} 2000 0 0 b {queue} {offset}");
@@ -210,7 +210,7 @@ fn ack(talk: &mut Talk, record: &Record<'_>, popped: i64) -> Result<bool> {
     }
 }
 
-/// Does something again and again, on a new connection after every failure.
+/// Repeats `step` until `stop` is set, reconnecting after every failure.
 fn repeat(addr: &str, stop: &AtomicBool, step: impl Fn(&mut Talk) -> Result<()>) {
     while !stop.load(Relaxed) {
         if let Ok(mut talk) = Talk::connect(addr) {

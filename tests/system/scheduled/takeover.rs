@@ -1,5 +1,5 @@
-//! Our slave replaces a Java master that is killed while it delivers: delayed messages of all levels, timers, transactions
-//! and popped messages each come once.
+//! Tests that a Gantry slave can replace a Java master that is killed while delivering. Delayed messages of all levels,
+//! timers, transactions and popped messages are each delivered once.
 
 use std::fs;
 use std::io::Write;
@@ -36,7 +36,7 @@ fn everything_that_waits_on_a_java_master_comes_once_after_a_takeover() {
     assert!(group.slave().stop());
 
     std::thread::scope(|scope| {
-        // The second knows only the log, as of a master that got far after it was last asked.
+        // The second run has only the log, as if the master had advanced far since its position was last fetched.
         for position in [&position, "{}"] {
             fs::write(store.join(POSITION), position).expect("our own folder");
             let (cluster, pending) = (promote(&group), &pending);
@@ -44,7 +44,7 @@ fn everything_that_waits_on_a_java_master_comes_once_after_a_takeover() {
             println!("{}", log.lines().find(|line| line.contains("took over")).expect("a takeover"));
             scope.spawn(move || judge(&cluster, pending));
         }
-        // The third is killed again and again, each time further into what it writes.
+        // The third run is killed repeatedly, each time further into its writes.
         fs::write(store.join(POSITION), &position).expect("our own folder");
         let deaths = (7..20).map_while(|power| take_over(group.slave(), end + (1 << power)).err());
         let interrupted = deaths.filter(|log| log.contains("taking over")).count();
@@ -106,15 +106,16 @@ fn position_with(slave: &Server, words: &str) -> String {
     })
 }
 
-/// Runs a stopped slave as a master until it has taken over; returns its log if it ends before. The kernel tears the write that
-/// crosses the offset `limit`, and kills the process.
+/// Runs a stopped slave as a master until the takeover completes, or returns its log if it exits earlier. The kernel
+/// tears the write that crosses the offset `limit` and kills the process.
 fn take_over(slave: &Server, limit: u64) -> Result<(), String> {
     let [old, config, log] = ["settings.properties", "master.properties", "master.log"]
         .map(|name| slave.store().with_file_name(name));
     let settings = fs::read_to_string(old).expect("our own folder")
         + "brokerId=0\nbrokerRole=ASYNC_MASTER\nhaMasterAddress=\n";
     fs::write(&config, settings).and_then(|()| fs::write(&log, "")).expect("our own folder");
-    // A store cannot be opened under the limit. With a pipe in the position's place, the broker waits for it afterwards.
+    // A store cannot be opened under the file size limit. Replacing the position file with a FIFO blocks the broker
+    // after it has opened the store, so that the limit can be set then.
     let (position, aside) = (slave.store().join(POSITION), log.with_extension("json"));
     fs::rename(&position, &aside).expect("our own folder");
     assert!(Command::new("mkfifo").arg(&position).status().expect("mkfifo").success());

@@ -1,5 +1,5 @@
-//! What very many pending timers cost, beside a broker with as many plain messages of their size: memory, the time of a
-//! start, and lateness. The figures are printed; `make timed` enforces their targets.
+//! Measures memory, startup time and delivery delay with many pending timers, compared with as many plain messages of
+//! the same size. The figures are printed; `make timed` enforces their targets.
 
 use std::io::Write;
 use std::net::TcpStream;
@@ -22,7 +22,7 @@ use tests::waiting::{message, now_ms};
 
 use crate::scheduled::many::{LONG, pour};
 
-/// Sends that are encoded once and written again and again.
+/// Number of sends that are encoded once and written repeatedly.
 const ROUND: u64 = 1_000;
 
 #[test]
@@ -38,7 +38,7 @@ fn very_many_pending_timers_cost_little_and_those_among_them_that_are_due_come()
     };
 
     let group = start();
-    // As long as what the broker adds to a timer.
+    // The padding is as long as the properties that the broker adds to a timer.
     flood(&group.master, rounds, |_| format!("PAD\u{1}{:105}\u{2}", ""), |_| Vec::new(), ("Far", 1 + count));
     let plain = Costs::measure(&group.master, "");
     drop(group);
@@ -121,8 +121,8 @@ fn frames(topic: &str, properties: impl IntoIterator<Item = String>) -> Vec<u8> 
     bytes
 }
 
-/// Sends rounds to the topic `Far` as fast as the broker takes them, each followed by `more`, and waits until `stored` says
-/// that a topic has so many. Answers are not decoded: this process is not optimised.
+/// Sends rounds to the topic `Far` as fast as the broker accepts them, each followed by `more`, and waits until the
+/// topic in `stored` has the given count. Responses are not decoded, because this process is a debug build.
 fn flood(
     master: &Server,
     rounds: u64,

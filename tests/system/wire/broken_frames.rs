@@ -1,4 +1,4 @@
-//! Thousands of broken frames, half of them with true lengths so that they get past the framing.
+//! Sends thousands of malformed frames, half of them with correct lengths so that they pass the framing.
 
 use std::io::ErrorKind;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::wire::{Memory, cluster};
 
 /// Connections that send broken frames at once.
 const THREADS: u64 = 8;
-/// What caches, tables and the tail of the log may take on top; far below what broken lengths would ask for.
+/// Allowed memory growth for caches, tables and the log tail. Far below what the malformed lengths would allocate.
 const ALLOWANCE: u64 = 192 << 20;
 
 #[test]
@@ -58,13 +58,13 @@ fn attack(addr: &str, samples: &[Sample], thread: u64) {
         for _ in 0..left.min(1 + random.below(40) as u64) {
             left -= 1;
             let bytes = broken(&mut random, &good);
-            // Behind anything but a whole frame, nothing on this connection would be looked at.
+            // After an incomplete or invalid frame, the server would parse nothing more on this connection.
             let whole = matches!(decode(&bytes), Decoded::Frame(_, used) if used == bytes.len());
             if talk.write(&bytes).is_err() || !whole {
                 break;
             }
         }
-        // Answers must be taken, or the server would rightly stop reading.
+        // Responses must be read, or the server applies backpressure and stops reading.
         match talk.drain(Duration::from_millis(2)) {
             Ok(_) => {}
             Err(e) => assert!(e.kind() != ErrorKind::InvalidData, "seed {seed}, thread {thread}: {e}"),

@@ -1,5 +1,5 @@
-//! Memory under those who want all of it: large frames that stay unfinished, answers nobody takes, too many
-//! connections. Each meets a bound with a name in the configuration.
+//! Tests that configured limits bound memory use under unfinished large frames, unread responses and too many
+//! connections.
 
 use protocol::codes::RequestCode;
 use protocol::header::Serialization;
@@ -52,7 +52,7 @@ fn answers_that_nobody_takes_do_not_pile_up() {
         ("subscription", "*"),
         ("subVersion", "1"),
     ]);
-    // Each connection asks for 200 times some hundred kilobytes and reads none of it.
+    // Each connection sends 200 pulls of several hundred kilobytes each and reads no response.
     let asking: Vec<Talk> = (0..50)
         .map(|_| {
             let mut talk = Talk::connect(&cluster.broker(0)).expect("the broker takes connections");
@@ -66,7 +66,7 @@ fn answers_that_nobody_takes_do_not_pile_up() {
         .collect();
     let served = healthy.rounds();
     until("the healthy client to be served meanwhile", || (healthy.rounds() > served + 50).then_some(()));
-    // 1 MiB of answers and one more pull for each connection, and what the allocator keeps.
+    // Allows 1 MiB of responses and one more pull per connection, plus what the allocator retains.
     broker.assert_grew_less_than(256 << 20);
     drop(asking);
     healthy.finish();

@@ -1,5 +1,6 @@
-//! Apache's client for C++ runs for real in `tests/compat/languages`, but no binding opens its transactions. Here are the requests
-//! it makes for them, as it writes them: numbers as numbers or texts, booleans as 0 and 1, a line's end behind the header.
+//! Replays the transaction requests of Apache's C++ client, with its exact encoding: numbers as numbers or strings,
+//! booleans as 0 and 1, and a newline after the header. The real client runs in `tests/compat/languages`, but no
+//! binding exposes its transactions.
 
 use protocol::codes::{RequestCode, ResponseCode};
 use serde_json::json;
@@ -17,7 +18,7 @@ struct Cpp {
 }
 
 impl Cpp {
-    /// Sends a request with fields in the client's own spelling; `flag` is 2 when it wants no answer.
+    /// Sends a request with fields in the client's own encoding. `flag` is 2 for a oneway request.
     fn write(&mut self, code: i32, flag: i32, fields: &str, body: &str) {
         self.opaque += 1;
         let header = format!(
@@ -37,7 +38,7 @@ impl Cpp {
         }
     }
 
-    /// Sends a half message; returns its places in its queue and in the log.
+    /// Sends a half message and returns its queue offset and physical offset.
     fn open(&mut self, body: &str) -> [String; 2] {
         let properties =
             json!("PGROUP\u{1}Shop\u{2}TAGS\u{1}new\u{2}TRAN_MSG\u{1}true\u{2}WAIT\u{1}true\u{2}");
@@ -50,7 +51,7 @@ impl Cpp {
         [answer.field("queueOffset").to_owned(), physical.to_string()]
     }
 
-    /// Says what becomes of it, and does not wait.
+    /// Commits or rolls back a half message with a oneway request.
     fn end(&mut self, [offset, physical]: &[String; 2], verdict: &str, was_asked: &str) {
         let fields = format!(
             r#","commitLogOffset":"{physical}","commitOrRollback":"{verdict}","fromTransactionCheck":"{was_asked}","msgId":"","producerGroup":"Shop","tranStateTableOffset":"{offset}","transactionId":"""#
@@ -68,7 +69,7 @@ fn a_cpp_producer_ends_its_transactions_at_once_or_when_it_is_asked() {
         let half = cpp.open(body);
         cpp.end(&half, verdict, "0");
     }
-    // Only who is known can be asked.
+    // The broker sends checks only to producers that have sent a heartbeat.
     let heartbeat =
         r#"{"clientID":"7-10.0.0.9@DEFAULT","consumerDataSet":[],"producerDataSet":[{"groupName":"Shop"}]}"#;
     cpp.write(34, 0, "", heartbeat);

@@ -1,5 +1,5 @@
-//! NewLife.RocketMQ, the common client for .NET, request by request as it writes them: fields of sends have letters, names
-//! in bodies begin with capitals, it waits for answers that others do without, and it leaves with everything in the body.
+//! Replays the requests of NewLife.RocketMQ, the common .NET client. It uses single-letter send fields and capitalized
+//! names in bodies, waits for responses that other clients ignore, and unregisters with all fields in the body.
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::message::{self, BatchItem};
@@ -24,7 +24,7 @@ impl Net {
         Net { talk: Talk::connect(&broker.server.addr()).expect("the broker takes connections"), opaque: 0 }
     }
 
-    /// Sends a request with the client's own header; `flag` is 2 when it wants no answer.
+    /// Sends a request with the client's own header. `flag` is 2 for a oneway request.
     fn write(&mut self, (code, name): (i32, &str), flag: i32, fields: Fields<'_>, body: &[u8]) {
         self.opaque += 1;
         let fields = match fields {
@@ -38,7 +38,7 @@ impl Net {
         self.talk.write(&framed(&header, body)).expect("the broker reads");
     }
 
-    /// Sends a request and returns its answer, which must be a good one.
+    /// Sends a request and returns its response, which must be a success.
     fn ask(&mut self, request: (i32, &str), fields: Fields<'_>, body: &[u8]) -> Answer {
         self.write(request, 0, fields, body);
         loop {
@@ -138,8 +138,8 @@ fn a_net_producer_sends_in_all_its_ways() {
     assert_eq!(net.pull("4"), ["late delayed"]);
 }
 
-/// What the client reads of its group's progress: queue and offset. It takes the text apart at the braces, for a map with
-/// objects as keys is no JSON.
+/// Parses queue ids and consumer offsets as the client does. It splits the text at the braces, because a map with
+/// objects as keys is not valid JSON.
 fn progress(stats: &Answer) -> Vec<(i64, i64)> {
     let text = std::str::from_utf8(&stats.body).expect("a text");
     let inner = &text[1..text.len() - 1];
@@ -169,7 +169,7 @@ fn a_net_consumer_finds_itself_in_its_group_consumes_and_leaves() {
     let members = net.ask((38, "GET_CONSUMER_LIST_BY_GROUP"), &group, b"");
     assert_eq!(members.body, format!(r#"{{"consumerIdList":["{CLIENT}"]}}"#).into_bytes());
 
-    // A group that has consumed nothing begins at the first message, and says so.
+    // A group that has consumed nothing starts at the first message and commits that offset.
     let place = [("consumerGroup", "Billing"), ("topic", "Orders"), ("queueId", "0")];
     let stats = [("consumerGroup", "Billing"), ("topic", "Orders")];
     let commit = |offset| {
@@ -184,7 +184,7 @@ fn a_net_consumer_finds_itself_in_its_group_consumes_and_leaves() {
     assert_eq!(net.ask((14, "QUERY_CONSUMER_OFFSET"), &place, b"").field("offset"), "1");
     assert_eq!(progress(&net.ask((208, "GET_CONSUME_STATS"), &stats, b""))[0], (0, 1));
 
-    // One that consumes in order locks its queues; one that could not consume sends the message back.
+    // An orderly consumer locks its queues. A consumer that fails sends the message back.
     let queues = json!([{"topic": "Orders", "brokerName": "lone", "queueId": 0}]);
     let locks = json!({"consumerGroup": "Billing", "clientId": CLIENT, "mqSet": queues});
     let locked = net.ask_with_body((41, "LOCK_BATCH_MQ"), &locks);
@@ -208,14 +208,15 @@ fn a_net_consumer_finds_itself_in_its_group_consumes_and_leaves() {
         (35, "UNREGISTER_CLIENT"),
         &json!({"ClientId": CLIENT, "ProducerGroup": "Billing", "ConsumerGroup": "Billing"}),
     );
-    // Its connection is still there, so only its word can have taken it out.
+    // The connection is still open, so only the unregister request can have removed the client.
     producer.write((38, "GET_CONSUMER_LIST_BY_GROUP"), 0, &group, b"");
     let (_, nobody) = producer.talk.receive().expect("the broker answers");
     assert_eq!(nobody.code, ResponseCode::SYSTEM_ERROR);
     assert_eq!(net.pull("0"), ["new bread"]);
 }
 
-/// The client looks for the place of a half message where no broker writes it, so only the broker's question brings it.
+/// The client reads a half message's offsets from fields that no broker sets, so it can end a transaction only after a
+/// check.
 #[test]
 fn a_net_producer_ends_its_transaction_when_it_is_asked() {
     let broker = LoneBroker::start(&crate::wire::ASKS_SOON, 1024);

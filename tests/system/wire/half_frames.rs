@@ -1,4 +1,4 @@
-//! Lengths that promise too much, frames that never end, senders that take for ever, readers that never read.
+//! Tests invalid frame lengths, frames that never complete, and very slow senders.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use tests::talk::Talk;
 
 use crate::wire::{Memory, cluster, cluster_with_frame_timeout};
 
-/// How long a server may take to end a connection that has no excuse.
+/// Time within which a server must close a misbehaving connection.
 const CLOSED_WITHIN: Duration = Duration::from_secs(5);
 /// A frame timeout that no test reaches, so that it cannot be what closes a connection.
 const NO_TIMEOUT: &str = "600000";

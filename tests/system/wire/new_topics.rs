@@ -1,5 +1,5 @@
-//! Who has a topic made, by a request or a first message, finds it at the name server when the answer is there: consumers
-//! that begin then, those of the Go client among them, give up without a route.
+//! Tests that a topic created by a request or a first send is known to the name server by the time of the response.
+//! Consumers that start then, such as the Go client's, fail without a route.
 
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::requests::Fields;

@@ -1,4 +1,4 @@
-//! Request-reply: a reply reaches the client that asked and no other, and its sender hears of success only then.
+//! Tests request-reply: a reply reaches only the requester, and its sender gets a success response only after that.
 
 use std::io::Result;
 
