@@ -93,7 +93,7 @@ codes! {
 
 impl RequestCode {
     /// Returns whether the request is used only on connections to controllers.
-    pub const fn is_of_controllers(self) -> bool {
+    pub const fn is_controller_request(self) -> bool {
         matches!(self, RequestCode(1001..=1006 | 1008..=1013) | RequestCode::CONTROLLER_RAFT)
     }
 }

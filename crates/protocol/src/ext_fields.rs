@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use std::fmt;
 
 use serde::Deserialize;
-use serde::de::{DeserializeSeed, IgnoredAny, MapAccess, Visitor};
+use serde::de::{Deserializer, IgnoredAny, MapAccess, Visitor};
 
 use crate::header::HeaderDecodeError;
 
@@ -334,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn a_field_that_is_no_text_is_as_good_as_absent() {
+    fn non_utf8_field_is_treated_as_absent() {
         let header: &[u8] =
             &[0, 11, 0, 1, 223, 0, 0, 0, 7, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 8, 0, 1, b'a', 0, 0, 0, 1, 0xff];
         let h = decode(Serialization::Binary, header).unwrap();

@@ -407,7 +407,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_encoded_decodes_to_the_same_in_both_encodings() {
+    fn frame_round_trips_in_both_encodings() {
         for s in [Serialization::Json, Serialization::Binary] {
             let bytes = sample(s);
             let Decoded::Frame(f, used) = decode(&bytes) else { panic!("{s:?}") };
@@ -422,7 +422,7 @@ mod tests {
     }
 
     #[test]
-    fn the_json_answer_has_javas_bytes() {
+    fn json_response_matches_java_bytes() {
         let mut out = Vec::new();
         let head = CommandHead { flag: FLAG_RESPONSE, ..CommandHead::request(Serialization::Json, 0, 7) };
         encode(&mut out, &head, &Fields(&[]), b"");
@@ -432,7 +432,7 @@ mod tests {
     }
 
     #[test]
-    fn half_a_frame_needs_more_and_says_how_much() {
+    fn partial_frame_reports_the_needed_length() {
         let bytes = sample(Serialization::Binary);
         for cut in 0..bytes.len() {
             match decode(&bytes[..cut]) {

@@ -8,7 +8,7 @@ use serde::de::DeserializeSeed;
 use serde_json::value::RawValue;
 
 use crate::codes::RequestCode;
-use crate::ext_fields::{CowStr, ExtSeed, check_binary_entries};
+use crate::ext_fields::{CowStr, check_binary_entries, visit_json};
 pub use crate::ext_fields::{ExtFields, FieldValue};
 
 /// Bit 0 of `flag`: the frame is a response.
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn a_json_header_with_wrong_types_is_refused() {
+    fn json_header_with_wrong_types_is_rejected() {
         for text in [
             &b"[]"[..],
             b"{\"code\":\"x\"}",
@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn a_binary_header_with_bad_lengths_is_refused() {
+    fn binary_header_with_bad_lengths_is_rejected() {
         let good: &[u8] =
             &[0, 11, 0, 1, 223, 0, 0, 0, 7, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 8, 0, 1, b'a', 0, 0, 0, 1, b'b'];
         let h = decode(Serialization::Binary, good).unwrap();

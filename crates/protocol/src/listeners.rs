@@ -20,17 +20,17 @@ pub struct ListenerAddresses(BTreeMap<String, String>);
 
 /// Error while parsing listener addresses.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum BadListeners {
+pub enum ParseListenersError {
     /// Not `name=host:port`.
     #[error("`{0}` is not name=host:port")]
     Entry(String),
     /// Invalid listener name.
     #[error(
-        "`{0}` is no name of a listener: a small letter, then small letters and digits, {MAX_NAME} at most"
+        "`{0}` is not a valid listener name: use up to {MAX_NAME} lowercase letters and digits, a letter first"
     )]
     Name(String),
     /// Invalid address.
-    #[error("`{address}` of listener {listener} is no host:port")]
+    #[error("`{address}` of listener {listener} is not host:port")]
     Address {
         /// The listener's name.
         listener: String,
@@ -38,8 +38,8 @@ pub enum BadListeners {
         address: String,
     },
     /// Two addresses of one listener.
-    #[error("listener {0} is there twice")]
-    Twice(String),
+    #[error("listener {0} is listed twice")]
+    Duplicate(String),
     /// More than [`MAX_LISTENERS`] entries.
     #[error("more than {MAX_LISTENERS} listeners")]
     TooMany,
@@ -50,21 +50,25 @@ impl ListenerAddresses {
     ///
     /// # Errors
     /// [`ParseListenersError`], for the first entry that cannot be used.
-    pub fn parse(text: &str) -> Result<Self, BadListeners> {
+    pub fn parse(text: &str) -> Result<Self, ParseListenersError> {
         let mut found = BTreeMap::new();
         for entry in text.split(',').map(str::trim).filter(|entry| !entry.is_empty()) {
-            let (name, address) = entry.split_once('=').ok_or_else(|| BadListeners::Entry(shown(entry)))?;
+            let (name, address) =
+                entry.split_once('=').ok_or_else(|| ParseListenersError::Entry(truncated(entry)))?;
             if !is_listener_name(name) {
-                return Err(BadListeners::Name(shown(name)));
+                return Err(ParseListenersError::Name(truncated(name)));
             }
             if !is_address(address) {
-                return Err(BadListeners::Address { listener: name.to_owned(), address: shown(address) });
+                return Err(ParseListenersError::Address {
+                    listener: name.to_owned(),
+                    address: truncated(address),
+                });
             }
             if found.len() == MAX_LISTENERS {
-                return Err(BadListeners::TooMany);
+                return Err(ParseListenersError::TooMany);
             }
             if found.insert(name.to_owned(), address.to_owned()).is_some() {
-                return Err(BadListeners::Twice(name.to_owned()));
+                return Err(ParseListenersError::Duplicate(name.to_owned()));
             }
         }
         Ok(Self(found))
@@ -128,7 +132,7 @@ fn is_address(address: &str) -> bool {
 }
 
 /// Truncates untrusted text for error messages and logs.
-fn shown(text: &str) -> String {
+fn truncated(text: &str) -> String {
     text.chars().take(64).collect()
 }
 
@@ -137,7 +141,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_survive_being_written() {
+    fn addresses_round_trip() {
         let text = "external=mq.example.com:20911,internal=10.0.0.1:10911,six=[fd00::1]:10911";
         let listeners = ListenerAddresses::parse(text).unwrap();
         assert_eq!(listeners.to_string(), text);
@@ -148,29 +152,29 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_used_is_refused_in_words() {
+    fn invalid_entries_are_rejected_with_a_reason() {
         let many: Vec<_> = (0..9).map(|n| format!("l{n}=h:1")).collect();
         let long = format!("a={}:1", "h".repeat(300));
-        for (text, words) in [
+        for (text, expected) in [
             ("external", "`external` is not name=host:port"),
-            ("Out=h:1", "`Out` is no name of a listener"),
-            ("1out=h:1", "`1out` is no name of a listener"),
-            ("abcdefghijklm=h:1", "`abcdefghijklm` is no name of a listener"),
-            ("=h:1", "`` is no name of a listener"),
-            ("a=h", "`h` of listener a is no host:port"),
-            ("a=:1", "`:1` of listener a is no host:port"),
-            ("a=h:0", "`h:0` of listener a is no host:port"),
-            ("a=h:+1", "`h:+1` of listener a is no host:port"),
-            ("a=h:70000", "`h:70000` of listener a is no host:port"),
-            ("a=fd00::1:1", "`fd00::1:1` of listener a is no host:port"),
-            ("a={podIP}:1", "`{podIP}:1` of listener a is no host:port"),
-            ("a=h;i:1", "`h;i:1` of listener a is no host:port"),
-            (&long, "of listener a is no host:port"),
-            ("a=h:1,a=h:2", "listener a is there twice"),
+            ("Out=h:1", "`Out` is not a valid listener name"),
+            ("1out=h:1", "`1out` is not a valid listener name"),
+            ("abcdefghijklm=h:1", "`abcdefghijklm` is not a valid listener name"),
+            ("=h:1", "`` is not a valid listener name"),
+            ("a=h", "`h` of listener a is not host:port"),
+            ("a=:1", "`:1` of listener a is not host:port"),
+            ("a=h:0", "`h:0` of listener a is not host:port"),
+            ("a=h:+1", "`h:+1` of listener a is not host:port"),
+            ("a=h:70000", "`h:70000` of listener a is not host:port"),
+            ("a=fd00::1:1", "`fd00::1:1` of listener a is not host:port"),
+            ("a={podIP}:1", "`{podIP}:1` of listener a is not host:port"),
+            ("a=h;i:1", "`h;i:1` of listener a is not host:port"),
+            (&long, "of listener a is not host:port"),
+            ("a=h:1,a=h:2", "listener a is listed twice"),
             (&many.join(","), "more than 8 listeners"),
         ] {
             let error = ListenerAddresses::parse(text).unwrap_err().to_string();
-            assert!(error.contains(words) && error.len() < 200, "{text}: {error}");
+            assert!(error.contains(expected) && error.len() < 200, "{text}: {error}");
         }
     }
 }

@@ -67,15 +67,15 @@ pub struct NewRecord<'a> {
 impl<'a> NewRecord<'a> {
     /// Creates a record with zero or empty values in all other fields, as a base for struct update syntax.
     pub fn of(topic: &'a str, queue_id: i32, body: &'a [u8]) -> NewRecord<'a> {
-        const NOWHERE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
+        const UNSPECIFIED: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
         NewRecord {
             topic,
             queue_id,
             flag: 0,
             sys_flag: 0,
             born_timestamp: 0,
-            born_host: NOWHERE,
-            store_host: NOWHERE,
+            born_host: UNSPECIFIED,
+            store_host: UNSPECIFIED,
             reconsume_times: 0,
             prepared_transaction_offset: 0,
             body,
@@ -339,7 +339,7 @@ impl Record<'_> {
 
     /// Returns whether one of `ids` is this record's unique key, offset message id or origin message id. Also true if
     /// all ids are absent or empty.
-    pub fn is_meant(&self, ids: &[Option<&str>]) -> bool {
+    pub fn matches_ids(&self, ids: &[Option<&str>]) -> bool {
         let own = |id: &str| {
             let has = |name| properties::get(self.properties, name) == Some(id);
             has(names::UNIQ_KEY) || has(names::ORIGIN_MESSAGE_ID) || self.offset_msg_id() == id
@@ -502,7 +502,7 @@ mod tests {
     }
 
     #[test]
-    fn a_v1_record_has_the_bytes_of_the_table() {
+    fn v1_record_has_the_documented_layout() {
         let mut out = Vec::new();
         new("T1", "TAGS\u{1}a", false).encode(&mut out);
         assign(&mut out, 11, 22, 33);
@@ -545,7 +545,7 @@ mod tests {
     }
 
     #[test]
-    fn anything_cut_or_changed_is_noticed() {
+    fn truncation_and_corruption_are_detected() {
         let mut out = Vec::new();
         new("T1", "", false).encode(&mut out);
         for cut in 0..out.len() {
@@ -568,7 +568,7 @@ mod tests {
     }
 
     #[test]
-    fn a_client_means_the_record_whose_id_it_names_or_any() {
+    fn record_matches_any_of_its_ids_or_an_empty_list() {
         let mut bytes = Vec::new();
         new("T1", "UNIQ_KEY\u{1}u\u{2}ORIGIN_MESSAGE_ID\u{1}first", false).encode(&mut bytes);
         let Decoded::Record(record) = decode(&bytes, 1 << 20) else { panic!() };
@@ -580,9 +580,9 @@ mod tests {
             [Some("x"), Some("first")],
             [None, Some(&*offset_id)],
         ] {
-            assert!(record.is_meant(&ids), "{ids:?}");
+            assert!(record.matches_ids(&ids), "{ids:?}");
         }
-        assert!(!record.is_meant(&[Some("x"), None]) && !record.is_meant(&[Some("x"), Some("U")]));
+        assert!(!record.matches_ids(&[Some("x"), None]) && !record.matches_ids(&[Some("x"), Some("U")]));
     }
 
     #[test]
@@ -605,7 +605,7 @@ mod tests {
     }
 
     #[test]
-    fn batch_items_round_trip_and_bad_ones_are_refused() {
+    fn batch_items_round_trip_and_invalid_ones_are_rejected() {
         let item = BatchItem { flag: 5, body: b"xy", properties: "a\u{1}b\u{2}" };
         let mut body = Vec::new();
         push_batch_item(&mut body, &item);

@@ -81,7 +81,7 @@ pub fn dlq_topic(group: &str) -> String {
 }
 
 /// Returns the length limit for this topic name. Retry and dead-letter topics have a higher limit than user topics.
-pub fn longest_topic(name: &str) -> usize {
+pub fn max_topic_len(name: &str) -> usize {
     let of_group = name.starts_with(RETRY_PREFIX) || name.starts_with(DLQ_PREFIX);
     if of_group { MAX_RETRY_TOPIC } else { MAX_TOPIC }
 }
@@ -99,9 +99,9 @@ mod tests {
     fn every_group_has_a_retry_and_a_dead_letter_topic() {
         let group = "g".repeat(MAX_GROUP);
         for topic in [retry_topic(&group), dlq_topic(&group)] {
-            assert!(topic.len() <= longest_topic(&topic), "{}", topic.len());
+            assert!(topic.len() <= max_topic_len(&topic), "{}", topic.len());
         }
-        assert_eq!(longest_topic("orders"), MAX_TOPIC);
+        assert_eq!(max_topic_len("orders"), MAX_TOPIC);
     }
 
     #[test]

@@ -55,7 +55,7 @@ pub fn origin<'t>(retry_topic: &'t str, group: &str) -> Option<&'t str> {
 
 /// Returns every (group, topic) pair that could have this POP retry topic name. There may be several, because both
 /// names may contain `_`.
-pub fn readings(name: &str) -> impl Iterator<Item = (&str, &str)> {
+pub fn possible_origins(name: &str) -> impl Iterator<Item = (&str, &str)> {
     let rest = name.strip_prefix(RETRY_PREFIX).unwrap_or("");
     rest.match_indices(['_', '+']).map(|(at, _)| (&rest[..at], &rest[at + 1..]))
 }

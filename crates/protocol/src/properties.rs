@@ -78,7 +78,7 @@ pub struct Reserved<'p> {
     /// `UNIQ_KEY`.
     pub uniq_key: Option<&'p str>,
     /// `REPLY_TO_CLIENT` is present.
-    pub names_requester: bool,
+    pub has_reply_to: bool,
     /// `WAIT` is `false`: do not wait for flush or replicas.
     pub no_wait: bool,
     /// `DELAY` or one of the timer properties.
@@ -99,8 +99,8 @@ pub fn reserved(properties: &str) -> Reserved<'_> {
     while !rest.is_empty() {
         let end = memchr(ENTRY_END, rest.as_bytes()).unwrap_or(rest.len());
         // Separators are ASCII, so every split is at a character boundary.
-        let (entry, behind) = rest.split_at(end);
-        rest = behind.get(1..).unwrap_or("");
+        let (entry, after) = rest.split_at(end);
+        rest = after.get(1..).unwrap_or("");
         r.set(entry);
     }
     r
@@ -125,7 +125,7 @@ impl<'p> Reserved<'p> {
 
     fn set_rare(&mut self, name: &str, value: &'p str) {
         match name {
-            names::REPLY_TO_CLIENT => self.names_requester = true,
+            names::REPLY_TO_CLIENT => self.has_reply_to = true,
             names::DELAY | names::TIMER_DELAY_MS | names::TIMER_DELAY_SEC | names::TIMER_DELIVER_MS => {
                 self.delay = Some(value)
             }
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn reserved_names_are_found_wherever_they_stand() {
+    fn reserved_properties_are_found_at_any_position() {
         let p =
             "x\u{1}1\u{2}TAGS\u{1}t\u{2}\u{1}y\u{2}UNIQ_KEY\u{1}u\u{1}v\u{2}WAIT\u{1}false\u{2}KEYS\u{1}k";
         let r = reserved(p);

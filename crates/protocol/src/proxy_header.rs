@@ -9,7 +9,7 @@ const TEXT: &[u8] = b"PROXY ";
 /// Signature of a version 2 header.
 const BINARY: &[u8] = b"\r\n\r\n\0\r\nQUIT\n";
 /// Maximum length of a version 1 header, including CRLF.
-const LONGEST_TEXT: usize = 107;
+const MAX_TEXT_LEN: usize = 107;
 /// Version 2: signature, version and command, family, length of what follows.
 const FIXED: usize = 16;
 
@@ -17,7 +17,7 @@ const FIXED: usize = 16;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ProxyHeader {
     /// A whole header.
-    Of {
+    Complete {
         /// The client's address. `None` for the proxy's own connections and for unknown addresses.
         client: Option<SocketAddr>,
         /// How many bytes it took.
@@ -42,9 +42,9 @@ pub fn decode(buf: &[u8]) -> ProxyHeader {
 }
 
 fn decode_text(buf: &[u8]) -> ProxyHeader {
-    let window = &buf[..buf.len().min(LONGEST_TEXT)];
+    let window = &buf[..buf.len().min(MAX_TEXT_LEN)];
     let Some(end) = window.windows(2).position(|pair| pair == b"\r\n") else {
-        return if buf.len() < LONGEST_TEXT {
+        return if buf.len() < MAX_TEXT_LEN {
             ProxyHeader::NeedMore(buf.len() + 1)
         } else {
             ProxyHeader::None
@@ -57,18 +57,18 @@ fn decode_text(buf: &[u8]) -> ProxyHeader {
     let client = match words[..] {
         ["PROXY", "UNKNOWN", ..] => Some(None),
         ["PROXY", "TCP4", from, to, from_port, to_port] => {
-            ends::<Ipv4Addr>(from, to, from_port, to_port).map(Some)
+            parse_client_addr::<Ipv4Addr>(from, to, from_port, to_port).map(Some)
         }
         ["PROXY", "TCP6", from, to, from_port, to_port] => {
-            ends::<Ipv6Addr>(from, to, from_port, to_port).map(Some)
+            parse_client_addr::<Ipv6Addr>(from, to, from_port, to_port).map(Some)
         }
         _ => None,
     };
-    client.map_or(ProxyHeader::None, |client| ProxyHeader::Of { client, used: end + 2 })
+    client.map_or(ProxyHeader::None, |client| ProxyHeader::Complete { client, used: end + 2 })
 }
 
 /// Returns the client's address. Both addresses must be of family `A`.
-fn ends<A: FromStr + Into<IpAddr>>(
+fn parse_client_addr<A: FromStr + Into<IpAddr>>(
     from: &str,
     to: &str,
     from_port: &str,
@@ -102,7 +102,7 @@ fn decode_binary(buf: &[u8]) -> Option<ProxyHeader> {
         (0x21, _) => None,
         _ => return None,
     };
-    Some(ProxyHeader::Of { client, used })
+    Some(ProxyHeader::Complete { client, used })
 }
 
 #[cfg(test)]
@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     fn of(client: Option<&str>, used: usize) -> ProxyHeader {
-        ProxyHeader::Of { client: client.map(|text| text.parse().unwrap()), used }
+        ProxyHeader::Complete { client: client.map(|text| text.parse().unwrap()), used }
     }
 
     fn binary(command: u8, family: u8, content: &[u8]) -> Vec<u8> {
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn a_binary_header_names_the_client_and_may_say_more() {
+    fn binary_header_gives_client_address_and_ignores_extensions() {
         let v4 = [10, 0, 0, 1, 10, 0, 0, 2, 0xdc, 4, 0x2a, 0x9f, 3, 0, 1, 9];
         let mut v6 = [0; 36];
         (v6[0], v6[15], v6[33]) = (0xfd, 1, 7);
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn what_breaks_the_rules_is_no_header() {
+    fn invalid_headers_are_rejected() {
         let long = format!("PROXY UNKNOWN {}\r\n", "x".repeat(100));
         for wire in [
             &b"PROXY TCP4 10.0.0.1 10.0.0.2 1\r\n"[..],

@@ -27,7 +27,7 @@ const UNIQUE_KEY_QUERY: &str = "_UNIQUE_KEY_QUERY";
 /// Maximum number of fields in a signed request. The largest known header has about 25.
 const MAX_FIELDS: usize = 128;
 /// Maximum buffer capacity that a connection retains between requests.
-const MAX_KEPT: usize = 16 << 10;
+const MAX_RETAINED_BYTES: usize = 16 << 10;
 
 /// A password. It has no `Display`, and its `Debug` shows nothing.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -206,7 +206,7 @@ impl SortedFields {
     pub fn clear(&mut self) {
         self.fields.clear();
         self.bytes.clear();
-        self.bytes.shrink_to(MAX_KEPT);
+        self.bytes.shrink_to(MAX_RETAINED_BYTES);
     }
 
     /// Returns a field. As in typed headers, one that is not text counts as absent.
@@ -217,7 +217,7 @@ impl SortedFields {
 
     /// Returns a header encoding in which every server accepts the signature, preferring `wanted`. Java reads an empty
     /// value in a binary header as null and expects the word "null" to be signed.
-    pub fn form(&self, wanted: Serialization) -> Serialization {
+    pub fn compatible_serialization(&self, wanted: Serialization) -> Serialization {
         if self.fields.iter().any(|field| field.middle == field.end) { Serialization::Json } else { wanted }
     }
 
@@ -305,7 +305,7 @@ mod tests {
     const FIELDS: [(&str, &str); 5] =
         [("queueOffset", "y"), ("i", "\u{1}\"ü\"\u{2}"), ("queueId", "x"), ("b", "T"), ("a", "G")];
 
-    fn verdict(
+    fn verify(
         form: Serialization,
         code: i32,
         more: &[(&str, &str)],
@@ -329,13 +329,13 @@ mod tests {
     #[test]
     fn a_signature_covers_every_value_and_the_body_in_both_headers() {
         for form in [Serialization::Json, Serialization::Binary] {
-            assert_eq!(verdict(form, 310, &[], b"body"), Ok(true));
-            assert_eq!(verdict(form, 310, &[], b"bodY"), Ok(false));
-            assert_eq!(verdict(form, 310, &[(UNIQUE_KEY_QUERY, "true")], b"body"), Ok(false));
-            assert_eq!(verdict(form, 12, &[(UNIQUE_KEY_QUERY, "true")], b"body"), Ok(true));
-            assert_eq!(verdict(form, 310, &FIELDS, b"body"), Ok(true));
-            assert_eq!(verdict(form, 310, &[("b", "other")], b"body"), Err(AmbiguousFields));
-            assert_eq!(verdict(form, 310, &[("b", "T"); MAX_FIELDS], b"body"), Err(AmbiguousFields));
+            assert_eq!(verify(form, 310, &[], b"body"), Ok(true));
+            assert_eq!(verify(form, 310, &[], b"bodY"), Ok(false));
+            assert_eq!(verify(form, 310, &[(UNIQUE_KEY_QUERY, "true")], b"body"), Ok(false));
+            assert_eq!(verify(form, 12, &[(UNIQUE_KEY_QUERY, "true")], b"body"), Ok(true));
+            assert_eq!(verify(form, 310, &FIELDS, b"body"), Ok(true));
+            assert_eq!(verify(form, 310, &[("b", "other")], b"body"), Err(AmbiguousFields));
+            assert_eq!(verify(form, 310, &[("b", "T"); MAX_FIELDS], b"body"), Err(AmbiguousFields));
         }
     }
 

@@ -91,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_handle_has_javas_form_and_anything_else_is_refused() {
+    fn recall_handle_matches_java_and_invalid_ones_are_rejected() {
         let cases =
             [("A", "djEgVCBiIDEwMDEgQQ=="), ("AB", "djEgVCBiIDEwMDEgQUI="), ("AB?", "djEgVCBiIDEwMDEgQUI_")];
         for (id, text) in cases {

@@ -41,7 +41,7 @@ pub struct BatchAck {
 
 impl BatchAck {
     /// Returns the queue offsets, or `None` if the bit set is invalid or has more than `limit` entries.
-    pub fn offsets(&self, most: usize) -> Option<Vec<u64>> {
+    pub fn offsets(&self, limit: usize) -> Option<Vec<u64>> {
         const DIGITS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
         let (start, mut offsets) = (u64::try_from(self.start_offset).ok()?, Vec::new());
         for (index, digit) in self.bits.trim_end_matches('=').bytes().enumerate() {
@@ -49,7 +49,7 @@ impl BatchAck {
             // Base64 begins with the highest bit of each byte, the set with the lowest.
             let set = (0..6).filter(|bit| value & (32 >> bit) != 0).map(|bit| (index as u64 * 6 + bit) ^ 7);
             offsets.extend(set.map(|n| start + n));
-            if offsets.len() > most {
+            if offsets.len() > limit {
                 return None;
             }
         }

@@ -18,7 +18,7 @@ pub struct BrokerMemberGroup {
 /// The response to GET_BROKER_MEMBER_GROUP.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub struct BrokerMemberGroupAnswer {
+pub struct BrokerMemberGroupResponse {
     pub broker_member_group: BrokerMemberGroup,
 }
 

@@ -98,7 +98,7 @@ pub struct Failover {
 /// go to the leader.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "order", rename_all = "camelCase", rename_all_fields = "camelCase")]
-pub enum Order {
+pub enum ControllerCommand {
     /// Makes an empty controller start a single-node Raft group. As leader it then adds the other `controllerPeers`.
     Initialize { identity: String },
     /// Makes the master hand over its role. With `from`, does nothing unless that member is the master.

@@ -99,7 +99,7 @@ pub struct Heartbeat {
 /// unchanged.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub struct AlterSet {
+pub struct AlterSyncStateSet {
     pub from: Sender,
     pub epoch: u64,
     /// The group state version that the request is based on.
@@ -187,7 +187,7 @@ pub struct Policy {
 impl Default for Policy {
     fn default() -> Self {
         Policy {
-            floor: 1,
+            min_in_sync: 1,
             heartbeat_interval_ms: 500,
             lease_ms: 2_000,
             election_timeout_ms: 3_000,

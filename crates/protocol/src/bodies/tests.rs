@@ -164,7 +164,7 @@ fn cluster_info() {
 fn broker_member_group() {
     golden(
         r#"{"brokerMemberGroup":{"brokerAddrs":{0:"10.0.0.1:10911"},"brokerName":"a","cluster":"C1"}}"#,
-        BrokerMemberGroupAnswer {
+        BrokerMemberGroupResponse {
             broker_member_group: BrokerMemberGroup {
                 broker_addrs: broker().broker_addrs,
                 broker_name: "a".to_owned(),
@@ -262,7 +262,7 @@ fn heartbeat_of_a_java_client() {
 }
 
 #[test]
-fn heartbeat_with_ordinals_texts_for_numbers_and_nulls_is_read_too() {
+fn heartbeat_with_ordinals_quoted_numbers_and_nulls_is_decoded() {
     let text = br#"{"clientID":"10.0.0.9@7#1","consumerDataSet":[{"consumeFromWhere":0,"consumeType":1,"groupName":"G1",
         "messageModel":1,"subscriptionDataSet":[{"codeSet":["3552231"],"subString":"tagA","subVersion":"1700000000000",
         "tagsSet":["tagA"],"topic":"T1"}],"unitMode":null}],"producerDataSet":[{"groupName":"P1"}]}"#;
@@ -270,7 +270,7 @@ fn heartbeat_with_ordinals_texts_for_numbers_and_nulls_is_read_too() {
 }
 
 #[test]
-fn heartbeats_of_clients_with_their_own_spelling_of_names_are_the_same() {
+fn heartbeat_field_names_are_matched_in_other_spellings() {
     let own = |client: &str| {
         let mut heartbeat = heartbeat();
         heartbeat.client_id = client.to_owned();
@@ -303,7 +303,7 @@ fn heartbeats_of_clients_with_their_own_spelling_of_names_are_the_same() {
 }
 
 #[test]
-fn heartbeat_that_names_one_subscription_twice_is_read_with_both() {
+fn heartbeat_with_subscription_reference_is_expanded() {
     let text = br#"{"clientID":"c","consumerDataSet":[
         {"groupName":"G1","subscriptionDataSet":[{"topic":"T1","subString":"*"}]},
         {"groupName":"G2","subscriptionDataSet":[{"$ref":"$.consumerDataSet[0].subscriptionDataSet[0]"}]}]}"#;
@@ -437,7 +437,7 @@ fn subscription_groups() {
 }
 
 #[test]
-fn retry_policies_have_the_reference_waits() {
+fn retry_policy_defaults_match_java() {
     let policy = CustomizedRetryPolicy::default();
     assert_eq!(policy.next.len(), 18);
     assert_eq!((policy.next[0], policy.next[3], policy.next[17]), (1_000, 30_000, 7_200_000));
@@ -524,7 +524,7 @@ fn other_admin_bodies() {
 
 #[test]
 fn replication_of_a_master_and_of_a_slave() {
-    let follower = HaConnectionRuntimeInfo {
+    let slave = HaConnectionRuntimeInfo {
         addr: "10.0.0.2:60000".to_owned(),
         in_sync: true,
         slave_ack_offset: 99,
@@ -532,7 +532,7 @@ fn replication_of_a_master_and_of_a_slave() {
         ..HaConnectionRuntimeInfo::default()
     };
     let master = HaRuntimeInfo {
-        ha_connection_info: vec![follower.clone()],
+        ha_connection_info: vec![slave.clone()],
         in_sync_slave_nums: 1,
         master: true,
         master_commit_log_max_offset: 99,
@@ -548,7 +548,7 @@ fn replication_of_a_master_and_of_a_slave() {
             ha_connection_info: vec![HaConnectionRuntimeInfo {
                 catching_up: Some(false),
                 lag_millis: Some(7),
-                ..follower
+                ..slave
             }],
             ..master
         },
@@ -602,7 +602,7 @@ fn text(text: &str) -> Vec<u8> {
 }
 
 #[test]
-fn register_bodies_survive_both_forms() {
+fn register_body_round_trips_plain_and_compressed() {
     let body = register_body();
     assert_eq!(RegisterBrokerBody::decode(&body.encode()).as_ref(), Ok(&body));
     assert_eq!(RegisterBrokerBody::inflate(&body.deflate(), 479).unwrap(), body);
@@ -632,24 +632,24 @@ fn attributes_and_filter_servers_that_cannot_be_read_are_dropped() {
 }
 
 #[test]
-fn bad_compressed_register_bodies_are_refused() {
+fn invalid_compressed_register_bodies_are_rejected() {
     let topics =
         |count: i32, entry: &str| zlib(&[&text("{}"), &count.to_be_bytes(), &text(entry), &text("[]")]);
-    let refusal = |stream: &[u8]| RegisterBrokerBody::inflate(stream, 409).unwrap_err();
-    assert!(matches!(refusal(b"no zlib at all"), InflateError::Stream(_)));
-    assert!(matches!(refusal(&register_body().deflate()[..40]), InflateError::Stream(_)));
+    let error = |stream: &[u8]| RegisterBrokerBody::inflate(stream, 409).unwrap_err();
+    assert!(matches!(error(b"no zlib at all"), InflateError::Stream(_)));
+    assert!(matches!(error(&register_body().deflate()[..40]), InflateError::Stream(_)));
     assert!(matches!(
-        refusal(&topics(2, "T1 8 8 6 SINGLE_TAG {}")),
+        error(&topics(2, "T1 8 8 6 SINGLE_TAG {}")),
         InflateError::Topic(_) | InflateError::Stream(_)
     ));
-    assert!(matches!(refusal(&topics(1, "T1 8 8")), InflateError::Topic(_)));
-    assert!(matches!(refusal(&topics(1, " 8 8 6 SINGLE_TAG")), InflateError::Topic(_)));
-    assert!(matches!(refusal(&topics(-1, "")), InflateError::Length(-1)));
-    assert!(matches!(refusal(&zlib(&[&text("oops")])), InflateError::Json(_)));
+    assert!(matches!(error(&topics(1, "T1 8 8")), InflateError::Topic(_)));
+    assert!(matches!(error(&topics(1, " 8 8 6 SINGLE_TAG")), InflateError::Topic(_)));
+    assert!(matches!(error(&topics(-1, "")), InflateError::Length(-1)));
+    assert!(matches!(error(&zlib(&[&text("oops")])), InflateError::Json(_)));
 }
 
 #[test]
-fn a_compressed_register_body_unfolds_to_no_more_than_the_limit() {
+fn register_body_decompression_is_bounded() {
     let one = text("T 1 1 6 SINGLE_TAG");
     let count = MAX_INFLATED as usize / one.len() + 1;
     let bomb = zlib(&[&text("{}"), &(count as i32).to_be_bytes(), &one.repeat(count), &text("[]")]);
@@ -666,7 +666,7 @@ fn the_body_checksum_has_no_sign_bit() {
 
 proptest! {
     #[test]
-    fn any_bytes_are_read_or_refused_as_any_body(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
+    fn any_bytes_are_decoded_or_rejected_without_panic(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
         let _ = HeartbeatData::decode(&bytes);
         let _ = RegisterBrokerBody::decode(&bytes);
         let _ = RegisterBrokerBody::inflate(&bytes, 479);

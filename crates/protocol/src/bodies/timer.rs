@@ -84,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn metrics_of_a_broker_without_a_timer_have_a_version_all_the_same() {
+    fn empty_timer_metrics_include_a_data_version() {
         let text = r#"{"dataVersion":{"counter":0,"stateVersion":0,"timestamp":0},"timingCount":{}}"#;
         assert_eq!(String::from_utf8(TimerMetrics::default().encode()).unwrap(), text);
         assert_eq!(TimerMetrics::decode(text.as_bytes()), Ok(TimerMetrics::default()));

@@ -33,12 +33,12 @@ struct Exact<'de, D> {
 }
 
 /// A visitor that wraps nested deserializers in [`Exact`].
-struct Watched<V> {
+struct CheckingVisitor<V> {
     visitor: V,
     fields: &'static [&'static str],
 }
 
-macro_rules! as_they_are {
+macro_rules! forward_unchecked {
     ($($method:ident)*) => {$(
         fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
             self.inner.$method(visitor)
@@ -46,10 +46,10 @@ macro_rules! as_they_are {
     )*};
 }
 
-macro_rules! watched {
+macro_rules! forward_checked {
     ($($method:ident ($($name:ident: $kind:ty),*))*) => {$(
         fn $method<V: Visitor<'de>>(self, $($name: $kind,)* visitor: V) -> Result<V::Value, D::Error> {
-            self.inner.$method($($name,)* Watched { visitor, fields: &[] })
+            self.inner.$method($($name,)* CheckingVisitor { visitor, fields: &[] })
         }
     )*};
 }
@@ -57,14 +57,14 @@ macro_rules! watched {
 impl<'de, D: Deserializer<'de>> Deserializer<'de> for Exact<'de, D> {
     type Error = D::Error;
 
-    as_they_are! {
+    forward_unchecked! {
         deserialize_bool deserialize_i8 deserialize_i16 deserialize_i32 deserialize_i64 deserialize_i128
         deserialize_u8 deserialize_u16 deserialize_u32 deserialize_u64 deserialize_u128 deserialize_f32
         deserialize_f64 deserialize_char deserialize_str deserialize_string deserialize_bytes
         deserialize_byte_buf deserialize_unit deserialize_identifier
     }
 
-    watched! {
+    forward_checked! {
         deserialize_any() deserialize_option() deserialize_seq() deserialize_map() deserialize_tuple(len: usize)
         deserialize_unit_struct(name: &'static str) deserialize_newtype_struct(name: &'static str)
         deserialize_tuple_struct(name: &'static str, len: usize)
@@ -77,13 +77,13 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Exact<'de, D> {
         fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, D::Error> {
-        self.inner.deserialize_struct(name, fields, Watched { visitor, fields })
+        self.inner.deserialize_struct(name, fields, CheckingVisitor { visitor, fields })
     }
 
     fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
         let Entry { name, fields } = self.entry;
-        if !fields.is_empty() && name.is_none_or(|name| spelt_otherwise(name, fields).is_some()) {
-            return Err(de::Error::custom("a name that is spelt otherwise"));
+        if !fields.is_empty() && name.is_none_or(|name| match_field(name, fields).is_some()) {
+            return Err(de::Error::custom("alternative spelling of a field name"));
         }
         self.inner.deserialize_ignored_any(visitor)
     }
@@ -97,7 +97,7 @@ macro_rules! scalars {
     )*};
 }
 
-impl<'de, V: Visitor<'de>> Visitor<'de> for Watched<V> {
+impl<'de, V: Visitor<'de>> Visitor<'de> for CheckingVisitor<V> {
     type Value = V::Value;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -182,7 +182,7 @@ impl<'de> Deserializer<'de> for Loose<'_> {
         visitor: V,
     ) -> Result<V::Value, JsonError> {
         let Value::Object(entries) = self.0 else { return self.deserialize_any(visitor) };
-        let entries = super::names::fitted(entries, fields).into_iter();
+        let entries = super::names::matching_entries(entries, fields).into_iter();
         visitor.visit_map(MapDeserializer::new(entries.map(|(name, entry)| (Key(name), Loose(entry)))))
     }
 

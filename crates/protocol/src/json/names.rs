@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 
 /// Returns the field that `name` matches, and whether the match needs a boolean value because an `is` prefix was
 /// stripped.
-pub(super) fn spelt_otherwise(name: &str, fields: &[&'static str]) -> Option<(&'static str, bool)> {
+pub(super) fn match_field(name: &str, fields: &[&'static str]) -> Option<(&'static str, bool)> {
     let find = |name: &str| fields.iter().copied().find(|field| letters(name).eq(letters(field)));
     find(name)
         .map(|field| (field, false))
@@ -18,7 +18,7 @@ fn letters(name: &str) -> impl Iterator<Item = u8> {
 
 /// Returns the entries that match one of `fields`, at most one per field and under the field's name. An exact match
 /// takes precedence. Null entries count as missing.
-pub(super) fn fitted<'a>(
+pub(super) fn matching_entries<'a>(
     entries: &'a Map<String, Value>,
     fields: &[&'static str],
 ) -> Vec<(&'a str, &'a Value)> {
@@ -31,7 +31,7 @@ pub(super) fn fitted<'a>(
         return found;
     }
     for (name, entry) in present().filter(|(name, _)| !fields.contains(&name.as_str())) {
-        if let Some((field, only_flags)) = spelt_otherwise(name, fields)
+        if let Some((field, only_flags)) = match_field(name, fields)
             && (!only_flags || is_flag(entry))
             && found.iter().all(|(taken, _)| *taken != field)
         {
@@ -65,7 +65,7 @@ mod tests {
             ("is", None),
             ("", None),
         ] {
-            assert_eq!(spelt_otherwise(name, &fields), field, "{name}");
+            assert_eq!(match_field(name, &fields), field, "{name}");
         }
     }
 }

@@ -12,7 +12,7 @@ pub(super) fn read(text: &[u8]) -> Result<Value, JsonError> {
         reader.at = '\u{feff}'.len_utf8();
     }
     let value = reader.value()?;
-    reader.skip_blanks();
+    reader.skip_whitespace();
     match reader.peek() {
         None => Ok(value),
         Some(_) => Err(reader.expected("end of text")),
@@ -34,7 +34,7 @@ impl Reader<'_> {
         if self.values > MAX_VALUES {
             return Err(JsonError::TooLarge { at: self.at });
         }
-        self.skip_blanks();
+        self.skip_whitespace();
         match self.peek() {
             Some(b'{') => self.nested(Self::object),
             Some(b'[') => self.nested(Self::array),
@@ -59,18 +59,18 @@ impl Reader<'_> {
     fn object(&mut self) -> Result<Value, JsonError> {
         let mut entries = Map::new();
         loop {
-            self.skip_blanks_and_commas();
+            self.skip_separators();
             if self.take(b'}') {
                 return Ok(Value::Object(entries));
             }
             let key = self.key()?;
-            self.skip_blanks();
+            self.skip_whitespace();
             if !self.take(b':') {
                 return Err(self.expected("':' after a name"));
             }
             let value = self.value()?;
             entries.insert(key, value);
-            self.skip_blanks();
+            self.skip_whitespace();
             if !matches!(self.peek(), Some(b',' | b'}')) {
                 return Err(self.expected("',' or '}'"));
             }
@@ -80,12 +80,12 @@ impl Reader<'_> {
     fn array(&mut self) -> Result<Value, JsonError> {
         let mut items = Vec::new();
         loop {
-            self.skip_blanks_and_commas();
+            self.skip_separators();
             if self.take(b']') {
                 return Ok(Value::Array(items));
             }
             items.push(self.value()?);
-            self.skip_blanks();
+            self.skip_whitespace();
             if !matches!(self.peek(), Some(b',' | b']')) {
                 return Err(self.expected("',' or ']'"));
             }
@@ -211,7 +211,7 @@ impl Reader<'_> {
         Ok(value)
     }
 
-    fn skip_blanks(&mut self) {
+    fn skip_whitespace(&mut self) {
         loop {
             let rest = &self.text[self.at..];
             self.at += rest.len() - rest.trim_start().len();
@@ -225,10 +225,10 @@ impl Reader<'_> {
         }
     }
 
-    fn skip_blanks_and_commas(&mut self) {
-        self.skip_blanks();
+    fn skip_separators(&mut self) {
+        self.skip_whitespace();
         while self.take(b',') {
-            self.skip_blanks();
+            self.skip_whitespace();
         }
     }
 

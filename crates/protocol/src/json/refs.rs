@@ -79,7 +79,7 @@ fn split_name(path: &str) -> (String, &str) {
     let mut characters = path.char_indices();
     while let Some((at, character)) = characters.next() {
         match character {
-            '\\' => name.extend(characters.next().map(|(_, protected)| protected)),
+            '\\' => name.extend(characters.next().map(|(_, escaped)| escaped)),
             '.' | '[' => return (name, &path[at..]),
             plain => name.push(plain),
         }

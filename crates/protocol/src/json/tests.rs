@@ -30,9 +30,9 @@ fn an_object_as_key_becomes_its_canonical_text() {
 }
 
 #[test]
-fn a_key_inside_a_key_is_refused_because_its_escapes_would_double_at_every_level() {
-    let refusal = JsonError::Syntax { at: 2, expected: "a plain name inside a key" };
-    assert_eq!(parse(b"{{{1:1}:1}:1}"), Err(refusal));
+fn object_key_inside_an_object_key_is_rejected() {
+    let error = JsonError::Syntax { at: 2, expected: "a plain name inside a key" };
+    assert_eq!(parse(b"{{{1:1}:1}:1}"), Err(error));
 }
 
 #[test]
@@ -43,7 +43,7 @@ fn every_escape_is_understood() {
 }
 
 #[test]
-fn malformed_texts_are_refused_with_their_place() {
+fn syntax_errors_report_their_position() {
     for (text, at, expected) in [
         ("", 0, "a value"),
         ("   ", 3, "a value"),
@@ -101,7 +101,7 @@ fn references_are_replaced_by_what_they_name() {
 }
 
 #[test]
-fn references_in_circles_and_to_nowhere_become_null() {
+fn cyclic_and_dangling_references_become_null() {
     for path in ["$", "@", "..", "$.missing", "$.list[9]", "$.list[x", "$.a.b", "", "$.", "$x"] {
         let text = format!(r#"{{"a":{{"$ref":"{path}"}},"list":[1]}}"#);
         assert_eq!(parse(text.as_bytes()), Ok(json!({"a": null, "list": [1]})), "{path}");
@@ -109,7 +109,7 @@ fn references_in_circles_and_to_nowhere_become_null() {
 }
 
 #[test]
-fn references_may_name_protected_and_quoted_names() {
+fn references_support_escaped_and_quoted_names() {
     for path in [r"$.x.T\\@G", r"$.x['T@G']", r"$['x'].T\\@G"] {
         let text = format!(r#"{{"a":{{"$ref":"{path}"}},"x":{{"T@G":1}}}}"#);
         assert_eq!(parse(text.as_bytes()), Ok(json!({"a": 1, "x": {"T@G": 1}})), "{path}");
@@ -215,7 +215,7 @@ fn nulls_and_unknown_fields_leave_the_defaults() {
 }
 
 #[test]
-fn values_that_do_not_fit_are_refused() {
+fn mismatched_values_are_rejected() {
     for (text, message) in [
         (r#"{"number":"x"}"#, "read json: expected a number in range, found text of 1 bytes"),
         (r#"{"number":[1]}"#, "read json: expected a number, found an array"),
@@ -223,8 +223,8 @@ fn values_that_do_not_fit_are_refused() {
         (r#"{"kind":2}"#, "read json: expected an enum's ordinal, found 2"),
         (r#"{"byId":{"x":"y"}}"#, "read json: expected a number as key"),
     ] {
-        let refusal = from_slice::<Sample>(text.as_bytes()).unwrap_err();
-        assert_eq!(refusal.to_string(), message, "{text}");
+        let error = from_slice::<Sample>(text.as_bytes()).unwrap_err();
+        assert_eq!(error.to_string(), message, "{text}");
     }
 }
 
@@ -271,14 +271,14 @@ fn any_tree() -> impl Strategy<Value = Value> {
 
 proptest! {
     #[test]
-    fn any_bytes_are_read_or_refused_within_the_depth(text in prop::collection::vec(any::<u8>(), 0..300)) {
+    fn any_bytes_are_parsed_or_rejected_within_the_depth(text in prop::collection::vec(any::<u8>(), 0..300)) {
         if let Ok(tree) = parse(&text) {
             prop_assert!(depth(&tree) <= MAX_DEPTH);
         }
     }
 
     #[test]
-    fn any_text_near_the_grammar_is_read_or_refused_within_the_depth(
+    fn any_text_near_the_grammar_is_parsed_or_rejected_within_the_depth(
         text in r#"[\{\}\[\]:,"'0-9a-f\\u$ .\-/*]{0,200}"#
     ) {
         if let Ok(tree) = parse(text.as_bytes()) {
@@ -304,7 +304,7 @@ proptest! {
     // Each case may fill its whole budget of values, so a few cases do.
     #![proptest_config(ProptestConfig::with_cases(8))]
     #[test]
-    fn any_references_end(paths in prop::collection::vec(r"\$(\.[ab](\[[0-3]\])?){0,3}", 0..8)) {
+    fn reference_expansion_terminates(paths in prop::collection::vec(r"\$(\.[ab](\[[0-3]\])?){0,3}", 0..8)) {
         let items: Vec<Value> = paths.iter().map(|path| json!({"$ref": path})).collect();
         let text = json!({"a": items, "b": {"a": items, "b": [1]}}).to_string();
         prop_assert!(depth(&parse(text.as_bytes()).unwrap()) <= MAX_DEPTH + 1);

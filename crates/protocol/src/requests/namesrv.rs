@@ -6,7 +6,7 @@ use super::headers;
 
 /// Part of the remark with which a Gantry name server rejects a route request (105) shortly after its start, while
 /// brokers may still register. The caller should retry before concluding that the topic does not exist.
-pub const ROUTES_COME_IN: &str = "brokers register still";
+pub const REGISTRATION_PENDING: &str = "brokers register still";
 
 headers! {
     /// GET_ROUTEINFO_BY_TOPIC (105).

@@ -255,7 +255,7 @@ mod tests {
     ];
 
     #[test]
-    fn both_spellings_in_both_encodings_are_one_send() {
+    fn v1_and_v2_keys_decode_equally_in_both_encodings() {
         let letters: Vec<String> = ('a'..='m').map(String::from).collect();
         let v2: Vec<(&str, &str)> = letters.iter().zip(V1).map(|(k, (_, v))| (k.as_str(), v)).collect();
         let mut all = Vec::new();
@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_of_the_client_for_cpp_is_one_although_it_writes_1() {
+    fn batch_flag_accepts_1_from_cpp_clients() {
         let mut fields = V1;
         for (written, batch) in [("1", true), ("true", true), ("0", false), ("false", false)] {
             fields[12].1 = written;

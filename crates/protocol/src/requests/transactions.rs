@@ -79,7 +79,7 @@ mod tests {
     use crate::message::offset_msg_id;
 
     #[test]
-    fn an_offset_id_names_a_place_in_the_log_and_no_other_id_does() {
+    fn physical_offset_is_parsed_only_from_offset_ids() {
         for host in ["10.0.0.1:10911", "[::1]:10911"] {
             assert_eq!(
                 physical_offset(&offset_msg_id(host.parse().unwrap(), 0x1_0000_00ff)),
