@@ -127,7 +127,7 @@ fn unicode_escape(chars: &mut std::str::Chars<'_>) -> Result<char, &'static str>
     }
     match char::decode_utf16(units).next() {
         Some(Ok(c)) => Ok(c),
-        _ => Err("half a character in a \\u escape"),
+        _ => Err("unpaired surrogate in a \\u escape"),
     }
 }
 
@@ -193,13 +193,13 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_is_no_setting_is_named_by_its_number() {
+    fn syntax_error_reports_the_line_number() {
         let cases = [
             ("a=1\nlistenPort\n", 2, "no `=` between key and value"),
             ("=1", 1, "no key before the `=`"),
             ("a=\\u00g1", 1, "\\u needs four hexadecimal digits"),
             ("a=\\u00", 1, "\\u needs four hexadecimal digits"),
-            ("a=\\ud800x", 1, "half a character in a \\u escape"),
+            ("a=\\ud800x", 1, "unpaired surrogate in a \\u escape"),
         ];
         for (text, line, problem) in cases {
             assert_eq!(parse(text), Err(SyntaxError { line, problem }), "{text}");
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_back() {
+    fn written_properties_round_trip() {
         let pairs = [
             pair("plain", "a=b:c #d"),
             pair("odd key=:", "  blanks around  "),

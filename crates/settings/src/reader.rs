@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use std::str::FromStr;
 use std::time::Duration;
 
-use super::sources::{ENV_PREFIX, env_name, means};
+use crate::environment::{ENV_PREFIX, env_name, matches_key};
 
 /// An invalid or missing setting.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -141,18 +141,22 @@ impl<'a> Reader<'a> {
     where
         T: FromStr + PartialOrd + Display,
     {
-        let words = format!("{} to {}", allowed.start(), allowed.end());
-        self.parsed(key, default, &words, |text| text.parse().ok().filter(|value| allowed.contains(value)))
+        let description = format!("{} to {}", allowed.start(), allowed.end());
+        self.parsed(key, default, &description, |text| {
+            text.parse().ok().filter(|value| allowed.contains(value))
+        })
     }
 
     /// Reads an amount of bytes: `65536`, `64KiB`, `1GiB`.
     pub fn bytes(&mut self, key: &'static str, default: u64, allowed: RangeInclusive<u64>) -> u64 {
-        let words = format!(
+        let description = format!(
             "{} to {} bytes, also with KiB, MiB or GiB",
-            bytes_in_words(*allowed.start()),
-            bytes_in_words(*allowed.end())
+            format_bytes(*allowed.start()),
+            format_bytes(*allowed.end())
         );
-        self.parsed(key, default, &words, |text| parse_bytes(text).filter(|value| allowed.contains(value)))
+        self.parsed(key, default, &description, |text| {
+            parse_bytes(text).filter(|value| allowed.contains(value))
+        })
     }
 
     /// Reads a duration that is given as a whole number of `unit`s, as are `default` and `allowed`.
@@ -163,19 +167,17 @@ impl<'a> Reader<'a> {
         default: u64,
         allowed: RangeInclusive<u64>,
     ) -> Duration {
-        let words = format!("{} to {} {}", allowed.start(), allowed.end(), unit.name());
-        unit.duration(
-            self.parsed(key, default, &words, |text| {
-                text.parse().ok().filter(|value| allowed.contains(value))
-            }),
-        )
+        let description = format!("{} to {} {}", allowed.start(), allowed.end(), unit.name());
+        unit.duration(self.parsed(key, default, &description, |text| {
+            text.parse().ok().filter(|value| allowed.contains(value))
+        }))
     }
 
     /// Reads one of several keywords, ignoring case.
-    pub fn choice<T: Clone>(&mut self, key: &'static str, default: T, words: &[(&str, T)]) -> T {
-        let allowed = words.iter().map(|(word, _)| *word).collect::<Vec<_>>().join(" or ");
+    pub fn choice<T: Clone>(&mut self, key: &'static str, default: T, choices: &[(&str, T)]) -> T {
+        let allowed = choices.iter().map(|(word, _)| *word).collect::<Vec<_>>().join(" or ");
         self.parsed(key, default, &allowed, |text| {
-            words.iter().find(|(word, _)| word.eq_ignore_ascii_case(text)).map(|(_, value)| value.clone())
+            choices.iter().find(|(word, _)| word.eq_ignore_ascii_case(text)).map(|(_, value)| value.clone())
         })
     }
 
@@ -202,7 +204,7 @@ impl<'a> Reader<'a> {
 
     /// Records that the value of `key` is invalid. If it conflicts with another setting, `allowed` should name that
     /// setting and its value.
-    pub fn refuse(&mut self, key: &'static str, allowed: &str) {
+    pub fn reject(&mut self, key: &'static str, allowed: &str) {
         let (given_as, value) = match self.given(key) {
             Some((name, value)) => (name, Some(value.to_owned())),
             None => (key, None),
@@ -244,7 +246,7 @@ impl<'a> Reader<'a> {
 
     fn given(&mut self, key: &'static str) -> Option<(&'a str, &'a str)> {
         self.known.insert(key);
-        let (name, value) = self.pairs.iter().rev().find(|(name, _)| means(name, key))?;
+        let (name, value) = self.pairs.iter().rev().find(|(name, _)| matches_key(name, key))?;
         (!value.is_empty()).then_some((name, value))
     }
 }
@@ -318,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_of_several_wins_and_the_environment_counts() {
+    fn last_value_wins_including_environment_variables() {
         let given = pairs(&[("listenPort", "1"), ("GANTRY_LISTEN_PORT", "2")]);
         assert_eq!(Reader::new(&given).number("listenPort", 0, 0..=9), 2);
         let given = pairs(&[("GANTRY_LISTEN_PORT", "2"), ("listenPort", "3")]);
@@ -336,7 +338,7 @@ mod tests {
         assert_eq!(reader.number("listenPort", 10911_u16, 1..=65535), 10911);
         reader.choice("flushDiskType", (), &[("ASYNC_FLUSH", ()), ("SYNC_FLUSH", ())]);
         reader.bytes("maxMessageSize", 4 << 20, 1024..=64 << 20);
-        reader.required("namesrvAddr", "host:port, several joined by ;");
+        reader.reject("namesrvAddr", "host:port, several joined by ;");
         let text = reader.finish().unwrap_err().to_string();
         assert_eq!(
             text,
@@ -353,13 +355,13 @@ mod tests {
     }
 
     #[test]
-    fn unknown_keys_are_reported_with_the_one_that_was_meant() {
+    fn unknown_keys_are_reported_with_a_suggestion() {
         let given = pairs(&[("lisenPort", "1"), ("sendThreadPool", "2"), ("GANTRY_SERVICE_HOST", "x")]);
         let mut reader = Reader::new(&given);
         reader.number("listenPort", 1, 1..=2);
-        let words: Vec<String> = reader.finish().unwrap().iter().map(UnknownKey::to_string).collect();
+        let messages: Vec<String> = reader.finish().unwrap().iter().map(UnknownKey::to_string).collect();
         assert_eq!(
-            words,
+            messages,
             ["unknown setting lisenPort, did you mean listenPort?", "unknown setting sendThreadPool"]
         );
     }
