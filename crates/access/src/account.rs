@@ -5,8 +5,8 @@ use std::fmt;
 use protocol::bodies::acl::{AclInfo, DISABLE, ENABLE, NORMAL, SUPER, UserInfo};
 use protocol::signature::{Key, Secret};
 
-use crate::refused::Invalid;
-use crate::rights::{Rights, either};
+use crate::error::InvalidEdit;
+use crate::permissions::{Permissions, parse_flag};
 
 /// What a user may do without any entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,26 +24,36 @@ pub struct Account {
     pub name: String,
     pub rank: Rank,
     pub(crate) disabled: bool,
-    pub(crate) rights: Rights,
+    pub(crate) permissions: Permissions,
     /// The accepted signing keys, each with an optional expiry in ms since the Unix epoch.
     keys: Vec<(Key, Option<i64>)>,
 }
 
 impl Account {
-    /// Makes an account of what a broker has answered. Without a password, no signature is right.
+    /// Creates an account from a broker's response. An account without a password accepts no signature.
     ///
     /// # Errors
-    /// A word or an entry that is not known.
-    pub fn from_wire(user: &UserInfo, acl: Option<&AclInfo>) -> Result<Account, Invalid> {
-        let rights = Rights::parse(acl.map_or(&[], |acl| &acl.policies))?;
-        Ok(Account::of(user, is_super(user)? == Some(true), is_disabled(user)? == Some(true), rights))
+    /// The user type, the user status or an ACL entry is invalid.
+    pub fn from_wire(user: &UserInfo, acl: Option<&AclInfo>) -> Result<Account, InvalidEdit> {
+        let permissions = Permissions::parse(acl.map_or(&[], |acl| &acl.policies))?;
+        Ok(Account::from_parts(
+            user,
+            is_super(user)? == Some(true),
+            is_disabled(user)? == Some(true),
+            permissions,
+        ))
     }
 
-    pub(crate) fn of(user: &UserInfo, is_super: bool, disabled: bool, rights: Rights) -> Account {
+    pub(crate) fn from_parts(
+        user: &UserInfo,
+        is_super: bool,
+        disabled: bool,
+        permissions: Permissions,
+    ) -> Account {
         let rank = if is_super { Rank::Super } else { Rank::Normal };
-        let mut account = Account { disabled, rights, ..Account::new(&user.username, rank) };
-        account.accept(user.password.as_ref(), None);
-        account.accept(user.previous_password.as_ref(), Some(user.previous_until_ms.unwrap_or(0)));
+        let mut account = Account { disabled, permissions, ..Account::new(&user.username, rank) };
+        account.add_key(user.password.as_ref(), None);
+        account.add_key(user.previous_password.as_ref(), Some(user.previous_until_ms.unwrap_or(0)));
         account
     }
 
@@ -51,14 +61,14 @@ impl Account {
         Account { name: name.to_owned(), rank, disabled: false, rights: Rights::default(), keys: Vec::new() }
     }
 
-    pub(crate) fn accept(&mut self, secret: Option<&Secret>, until_ms: Option<i64>) {
+    pub(crate) fn add_key(&mut self, secret: Option<&Secret>, until_ms: Option<i64>) {
         let secret = secret.filter(|secret| !secret.expose().is_empty());
         self.keys.extend(secret.map(|secret| (Key::new(secret), until_ms)));
     }
 
     /// Returns whether an unexpired key satisfies `verifies`. Reads the clock only for keys that have an expiry.
-    pub(crate) fn has_key(&self, fits: impl Fn(&Key) -> bool, now_ms: impl Fn() -> i64) -> bool {
-        self.keys.iter().any(|(key, until_ms)| until_ms.is_none_or(|until| now_ms() < until) && fits(key))
+    pub(crate) fn has_key(&self, verifies: impl Fn(&Key) -> bool, now_ms: impl Fn() -> i64) -> bool {
+        self.keys.iter().any(|(key, until_ms)| until_ms.is_none_or(|until| now_ms() < until) && verifies(key))
     }
 }
 
@@ -68,10 +78,10 @@ impl fmt::Debug for Account {
     }
 }
 
-pub(crate) fn is_super(user: &UserInfo) -> Result<Option<bool>, Invalid> {
-    either("userType", user.user_type.as_deref(), SUPER, NORMAL)
+pub(crate) fn is_super(user: &UserInfo) -> Result<Option<bool>, InvalidEdit> {
+    parse_flag("userType", user.user_type.as_deref(), SUPER, NORMAL)
 }
 
-pub(crate) fn is_disabled(user: &UserInfo) -> Result<Option<bool>, Invalid> {
-    either("userStatus", user.user_status.as_deref(), DISABLE, ENABLE)
+pub(crate) fn is_disabled(user: &UserInfo) -> Result<Option<bool>, InvalidEdit> {
+    parse_flag("userStatus", user.user_status.as_deref(), DISABLE, ENABLE)
 }

@@ -49,7 +49,7 @@ pub struct Policy {
 
 /// Authenticates and authorizes the requests of one server. A change of policy or users applies to every request that
 /// is checked after the changing call returns.
-pub struct Gate {
+pub struct Authorizer {
     server: Server,
     mode: AtomicU8,
     /// Incremented after each change of `directory`, to invalidate the connections' cached accounts.
@@ -68,7 +68,7 @@ struct Directory {
 
 /// Per-connection cache, so that consecutive requests of one user need no lookup and no allocation.
 #[derive(Default)]
-pub struct Visitor {
+pub struct AuthCache {
     fields: SortedFields,
     /// The directory generation at the last lookup, and the account that it found.
     last: Option<(u64, Arc<Account>)>,
@@ -76,16 +76,21 @@ pub struct Visitor {
 
 /// An authenticated caller.
 #[derive(Debug, Clone)]
-pub struct Who {
+pub struct Principal {
     pub account: Arc<Account>,
     /// The source address that ACL entries are matched against.
     pub from: IpAddr,
 }
 
-impl Gate {
-    /// Makes one that is off and knows nobody.
-    pub fn new(server: Server) -> Gate {
-        Gate { server, mode: AtomicU8::new(0), generation: AtomicU64::new(0), directory: ArcSwap::default() }
+impl Authorizer {
+    /// Creates an authorizer in mode `Off`, without users.
+    pub fn new(server: Server) -> Authorizer {
+        Authorizer {
+            server,
+            mode: AtomicU8::new(0),
+            generation: AtomicU64::new(0),
+            directory: ArcSwap::default(),
+        }
     }
 
     /// Returns whether requests must be checked. This atomic load is the only cost of mode `Off`.
@@ -110,38 +115,44 @@ impl Gate {
     /// The first reason to reject the request. The body is not decoded until the signature is verified.
     pub fn admit(
         &self,
-        visitor: &mut Visitor,
+        cache: &mut AuthCache,
         from: IpAddr,
         frame: &FrameView<'_>,
         now_ms: impl Fn() -> i64,
-    ) -> Result<(), Refused> {
+    ) -> Result<(), AccessDenied> {
         if self.server.is_public(RequestCode(frame.header.code)) {
             return Ok(());
         }
-        self.as_caller(visitor, from, frame, now_ms, |account, from, fields| {
+        self.with_authenticated(cache, from, frame, now_ms, |account, from, fields| {
             if self.server.is_for_members(frame) {
-                return self.authorize(account, &Need::Rank(Rank::Inner), from);
+                return self.authorize(account, &Requirement::Rank(Rank::Inner), from);
             }
             if account.rank >= Rank::Super {
                 return Ok(());
             }
-            let mut verdict = Ok(());
-            let read = self.server.needs(frame, fields, &mut |need| {
-                if verdict.is_ok() {
-                    verdict = self.authorize(account, &need, from);
+            let mut result = Ok(());
+            let read = self.server.requirements(frame, fields, &mut |requirement| {
+                if result.is_ok() {
+                    result = self.authorize(account, &requirement, from);
                 }
             });
-            read.map_err(|_| Refused::malformed(&account.name, "its body cannot be read")).and(verdict)
+            read.map_err(|_| AccessDenied::malformed(&account.name, "its body cannot be read")).and(result)
         })
     }
 
-    /// Returns who has signed a request, for the few whose answer depends on it.
+    /// Returns the user who signed a request, for handlers whose response depends on the user.
     ///
     /// # Errors
-    /// The request proves nobody's identity.
-    pub fn identify(&self, from: IpAddr, frame: &FrameView<'_>, now_ms: i64) -> Result<Who, Refused> {
-        let who = |account: &Arc<Account>, from, _: &SortedFields| Ok(Who { account: account.clone(), from });
-        self.as_caller(&mut Visitor::default(), from, frame, || now_ms, who)
+    /// The request cannot be authenticated.
+    pub fn identify(
+        &self,
+        from: IpAddr,
+        frame: &FrameView<'_>,
+        now_ms: i64,
+    ) -> Result<Principal, AccessDenied> {
+        let principal =
+            |account: &Arc<Account>, from, _: &SortedFields| Ok(Principal { account: account.clone(), from });
+        self.with_authenticated(&mut AuthCache::default(), from, frame, || now_ms, principal)
     }
 
     /// Returns the account `name` if `mac` is its signature of `content`. Used by the proxy and the gateway.
@@ -154,20 +165,25 @@ impl Gate {
         content: &[u8],
         mac: &[u8],
         now_ms: i64,
-    ) -> Result<Arc<Account>, Refused> {
-        let account = self.enabled(name)?;
+    ) -> Result<Arc<Account>, AccessDenied> {
+        let account = self.enabled_account(name)?;
         let is_signed = account.has_key(|key| key.verifies(content, mac), || now_ms);
-        if is_signed { Ok(account) } else { Err(Refused::signature(name)) }
+        if is_signed { Ok(account) } else { Err(AccessDenied::signature(name)) }
     }
 
-    /// Decides one need.
+    /// Checks one requirement against an account.
     ///
     /// # Errors
-    /// The user may not.
-    pub fn authorize(&self, account: &Account, need: &Need<'_>, from: IpAddr) -> Result<(), Refused> {
-        let refuse = |reason, kind: Kind, name: Option<&str>, why| {
+    /// The user lacks the permission.
+    pub fn authorize(
+        &self,
+        account: &Account,
+        requirement: &Requirement<'_>,
+        from: IpAddr,
+    ) -> Result<(), AccessDenied> {
+        let deny = |reason, kind: Kind, name: Option<&str>, detail| {
             let resource = format!("{kind:?}:{}", name.unwrap_or("*"));
-            Err(Refused::forbidden(reason, &account.name, &resource, from, why))
+            Err(AccessDenied::forbidden(reason, &account.name, &resource, from, detail))
         };
         let cluster = self.server.cluster();
         let (kind, name, actions) = match *need {
@@ -184,11 +200,11 @@ impl Gate {
         };
         // The default never applies to the cluster: a user who may update the cluster can remove any `Deny`.
         let by_default = || kind != Kind::Cluster && self.directory.load().default == Decision::Allow;
-        match account.rights.decide(kind, name, actions, from) {
-            Some(Decision::Deny) => refuse(Reason::Denied, kind, name, "the decision is deny"),
-            None if !by_default() => refuse(Reason::NoRight, kind, name, "no matched policies"),
+        match account.permissions.decide(kind, name, actions, from) {
+            Some(Decision::Deny) => deny(Reason::Denied, kind, name, "the decision is deny"),
+            None if !by_default() => deny(Reason::NoPermission, kind, name, "no matched policies"),
             _ if kind == Kind::Topic && name.is_some_and(|name| SHARED_TOPICS.contains(&name)) => {
-                self.authorize(account, &Need::Cluster(Actions::GET), from)
+                self.authorize(account, &Requirement::Cluster(Actions::GET), from)
             }
             _ => Ok(()),
         }
@@ -204,11 +220,11 @@ impl Gate {
     ///
     /// # Errors
     /// The name is empty, or the user is unknown or disabled.
-    pub fn enabled(&self, name: &str) -> Result<Arc<Account>, Refused> {
+    pub fn enabled_account(&self, name: &str) -> Result<Arc<Account>, AccessDenied> {
         match self.account(name) {
-            _ if name.is_empty() => Err(Refused::unsigned()),
-            None => Err(Refused::unknown(name)),
-            Some(account) if account.disabled => Err(Refused::disabled(name)),
+            _ if name.is_empty() => Err(AccessDenied::unsigned()),
+            None => Err(AccessDenied::unknown(name)),
+            Some(account) if account.disabled => Err(AccessDenied::disabled(name)),
             Some(account) => Ok(account),
         }
     }
@@ -226,7 +242,7 @@ impl Gate {
                 let account =
                     configured.entry(user.clone()).or_insert_with(|| Arc::new(Account::new(user, rank)));
                 if account.rank == rank {
-                    Arc::make_mut(account).accept(Some(secret), None);
+                    Arc::make_mut(account).add_key(Some(secret), None);
                 }
             }
         }
@@ -267,22 +283,22 @@ impl Gate {
 
     /// Authenticates a request and calls `then` with the effective user and source address. The inner user may
     /// substitute both with the `onBehalfOf` field.
-    fn as_caller<T>(
+    fn with_authenticated<T>(
         &self,
-        Visitor { fields, last }: &mut Visitor,
+        AuthCache { fields, last }: &mut AuthCache,
         from: IpAddr,
         frame: &FrameView<'_>,
         now_ms: impl Fn() -> i64,
-        then: impl FnOnce(&Arc<Account>, IpAddr, &SortedFields) -> Result<T, Refused>,
-    ) -> Result<T, Refused> {
+        then: impl FnOnce(&Arc<Account>, IpAddr, &SortedFields) -> Result<T, AccessDenied>,
+    ) -> Result<T, AccessDenied> {
         let read = fields.read(&frame.header.ext);
         let name = fields.get(ACCESS_KEY).unwrap_or("");
-        let verdict = read.map_err(|why| Refused::malformed(name, why)).and_then(|()| {
-            let account = self.remembered(last, name)?;
+        let result = read.map_err(|detail| AccessDenied::malformed(name, detail)).and_then(|()| {
+            let account = self.cached_account(last, name)?;
             if !account
                 .has_key(|key| fields.is_signed_with(key, RequestCode(frame.header.code), frame.body), now_ms)
             {
-                return Err(Refused::signature(name));
+                return Err(AccessDenied::signature(name));
             }
             let Some(client) = (account.rank == Rank::Inner).then(|| fields.get(ON_BEHALF_OF)).flatten()
             else {
@@ -290,23 +306,23 @@ impl Gate {
             };
             let client = client.rsplit_once('@').and_then(|(name, from)| Some((name, from.parse().ok()?)));
             let (name, from) =
-                client.ok_or_else(|| Refused::malformed(name, "onBehalfOf is not name@address"))?;
-            then(&self.enabled(name)?, from, fields)
+                client.ok_or_else(|| AccessDenied::malformed(name, "onBehalfOf is not name@address"))?;
+            then(&self.enabled_account(name)?, from, fields)
         });
         fields.clear();
-        verdict
+        result
     }
 
-    fn remembered<'v>(
+    fn cached_account<'v>(
         &self,
         last: &'v mut Option<(u64, Arc<Account>)>,
         name: &str,
-    ) -> Result<&'v Arc<Account>, Refused> {
+    ) -> Result<&'v Arc<Account>, AccessDenied> {
         // Load the generation before the directory, so that the next request detects a change in between.
         let generation = self.generation.load(Ordering::Acquire);
         let account = match last.take() {
-            Some((of, account)) if of == generation && account.name == name => account,
-            _ => self.enabled(name)?,
+            Some((cached, account)) if cached == generation && account.name == name => account,
+            _ => self.enabled_account(name)?,
         };
         Ok(&last.insert((generation, account)).1)
     }

@@ -20,7 +20,7 @@ pub enum Reason {
     /// The signature is wrong.
     Signature,
     /// No ACL entry grants the permission, or the user's rank is too low.
-    NoRight,
+    NoPermission,
     /// The deciding entry is a `Deny`.
     Denied,
     /// The request is too malformed to determine what it requires.
@@ -46,46 +46,52 @@ impl Reason {
 /// A rejection by the authorizer. Its response code is always NO_PERMISSION (16).
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{remark}")]
-pub struct Refused {
+pub struct AccessDenied {
     pub reason: Reason,
     /// The user that the request names, escaped and truncated for logging. Empty if it names none.
     pub user: String,
     remark: String,
 }
 
-impl Refused {
+impl AccessDenied {
     /// Creates the error for a request without credentials.
-    pub fn unsigned() -> Refused {
-        Refused::new(Reason::Unsigned, "", |_| "username cannot be null.".to_owned())
+    pub fn unsigned() -> AccessDenied {
+        AccessDenied::new(Reason::Unsigned, "", |_| "username cannot be null.".to_owned())
     }
 
-    pub(crate) fn unknown(user: &str) -> Refused {
-        Refused::new(Reason::UnknownUser, user, |user| format!("User:{user} is not found."))
+    pub(crate) fn unknown(user: &str) -> AccessDenied {
+        AccessDenied::new(Reason::UnknownUser, user, |user| format!("User:{user} is not found."))
     }
 
-    pub(crate) fn disabled(user: &str) -> Refused {
-        Refused::new(Reason::Disabled, user, |user| format!("User:{user} is disabled."))
+    pub(crate) fn disabled(user: &str) -> AccessDenied {
+        AccessDenied::new(Reason::Disabled, user, |user| format!("User:{user} is disabled."))
     }
 
-    pub(crate) fn signature(user: &str) -> Refused {
-        Refused::new(Reason::Signature, user, |_| "check signature failed.".to_owned())
+    pub(crate) fn signature(user: &str) -> AccessDenied {
+        AccessDenied::new(Reason::Signature, user, |_| "check signature failed.".to_owned())
     }
 
-    pub(crate) fn malformed(user: &str, why: impl std::fmt::Display) -> Refused {
-        Refused::new(Reason::Malformed, user, |_| format!("the request cannot be authorized: {why}."))
+    pub(crate) fn malformed(user: &str, detail: impl std::fmt::Display) -> AccessDenied {
+        AccessDenied::new(Reason::Malformed, user, |_| format!("the request cannot be authorized: {detail}."))
     }
 
-    pub(crate) fn forbidden(reason: Reason, user: &str, resource: &str, from: IpAddr, why: &str) -> Refused {
+    pub(crate) fn forbidden(
+        reason: Reason,
+        user: &str,
+        resource: &str,
+        from: IpAddr,
+        detail: &str,
+    ) -> AccessDenied {
         let resource = printable(resource);
-        Refused::new(reason, user, |user| {
-            format!("User:{user} has no permission to access {resource} from {from}, {why}.")
+        AccessDenied::new(reason, user, |user| {
+            format!("User:{user} has no permission to access {resource} from {from}, {detail}.")
         })
     }
 
     #[cold]
-    fn new(reason: Reason, user: &str, remark: impl FnOnce(&str) -> String) -> Refused {
+    fn new(reason: Reason, user: &str, remark: impl FnOnce(&str) -> String) -> AccessDenied {
         let user = printable(user);
-        Refused { reason, remark: remark(&user), user }
+        AccessDenied { reason, remark: remark(&user), user }
     }
 }
 
@@ -96,15 +102,15 @@ pub(crate) fn printable(name: &str) -> String {
 /// The error for an invalid change of a user or an ACL.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{remark}")]
-pub struct Invalid {
+pub struct InvalidEdit {
     /// The response code.
     pub code: ResponseCode,
     /// The remark of the response.
     pub remark: String,
 }
 
-impl Invalid {
-    pub(crate) fn new(remark: impl Into<String>) -> Invalid {
-        Invalid { code: ResponseCode::NO_PERMISSION, remark: remark.into() }
+impl InvalidEdit {
+    pub(crate) fn new(remark: impl Into<String>) -> InvalidEdit {
+        InvalidEdit { code: ResponseCode::NO_PERMISSION, remark: remark.into() }
     }
 }

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use protocol::bodies::acl::{ALLOW, CUSTOM, DEFAULT, DENY, EntryInfo, PolicyInfo};
 use serde::{Deserialize, Serialize};
 
-use crate::refused::Invalid;
+use crate::error::InvalidEdit;
 use crate::resource::{Actions, Kind, Network, Pattern};
 
 /// The effect of an ACL entry.
@@ -21,7 +21,7 @@ pub enum Decision {
 /// All ACL entries of a user. Serialized in their wire format.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "Vec<PolicyInfo>", into = "Vec<PolicyInfo>")]
-pub struct Rights(Vec<Entry>);
+pub struct Permissions(Vec<Entry>);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Entry {
@@ -36,12 +36,12 @@ struct Entry {
     wire: EntryInfo,
 }
 
-impl Rights {
+impl Permissions {
     /// Parses policies. If two entries have the same policy type and resource, the later one wins.
     ///
     /// # Errors
     /// The first invalid entry.
-    pub fn parse(policies: &[PolicyInfo]) -> Result<Rights, Invalid> {
+    pub fn parse(policies: &[PolicyInfo]) -> Result<Permissions, InvalidEdit> {
         let mut entries = Vec::new();
         for policy in policies {
             let is_default = is_default(policy.policy_type.as_deref())?;
@@ -49,7 +49,7 @@ impl Rights {
                 entries.push(Entry::parse(is_default, entry)?);
             }
         }
-        Ok(Rights::sorted(entries))
+        Ok(Permissions::sorted(entries))
     }
 
     /// Returns the entries whose resource contains `filter`, in their wire format.
@@ -77,68 +77,68 @@ impl Rights {
         self.0.is_empty()
     }
 
-    pub(crate) fn with(&self, newer: &Rights) -> Rights {
-        Rights::sorted([&self.0[..], &newer.0[..]].concat())
+    pub(crate) fn with(&self, newer: &Permissions) -> Permissions {
+        Permissions::sorted([&self.0[..], &newer.0[..]].concat())
     }
 
-    pub(crate) fn without(&self, is_default: bool, pattern: &Pattern) -> Rights {
-        self.only(|entry| (entry.is_default, &entry.pattern) != (is_default, pattern))
+    pub(crate) fn without(&self, is_default: bool, pattern: &Pattern) -> Permissions {
+        self.filtered(|entry| (entry.is_default, &entry.pattern) != (is_default, pattern))
     }
 
     /// Returns the `Get` and `Update` entries that match a cluster, if at least one of them is an `Allow`.
-    pub(crate) fn on_cluster(&self, cluster: &str) -> Option<Rights> {
+    pub(crate) fn on_cluster(&self, cluster: &str) -> Option<Permissions> {
         let actions = Actions::GET | Actions::UPDATE;
         let own =
-            self.only(|e| e.actions.overlap(actions) && e.pattern.matches(Kind::Cluster, Some(cluster)));
+            self.filtered(|e| e.actions.overlap(actions) && e.pattern.matches(Kind::Cluster, Some(cluster)));
         own.0.iter().any(|entry| entry.decision == Decision::Allow).then_some(own)
     }
 
-    fn only(&self, keep: impl Fn(&&Entry) -> bool) -> Rights {
-        Rights(self.0.iter().filter(keep).cloned().collect())
+    fn filtered(&self, keep: impl Fn(&&Entry) -> bool) -> Permissions {
+        Permissions(self.0.iter().filter(keep).cloned().collect())
     }
 
     /// Sorts entries by precedence and keeps the last of any duplicates. Two different patterns of equal precedence
     /// never match the same name, so there are no ties.
-    fn sorted(mut entries: Vec<Entry>) -> Rights {
+    fn sorted(mut entries: Vec<Entry>) -> Permissions {
         entries.reverse();
         entries.sort_by(|a, b| {
             (a.is_default, a.pattern.precedence()).cmp(&(b.is_default, b.pattern.precedence()))
         });
         entries.dedup_by(|a, b| a.is_default == b.is_default && a.pattern == b.pattern);
-        Rights(entries)
+        Permissions(entries)
     }
 }
 
-impl TryFrom<Vec<PolicyInfo>> for Rights {
-    type Error = Invalid;
+impl TryFrom<Vec<PolicyInfo>> for Permissions {
+    type Error = InvalidEdit;
 
-    fn try_from(policies: Vec<PolicyInfo>) -> Result<Rights, Invalid> {
-        Rights::parse(&policies)
+    fn try_from(policies: Vec<PolicyInfo>) -> Result<Permissions, InvalidEdit> {
+        Permissions::parse(&policies)
     }
 }
 
-impl From<Rights> for Vec<PolicyInfo> {
-    fn from(rights: Rights) -> Self {
-        rights.policies("")
+impl From<Permissions> for Vec<PolicyInfo> {
+    fn from(permissions: Permissions) -> Self {
+        permissions.policies("")
     }
 }
 
 impl Entry {
-    fn parse(is_default: bool, entry: &EntryInfo) -> Result<Entry, Invalid> {
+    fn parse(is_default: bool, entry: &EntryInfo) -> Result<Entry, InvalidEdit> {
         let pattern = pattern(&entry.resource)?;
         if entry.actions.iter().any(|word| word.eq_ignore_ascii_case("Any")) {
-            return Err(Invalid::new("The actions can not be Any."));
+            return Err(InvalidEdit::new("The actions can not be Any."));
         }
         // As in Java, unknown words are skipped.
         let known: Vec<_> = entry.actions.iter().filter_map(|word| Actions::parse(word)).collect();
         let actions = known.iter().map(|(_, action)| *action).reduce(|a, b| a | b);
-        let actions = actions.ok_or_else(|| Invalid::new("The actions is empty."))?;
+        let actions = actions.ok_or_else(|| InvalidEdit::new("The actions is empty."))?;
         let sources: Option<_> = entry.source_ips.iter().map(|text| Network::parse(text)).collect();
-        let sources = sources.ok_or_else(|| Invalid::new("The source ip is invalid."))?;
+        let sources = sources.ok_or_else(|| InvalidEdit::new("The source ip is invalid."))?;
         let (word, decision) = [(ALLOW, Decision::Allow), (DENY, Decision::Deny)]
             .into_iter()
             .find(|(word, _)| word.eq_ignore_ascii_case(&entry.decision))
-            .ok_or_else(|| Invalid::new("The decision is null or illegal."))?;
+            .ok_or_else(|| InvalidEdit::new("The decision is null or illegal."))?;
         let wire = EntryInfo {
             actions: known.iter().map(|(word, _)| (*word).to_owned()).collect(),
             decision: word.to_owned(),
@@ -149,20 +149,25 @@ impl Entry {
     }
 }
 
-pub(crate) fn pattern(resource: &str) -> Result<Pattern, Invalid> {
-    Pattern::parse(resource).ok_or_else(|| Invalid::new("The resource is null."))
+pub(crate) fn pattern(resource: &str) -> Result<Pattern, InvalidEdit> {
+    Pattern::parse(resource).ok_or_else(|| InvalidEdit::new("The resource is null."))
 }
 
-pub(crate) fn is_default(policy_type: Option<&str>) -> Result<bool, Invalid> {
-    Ok(either("policyType", policy_type, DEFAULT, CUSTOM)?.unwrap_or(false))
+pub(crate) fn is_default(policy_type: Option<&str>) -> Result<bool, InvalidEdit> {
+    Ok(parse_flag("policyType", policy_type, DEFAULT, CUSTOM)?.unwrap_or(false))
 }
 
-/// Reads a field that has one of two words, or none.
-pub(crate) fn either(field: &str, word: Option<&str>, yes: &str, no: &str) -> Result<Option<bool>, Invalid> {
+/// Parses an optional field with two possible values: `yes` gives `true`, `no` gives `false`.
+pub(crate) fn parse_flag(
+    field: &str,
+    word: Option<&str>,
+    yes: &str,
+    no: &str,
+) -> Result<Option<bool>, InvalidEdit> {
     match word.map(str::trim) {
         None | Some("") => Ok(None),
         Some(word) if word.eq_ignore_ascii_case(yes) => Ok(Some(true)),
         Some(word) if word.eq_ignore_ascii_case(no) => Ok(Some(false)),
-        Some(word) => Err(Invalid::new(format!("{field} {word:.40} is neither {yes} nor {no}"))),
+        Some(word) => Err(InvalidEdit::new(format!("{field} {word:.40} is neither {yes} nor {no}"))),
     }
 }

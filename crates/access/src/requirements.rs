@@ -17,7 +17,7 @@ use protocol::pop;
 use protocol::signature::SortedFields;
 
 use crate::account::Rank;
-use crate::refused::printable;
+use crate::error::printable;
 use crate::resource::{Actions, Kind};
 use crate::user::subject_of;
 
@@ -26,7 +26,7 @@ const MAX_AUDITED: usize = 200;
 
 /// One permission that a request requires. If it has several actions, any one of them is sufficient.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Need<'a> {
+pub enum Requirement<'a> {
     /// An action on a topic or a group.
     On(Kind, &'a str, Actions),
     /// An action on the server's cluster.
@@ -35,27 +35,27 @@ pub enum Need<'a> {
     Rank(Rank),
 }
 
-impl<'a> Need<'a> {
+impl<'a> Requirement<'a> {
     /// An action on a topic. A retry topic belongs to its group, whose consumers also send to it.
-    pub fn topic(name: &'a str, actions: Actions) -> Need<'a> {
+    pub fn topic(name: &'a str, actions: Actions) -> Requirement<'a> {
         match name.strip_prefix(RETRY_PREFIX) {
             Some(rest) => {
                 let group = rest.split_once('+').map_or(rest, |(group, _)| group);
-                Need::group(group, if actions == Actions::PUB { Actions::SUB } else { actions })
+                Requirement::group(group, if actions == Actions::PUB { Actions::SUB } else { actions })
             }
-            None if HIDDEN_TOPICS.contains(&name) => Need::Rank(Rank::Super),
-            None => Need::On(Kind::Topic, name, actions),
+            None if HIDDEN_TOPICS.contains(&name) => Requirement::Rank(Rank::Super),
+            None => Requirement::On(Kind::Topic, name, actions),
         }
     }
 
     /// An action on a consumer group.
-    pub fn group(name: &'a str, actions: Actions) -> Need<'a> {
-        Need::On(Kind::Group, name, actions)
+    pub fn group(name: &'a str, actions: Actions) -> Requirement<'a> {
+        Requirement::On(Kind::Group, name, actions)
     }
 
     /// `Sub` on the topic from which a group received a message. A POP retry topic counts as its original topic.
-    pub fn delivered(topic: &'a str, group: &str) -> Need<'a> {
-        Need::topic(pop::origin(topic, group).unwrap_or(topic), Actions::SUB)
+    pub fn delivered(topic: &'a str, group: &str) -> Requirement<'a> {
+        Requirement::topic(pop::origin(topic, group).unwrap_or(topic), Actions::SUB)
     }
 }
 
@@ -122,7 +122,7 @@ impl Server {
 
     /// Returns the resources that an administrative change affects, for the audit log. Returns `None` for any other
     /// request.
-    pub fn audited(&self, frame: &FrameView<'_>) -> Option<String> {
+    pub fn audit_subject(&self, frame: &FrameView<'_>) -> Option<String> {
         let named =
             |kind, field| format!("{kind}:{}", printable(&frame.header.ext.get(field).unwrap_or_default()));
         Some(match Code(frame.header.code) {
@@ -166,22 +166,22 @@ impl Server {
     }
 
     /// Calls `require` with each requirement of a request, in the order in which Java RocketMQ checks them.
-    pub(crate) fn needs(
+    pub(crate) fn requirements(
         &self,
         frame: &FrameView<'_>,
         fields: &SortedFields,
-        need: &mut dyn FnMut(Need<'_>),
+        require: &mut dyn FnMut(Requirement<'_>),
     ) -> Result<(), JsonError> {
         match self {
-            Server::Broker { .. } => return at_broker(frame, fields, need),
-            Server::NameServer => need(at_name_server(Code(frame.header.code))),
-            Server::Controller => need(Need::Rank(Rank::Super)),
+            Server::Broker { .. } => return broker_requirements(frame, fields, require),
+            Server::NameServer => require(name_server_requirement(Code(frame.header.code))),
+            Server::Controller => require(Requirement::Rank(Rank::Super)),
         }
         Ok(())
     }
 }
 
-fn at_name_server(code: Code) -> Need<'static> {
+fn name_server_requirement(code: Code) -> Requirement<'static> {
     match code {
         Code::PUT_KV_CONFIG
         | Code::DELETE_KV_CONFIG
@@ -189,27 +189,27 @@ fn at_name_server(code: Code) -> Need<'static> {
         | Code::ADD_WRITE_PERM_OF_BROKER
         | Code::DELETE_TOPIC_IN_NAMESRV
         | Code::REGISTER_TOPIC_IN_NAMESRV
-        | Code::UPDATE_NAMESRV_CONFIG => Need::Cluster(Actions::UPDATE),
-        Code::GET_NAMESRV_CONFIG => Need::Cluster(Actions::GET),
-        _ => Need::Rank(Rank::Super),
+        | Code::UPDATE_NAMESRV_CONFIG => Requirement::Cluster(Actions::UPDATE),
+        Code::GET_NAMESRV_CONFIG => Requirement::Cluster(Actions::GET),
+        _ => Requirement::Rank(Rank::Super),
     }
 }
 
-fn at_broker(
+fn broker_requirements(
     frame: &FrameView<'_>,
     fields: &SortedFields,
-    need: &mut dyn FnMut(Need<'_>),
+    require: &mut dyn FnMut(Requirement<'_>),
 ) -> Result<(), JsonError> {
     let (sub, get, update) = (Actions::SUB, Actions::GET, Actions::UPDATE);
     // A missing required field counts as the empty name, which only wildcards match. The handler then rejects the
     // request.
     let name = |field| fields.get(field).unwrap_or("");
     let given = |field| fields.get(field).filter(|name| !name.trim().is_empty());
-    let topic = |actions| Some(Need::topic(name("topic"), actions));
-    let topic_if_given = |actions| given("topic").map(|name| Need::topic(name, actions));
-    let group = |field, actions| Some(Need::group(name(field), actions));
+    let topic = |actions| Some(Requirement::topic(name("topic"), actions));
+    let topic_if_given = |actions| given("topic").map(|name| Requirement::topic(name, actions));
+    let group = |field, actions| Some(Requirement::group(name(field), actions));
     let consumers = |actions| group("consumerGroup", actions);
-    let needs: &[Option<Need<'_>>] = match Code(frame.header.code) {
+    let requirements: &[Option<Requirement<'_>>] = match Code(frame.header.code) {
         // For all of these codes the handler accepts `topic` or its short form `b`, so both are checked.
         Code::SEND_MESSAGE
         | Code::SEND_MESSAGE_V2
@@ -217,7 +217,7 @@ fn at_broker(
         | Code::SEND_REPLY_MESSAGE
         | Code::SEND_REPLY_MESSAGE_V2 => &match [fields.get("b"), fields.get("topic")] {
             [None, None] => [topic(Actions::PUB), None],
-            names => names.map(|name| Some(Need::topic(name?, Actions::PUB))),
+            names => names.map(|name| Some(Requirement::topic(name?, Actions::PUB))),
         },
         Code::RECALL_MESSAGE => &[topic(Actions::PUB)],
 
@@ -226,7 +226,7 @@ fn at_broker(
             &[consumers(sub), topic(sub)]
         }
         Code::ACK_MESSAGE | Code::CHANGE_MESSAGE_INVISIBLETIME => {
-            &[consumers(sub), Some(Need::delivered(name("topic"), name("consumerGroup")))]
+            &[consumers(sub), Some(Requirement::delivered(name("topic"), name("consumerGroup")))]
         }
         Code::UNREGISTER_CLIENT => &[given("consumerGroup").and(consumers(sub))],
         Code::GET_CONSUMER_LIST_BY_GROUP => &[consumers(sub | get)],
@@ -262,12 +262,14 @@ fn at_broker(
         | Code::GET_TOPIC_CONFIG
         | Code::GET_PARENT_TOPIC_INFO => &[topic(get)],
         Code::QUERY_CONSUME_QUEUE => &[topic(get), given("consumerGroup").and(consumers(get))],
-        Code::GET_LITE_TOPIC_INFO => &[Some(Need::topic(name("parentTopic"), get))],
-        Code::GET_LITE_CLIENT_INFO => &[group("group", get), Some(Need::topic(name("parentTopic"), get))],
+        Code::GET_LITE_TOPIC_INFO => &[Some(Requirement::topic(name("parentTopic"), get))],
+        Code::GET_LITE_CLIENT_INFO => {
+            &[group("group", get), Some(Requirement::topic(name("parentTopic"), get))]
+        }
         Code::GET_CONSUMER_CONNECTION_LIST | Code::GET_CONSUMER_RUNNING_INFO => &[consumers(get)],
         Code::GET_CONSUME_STATS => {
             let listed = name("topicList").split(';').map(str::trim).filter(|name| !name.is_empty());
-            listed.for_each(|name| need(Need::topic(name, get)));
+            listed.for_each(|name| require(Requirement::topic(name, get)));
             &[consumers(get), topic_if_given(get)]
         }
         Code::QUERY_TOPICS_BY_CONSUMER
@@ -279,10 +281,10 @@ fn at_broker(
         }
         Code::QUERY_CORRECTION_OFFSET => &[group("compareGroup", get), topic(get)],
         Code::GET_ALL_TOPIC_CONFIG | Code::GET_SYSTEM_TOPIC_LIST_FROM_BROKER => {
-            &[Some(Need::topic("*", Actions::LIST))]
+            &[Some(Requirement::topic("*", Actions::LIST))]
         }
         Code::GET_ALL_SUBSCRIPTIONGROUP_CONFIG | Code::GET_ALL_MESSAGE_REQUEST_MODE => {
-            &[Some(Need::group("*", Actions::LIST))]
+            &[Some(Requirement::group("*", Actions::LIST))]
         }
 
         Code::GET_BROKER_CONFIG
@@ -302,41 +304,49 @@ fn at_broker(
         | Code::GET_USER
         | Code::LIST_USER
         | Code::GET_ACL
-        | Code::LIST_ACL => &[Some(Need::Cluster(get))],
+        | Code::LIST_ACL => &[Some(Requirement::Cluster(get))],
         Code::UPDATE_BROKER_CONFIG
         | Code::CLEAN_EXPIRED_CONSUMEQUEUE
         | Code::CLEAN_UNUSED_TOPIC
-        | Code::DELETE_EXPIRED_COMMITLOG => &[Some(Need::Cluster(update))],
-        code if changes_users(code) => &[Some(Need::Cluster(update))],
-        code => return of_body(code, frame.body, need),
+        | Code::DELETE_EXPIRED_COMMITLOG => &[Some(Requirement::Cluster(update))],
+        code if changes_users(code) => &[Some(Requirement::Cluster(update))],
+        code => return body_requirements(code, frame.body, require),
     };
-    needs.iter().flatten().copied().for_each(need);
+    requirements.iter().flatten().copied().for_each(require);
     Ok(())
 }
 
-/// Bodies are read into the types that their handlers read, so both see the same names.
-fn of_body(code: Code, body: &[u8], need: &mut dyn FnMut(Need<'_>)) -> Result<(), JsonError> {
+/// Reports the requirements of a request that names its resources in the body. The body is decoded into the handler's
+/// own type, so both see the same names.
+fn body_requirements(
+    code: Code,
+    body: &[u8],
+    require: &mut dyn FnMut(Requirement<'_>),
+) -> Result<(), JsonError> {
     let sub = Actions::SUB;
     let mut both = |group: &str, topic: &str, actions| {
-        need(Need::group(group, actions));
-        need(Need::topic(topic, actions));
+        require(Requirement::group(group, actions));
+        require(Requirement::topic(topic, actions));
     };
     match code {
         Code::HEART_BEAT => {
             for consumer in HeartbeatData::decode(body)?.consumer_data_set {
-                need(Need::group(&consumer.group_name, sub));
-                consumer.subscription_data_set.iter().for_each(|data| need(Need::topic(&data.topic, sub)));
+                require(Requirement::group(&consumer.group_name, sub));
+                consumer
+                    .subscription_data_set
+                    .iter()
+                    .for_each(|data| require(Requirement::topic(&data.topic, sub)));
             }
         }
         Code::LOCK_BATCH_MQ | Code::UNLOCK_BATCH_MQ => {
             let batch = LockBatch::decode(body)?;
-            need(Need::group(&batch.consumer_group, sub));
-            batch.mq_set.iter().for_each(|queue| need(Need::topic(&queue.topic, sub)));
+            require(Requirement::group(&batch.consumer_group, sub));
+            batch.mq_set.iter().for_each(|queue| require(Requirement::topic(&queue.topic, sub)));
         }
         Code::BATCH_ACK_MESSAGE => {
             for ack in BatchAcks::decode(body)?.acks {
-                need(Need::group(&ack.consumer_group, sub));
-                need(Need::delivered(&ack.topic, &ack.consumer_group));
+                require(Requirement::group(&ack.consumer_group, sub));
+                require(Requirement::delivered(&ack.topic, &ack.consumer_group));
             }
         }
         Code::CHECK_CLIENT_CONFIG => {
@@ -354,18 +364,18 @@ fn of_body(code: Code, body: &[u8], need: &mut dyn FnMut(Need<'_>)) -> Result<()
             .for_each(|r| both(&r.group, &r.topic, sub)),
         Code::UPDATE_AND_CREATE_TOPIC_LIST => {
             for topic in CreateTopicList::decode(body)?.topic_config_list {
-                need(Need::topic(&topic.topic_name, Actions::CREATE));
+                require(Requirement::topic(&topic.topic_name, Actions::CREATE));
             }
         }
         Code::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP => {
-            need(Need::group(&SubscriptionGroupConfig::decode(body)?.group_name, Actions::CREATE))
+            require(Requirement::group(&SubscriptionGroupConfig::decode(body)?.group_name, Actions::CREATE))
         }
         Code::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST => {
             for group in SubscriptionGroupList::decode(body)?.group_config_list {
-                need(Need::group(&group.group_name, Actions::CREATE));
+                require(Requirement::group(&group.group_name, Actions::CREATE));
             }
         }
-        _ => need(Need::Rank(Rank::Super)),
+        _ => require(Requirement::Rank(Rank::Super)),
     }
     Ok(())
 }
@@ -374,8 +384,8 @@ fn topics_and_groups(frame: &FrameView<'_>) -> String {
     let (mut fields, mut names, mut more) = (SortedFields::default(), Vec::new(), 0);
     // A malformed request is audited too, with the names that could be read.
     let _ = fields.read(&frame.header.ext);
-    let _ = at_broker(frame, &fields, &mut |need| match need {
-        Need::On(kind, name, _) if names.len() < MAX_AUDITED => {
+    let _ = broker_requirements(frame, &fields, &mut |requirement| match requirement {
+        Requirement::On(kind, name, _) if names.len() < MAX_AUDITED => {
             names.push(format!("{kind:?}:{}", printable(name)))
         }
         _ => more += 1,

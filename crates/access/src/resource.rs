@@ -85,7 +85,7 @@ impl Actions {
     pub const GET: Actions = Actions(32);
     pub const LIST: Actions = Actions(64);
 
-    const WORDS: [(&str, Actions); 8] = [
+    const NAMES: [(&str, Actions); 8] = [
         ("All", Actions(u8::MAX)),
         ("Pub", Actions::PUB),
         ("Sub", Actions::SUB),
@@ -98,7 +98,7 @@ impl Actions {
 
     /// Parses an action name, ignoring case. Returns Java's spelling of it and its actions.
     pub(crate) fn parse(word: &str) -> Option<(&'static str, Actions)> {
-        Self::WORDS.into_iter().find(|(known, _)| known.eq_ignore_ascii_case(word.trim()))
+        Self::NAMES.into_iter().find(|(known, _)| known.eq_ignore_ascii_case(word.trim()))
     }
 
     pub(crate) fn overlap(self, other: Actions) -> bool {

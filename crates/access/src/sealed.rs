@@ -76,12 +76,14 @@ impl Keyring {
 
 impl SealingKey {
     fn derive(secret: &Secret) -> SealingKey {
-        const SHORT: &str = "HKDF gives far more than one key";
+        const WITHIN_LIMIT: &str = "one key is within HKDF's output limit";
         let root = hkdf::Salt::new(hkdf::HKDF_SHA256, b"gantry sealed 1").extract(secret.expose().as_bytes());
         SealingKey {
             secret: secret.clone(),
-            cipher: LessSafeKey::new(root.expand(&[b"cipher"], &CHACHA20_POLY1305).expect(SHORT).into()),
-            nonces: root.expand(&[b"nonces"], hmac::HMAC_SHA256).expect(SHORT).into(),
+            cipher: LessSafeKey::new(
+                root.expand(&[b"cipher"], &CHACHA20_POLY1305).expect(WITHIN_LIMIT).into(),
+            ),
+            nonces: root.expand(&[b"nonces"], hmac::HMAC_SHA256).expect(WITHIN_LIMIT).into(),
         }
     }
 }

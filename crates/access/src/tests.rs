@@ -10,7 +10,7 @@ use protocol::signature::{self, Credentials, Secret};
 
 use super::*;
 
-const HERE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 1, 2, 3));
+const CLIENT_IP: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 1, 2, 3));
 
 /// Parses entries such as `Topic:a* Pub Deny 10.0.0.0/8`, separated by `;`. `Allow` may be omitted; a leading `?` marks
 /// a `Default` entry.
@@ -25,16 +25,16 @@ fn policies(text: &str) -> Vec<PolicyInfo> {
     text.split(';').filter(|entry| !entry.is_empty()).map(policy).collect()
 }
 
-fn gate(rights: &str, default: Decision) -> Gate {
-    let gate = Gate::new(Server::Broker { cluster: "C".to_owned() });
+fn authorizer(permissions: &str, default: Decision) -> Authorizer {
+    let authorizer = Authorizer::new(Server::Broker { cluster: "C".to_owned() });
     let (inner_users, super_users) =
         (vec![Credentials::new("inner", "pw")], vec![Credentials::new("root", "pw")]);
-    gate.set_policy(&Policy { mode: Mode::Enforce, default, inner_users, super_users });
+    authorizer.set_policy(&Policy { mode: Mode::Enforce, default, inner_users, super_users });
     let user =
         UserInfo { username: "ann".to_owned(), password: Some(Secret::new("pw")), ..UserInfo::default() };
-    let acl = AclInfo { policies: policies(rights), ..AclInfo::default() };
-    gate.put_account(Account::from_wire(&user, Some(&acl)).unwrap());
-    gate
+    let acl = AclInfo { policies: policies(permissions), ..AclInfo::default() };
+    authorizer.put_account(Account::from_wire(&user, Some(&acl)).unwrap());
+    authorizer
 }
 
 /// Signs a request written as its code, fields `name=value` and a body, separated by spaces.
@@ -49,8 +49,8 @@ fn signed<T>(user: &str, request: &str, then: impl FnOnce(&FrameView<'_>) -> T) 
     then(&frame)
 }
 
-fn refusal(gate: &Gate, user: &str, request: &str) -> Option<Reason> {
-    signed(user, request, |frame| gate.admit(&mut Visitor::default(), HERE, frame, || 0))
+fn denial_reason(authorizer: &Authorizer, user: &str, request: &str) -> Option<Reason> {
+    signed(user, request, |frame| authorizer.admit(&mut AuthCache::default(), CLIENT_IP, frame, || 0))
         .err()
         .map(|r| r.reason)
 }
@@ -60,7 +60,7 @@ fn keys(secret: &str) -> Keyring {
 }
 
 #[test]
-fn each_of_the_rights_of_a_request_is_needed_and_together_they_are_enough() {
+fn listed_permissions_are_necessary_and_sufficient() {
     let (reader, names) = ("Topic:T Sub;Group:G Sub", "topic=T consumerGroup=G");
     let cases: &[(&[i32], &str, &str)] = &[
         (&[10, 310, 320, 324, 325], "b=T topic=U", "Topic:T Pub;Topic:U Pub"),
@@ -90,14 +90,18 @@ fn each_of_the_rights_of_a_request_is_needed_and_together_they_are_enough() {
         (&[26, 3005, 19001], "", "Cluster:C Get"),
         (&[25, 3001, 3008], "", "Cluster:C Update"),
     ];
-    for (codes, request, rights) in cases {
+    for (codes, request, permissions) in cases {
         for request in codes.iter().map(|code| format!("{code} {request}")) {
-            assert_eq!(refusal(&gate(rights, Decision::Deny), "ann", &request), None, "{request}");
-            for missing in rights.split(';') {
-                let gate = gate(&rights.replace(missing, ""), Decision::Deny);
+            assert_eq!(
+                denial_reason(&authorizer(permissions, Decision::Deny), "ann", &request),
+                None,
+                "{request}"
+            );
+            for missing in permissions.split(';') {
+                let acl = authorizer(&permissions.replace(missing, ""), Decision::Deny);
                 assert_eq!(
-                    refusal(&gate, "ann", &request),
-                    Some(Reason::NoRight),
+                    denial_reason(&acl, "ann", &request),
+                    Some(Reason::NoPermission),
                     "{request} without {missing}"
                 );
             }
@@ -106,26 +110,26 @@ fn each_of_the_rights_of_a_request_is_needed_and_together_they_are_enough() {
 }
 
 #[test]
-fn no_entry_and_no_default_policy_gives_a_rank() {
-    let (all, open) = (gate("* All", Decision::Deny), gate("Topic:D Pub Deny", Decision::Allow));
-    for (gate, user, request, expected) in [
-        (&all, "ann", "9999", Some(Reason::NoRight)),
-        (&all, "ann", "30 topic=rmq_sys_gantry_metadata", Some(Reason::NoRight)),
+fn acl_entries_and_default_policy_never_grant_a_rank() {
+    let (all, open) = (authorizer("* All", Decision::Deny), authorizer("Topic:D Pub Deny", Decision::Allow));
+    for (acl, user, request, expected) in [
+        (&all, "ann", "9999", Some(Reason::NoPermission)),
+        (&all, "ann", "30 topic=rmq_sys_gantry_metadata", Some(Reason::NoPermission)),
         (&all, "ann", "34 {", Some(Reason::Malformed)),
         (&all, "root", "9999", None),
-        (&all, "root", "906 onBehalfOf=inner@10.0.0.1", Some(Reason::NoRight)),
+        (&all, "root", "906 onBehalfOf=inner@10.0.0.1", Some(Reason::NoPermission)),
         (&all, "inner", "906", None),
         (&open, "ann", "310 b=T", None),
-        (&open, "ann", "3008", Some(Reason::NoRight)),
+        (&open, "ann", "3008", Some(Reason::NoPermission)),
         (&open, "ann", "310 b=D onBehalfOf=root@10.0.0.1", Some(Reason::Denied)),
         (&open, "inner", "310 b=D onBehalfOf=ann@10.0.0.1", Some(Reason::Denied)),
     ] {
-        assert_eq!(refusal(gate, user, request), expected, "{request} by {user}");
+        assert_eq!(denial_reason(acl, user, request), expected, "{request} by {user}");
     }
 }
 
 #[test]
-fn the_most_specific_entry_decides_in_whichever_order_they_were_made() {
+fn most_specific_entry_wins_regardless_of_order() {
     let order = ["Topic:abc", "Topic:abc*", "Topic:a*", "Topic:*", "*", "?Topic:abc", "?*"];
     for (at, first) in order.iter().enumerate() {
         for second in &order[at + 1..] {
@@ -138,9 +142,9 @@ fn the_most_specific_entry_decides_in_whichever_order_they_were_made() {
                     Decision::Allow,
                 ),
             ] {
-                let rights = Rights::parse(&policies(&text)).unwrap();
+                let permissions = Permissions::parse(&policies(&text)).unwrap();
                 assert_eq!(
-                    rights.decide(Kind::Topic, Some("abc"), Actions::PUB, HERE),
+                    permissions.decide(Kind::Topic, Some("abc"), Actions::PUB, CLIENT_IP),
                     Some(expected),
                     "{text}"
                 );
@@ -156,15 +160,15 @@ fn adding_a_deny_never_allows_more() {
     for mix in 0..forms.len().pow(4) {
         let entries: Vec<_> =
             (0..4).map(|at| format!("{} {}", resources[at], forms[(mix >> (2 * at)) % 4])).collect();
-        let with = Rights::parse(&policies(&entries.join(";"))).unwrap();
+        let with = Permissions::parse(&policies(&entries.join(";"))).unwrap();
         for deny in entries.iter().filter(|entry| entry.contains("Deny")) {
             let others: Vec<_> = entries.iter().filter(|entry| *entry != deny).cloned().collect();
-            let without = Rights::parse(&policies(&others.join(";"))).unwrap();
+            let without = Permissions::parse(&policies(&others.join(";"))).unwrap();
             for (name, actions) in
                 ["ab", "ac", "b"].into_iter().flat_map(|n| [(n, Actions::PUB), (n, Actions::SUB)])
             {
-                let allows = |rights: &Rights| {
-                    rights.decide(Kind::Topic, Some(name), actions, HERE) == Some(Decision::Allow)
+                let allows = |permissions: &Permissions| {
+                    permissions.decide(Kind::Topic, Some(name), actions, CLIENT_IP) == Some(Decision::Allow)
                 };
                 assert!(allows(&without) || !allows(&with), "{entries:?}");
             }
@@ -173,34 +177,35 @@ fn adding_a_deny_never_allows_more() {
 }
 
 #[test]
-fn each_change_of_a_user_holds_for_the_next_request_of_an_open_connection() {
-    let (gate, keys, mut visitor, mut user) = (gate("", Decision::Deny), keys("k"), Visitor::default(), None);
+fn user_change_applies_to_the_next_request_of_an_open_connection() {
+    let (acl, keys, mut cache, mut user) =
+        (authorizer("", Decision::Deny), keys("k"), AuthCache::default(), None);
     let grant = "3006 subject=User:bob {policies:[{entries:[{resource:'Topic:T',actions:['Pub'],decision:'Allow'}]}]}";
     let replace = grant.replace("Topic:T", "Topic:U") + " gantryReplace=true";
     for (change, now_ms, expected) in [
-        ("3001 username=bob {password:'pw'}", 0, Some(Reason::NoRight)),
+        ("3001 username=bob {password:'pw'}", 0, Some(Reason::NoPermission)),
         (grant, 0, None),
-        (&replace, 0, Some(Reason::NoRight)),
+        (&replace, 0, Some(Reason::NoPermission)),
         (grant, 0, None),
         ("3002 username=bob {password:'next',previousUntilMs:10}", 9, None),
         ("3002 username=bob {userStatus:'disable'}", 9, Some(Reason::Disabled)),
         ("3002 username=bob {userStatus:'enable'}", 10, Some(Reason::Signature)),
-        ("3008 subject=User:bob resource=Topic:T", 9, Some(Reason::NoRight)),
+        ("3008 subject=User:bob resource=Topic:T", 9, Some(Reason::NoPermission)),
         ("3002 username=bob {password:'next'}", 9, Some(Reason::Signature)),
         ("3003 username=bob", 0, Some(Reason::UnknownUser)),
     ] {
         let edit = signed("root", change, Edit::read).unwrap();
-        assert!(!edit.is_done(user.as_ref(), &keys), "{change}");
+        assert!(!edit.is_applied(user.as_ref(), &keys), "{change}");
         user = edit.apply(user.as_ref(), &keys).unwrap();
-        assert!(edit.is_done(user.as_ref(), &keys), "{change}");
-        gate.set_accounts(user.iter().map(|user| user.account(&keys)));
-        let verdict = signed("bob", "310 b=T", |frame| gate.admit(&mut visitor, HERE, frame, || now_ms));
-        assert_eq!(verdict.err().map(|refused| refused.reason), expected, "{change}");
+        assert!(edit.is_applied(user.as_ref(), &keys), "{change}");
+        acl.set_accounts(user.iter().map(|user| user.account(&keys)));
+        let result = signed("bob", "310 b=T", |frame| acl.admit(&mut cache, CLIENT_IP, frame, || now_ms));
+        assert_eq!(result.err().map(|denied| denied.reason), expected, "{change}");
     }
 }
 
 #[test]
-fn a_sealed_password_opens_only_for_its_user_and_with_its_key() {
+fn sealed_password_decrypts_only_with_its_user_and_key() {
     let (old, password) = (keys("old"), Secret::new("pw"));
     let sealed = old.seal("ann", &password).unwrap();
     assert_eq!(old.rotated(&[&Secret::new("new")]).open("ann", &sealed), Some(password.clone()));

@@ -14,9 +14,9 @@ use crate::rights::{self, Rights};
 use crate::sealed::{Keyring, Sealed};
 
 /// Maximum length of a user name or password, in bytes.
-const MAX_TEXT: usize = 255;
+const MAX_TEXT_BYTES: usize = 255;
 /// The encryption context for a list of users. It cannot collide with a user name, which has no control characters.
-const LIST: &str = "\nusers";
+const LIST_CONTEXT: &str = "\nusers";
 
 /// A user with its ACL and its encrypted passwords.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,13 +34,17 @@ pub struct StoredUser {
 }
 
 impl StoredUser {
-    /// Makes one of what another broker has answered.
+    /// Creates a user from another broker's response.
     ///
     /// # Errors
-    /// What a request to create the user or the rights would be told.
-    pub fn from_wire(user: &UserInfo, acl: Option<&AclInfo>, keys: &Keyring) -> Result<StoredUser, Invalid> {
-        let rights = Rights::parse(acl.map_or(&[], |acl| &acl.policies))?;
-        Ok(StoredUser { rights, ..StoredUser::create(user, keys)? })
+    /// The same errors as for a request that creates the user or the ACL.
+    pub fn from_wire(
+        user: &UserInfo,
+        acl: Option<&AclInfo>,
+        keys: &Keyring,
+    ) -> Result<StoredUser, InvalidEdit> {
+        let permissions = Permissions::parse(acl.map_or(&[], |acl| &acl.policies))?;
+        Ok(StoredUser { permissions, ..StoredUser::create(user, keys)? })
     }
 
     /// Returns the user in its response format, with the passwords that `keys` can decrypt.
@@ -57,13 +61,13 @@ impl StoredUser {
 
     /// Returns the entries whose resource contains `filter`, if there are any.
     pub fn acl(&self, filter: &str) -> Option<AclInfo> {
-        let policies = self.rights.policies(filter);
+        let policies = self.permissions.policies(filter);
         (!policies.is_empty()).then(|| AclInfo { policies, subject: acl::subject(&self.name) })
     }
 
     /// Returns the user in the form that the authorizer uses.
     pub fn account(&self, keys: &Keyring) -> Account {
-        Account::of(&self.info(keys), self.is_super, self.disabled, self.rights.clone())
+        Account::from_parts(&self.info(keys), self.is_super, self.disabled, self.permissions.clone())
     }
 
     /// Re-encrypts the passwords with the first key. A password that no key decrypts stays unchanged.
@@ -82,24 +86,25 @@ impl StoredUser {
 
     /// Returns the user with only the entries that name servers need, or `None` if it may not administer `cluster`.
     pub fn as_administrator(&self, cluster: &str) -> Option<StoredUser> {
-        let rights = if self.is_super { Rights::default() } else { self.rights.on_cluster(cluster)? };
-        Some(StoredUser { rights, ..self.clone() })
+        let permissions =
+            if self.is_super { Permissions::default() } else { self.permissions.on_cluster(cluster)? };
+        Some(StoredUser { permissions, ..self.clone() })
     }
 
-    fn create(user: &UserInfo, keys: &Keyring) -> Result<StoredUser, Invalid> {
+    fn create(user: &UserInfo, keys: &Keyring) -> Result<StoredUser, InvalidEdit> {
         let name = user.username.clone();
-        if name.len() > MAX_TEXT || name.contains(char::is_control) {
-            return Err(Invalid::new(format!(
-                "a username has at most {MAX_TEXT} bytes and no control characters"
+        if name.len() > MAX_TEXT_BYTES || name.contains(char::is_control) {
+            return Err(InvalidEdit::new(format!(
+                "a username has at most {MAX_TEXT_BYTES} bytes and no control characters"
             )));
         }
         let password = seal(&name, &user.password, keys)?.ok_or_else(no_password)?;
-        let rights = Rights::default();
-        StoredUser { name, password, previous: None, is_super: false, disabled: false, rights }
+        let permissions = Permissions::default();
+        StoredUser { name, password, previous: None, is_super: false, disabled: false, permissions }
             .update(user, keys)
     }
 
-    fn update(mut self, user: &UserInfo, keys: &Keyring) -> Result<StoredUser, Invalid> {
+    fn update(mut self, user: &UserInfo, keys: &Keyring) -> Result<StoredUser, InvalidEdit> {
         let password = seal(&self.name, &user.password, keys)?;
         if password.is_some() || user.previous_until_ms.is_some() {
             // Idempotent: repeating the request keeps the same previous password.
@@ -128,12 +133,12 @@ impl JsonBody for StoredUsers {}
 impl StoredUsers {
     /// Encrypts the list as a whole, which proves that a cluster member created it.
     pub fn seal(&self, keys: &Keyring) -> Option<Sealed> {
-        keys.seal(LIST, &Secret::new(serde_json::to_string(self).ok()?))
+        keys.seal(LIST_CONTEXT, &Secret::new(serde_json::to_string(self).ok()?))
     }
 
     /// Decrypts a list that [`StoredUsers::seal`] encrypted.
     pub fn open(sealed: &Sealed, keys: &Keyring) -> Option<StoredUsers> {
-        serde_json::from_str(keys.open(LIST, sealed)?.expose()).ok()
+        serde_json::from_str(keys.open(LIST_CONTEXT, sealed)?.expose()).ok()
     }
 }
 
@@ -142,18 +147,18 @@ impl StoredUsers {
 pub struct Edit {
     /// The name of the user to change.
     pub name: String,
-    what: What,
+    kind: EditKind,
 }
 
 #[derive(Debug, Clone)]
-enum What {
+enum EditKind {
     Create(UserInfo),
     Update(UserInfo),
     Delete,
-    AddRights(Rights),
-    SetRights(Rights),
+    AddPermissions(Permissions),
+    SetPermissions(Permissions),
     /// Deletes one entry, identified by `(is_default, resource)`, or all entries if `None`.
-    DeleteRights(Option<(bool, Pattern)>),
+    DeletePermissions(Option<(bool, Pattern)>),
 }
 
 impl Edit {
@@ -161,62 +166,66 @@ impl Edit {
     ///
     /// # Errors
     /// The request is invalid, regardless of which users exist.
-    pub fn read(frame: &FrameView<'_>) -> Result<Edit, Invalid> {
+    pub fn read(frame: &FrameView<'_>) -> Result<Edit, InvalidEdit> {
         let field = |name| frame.header.ext.get(name).filter(|value| !value.trim().is_empty());
-        let name = subject_of(frame).ok_or_else(|| Invalid::new("username can not be blank"))?;
+        let name = subject_of(frame).ok_or_else(|| InvalidEdit::new("username can not be blank"))?;
         let user = || decode(frame.body).map(|user| UserInfo { username: name.clone(), ..user });
-        let rights = || match Rights::parse(&decode::<AclInfo>(frame.body)?.policies)? {
-            rights if rights.is_empty() => Err(Invalid::new("The policies is empty.")),
-            rights => Ok(rights),
+        let permissions = || match Permissions::parse(&decode::<AclInfo>(frame.body)?.policies)? {
+            permissions if permissions.is_empty() => Err(InvalidEdit::new("The policies is empty.")),
+            permissions => Ok(permissions),
         };
-        let what = match (RequestCode(frame.header.code), field("resource")) {
-            (RequestCode::CREATE_USER, _) => What::Create(user()?),
-            (RequestCode::UPDATE_USER, _) => What::Update(user()?),
-            (RequestCode::DELETE_USER, _) => What::Delete,
-            (RequestCode::DELETE_ACL, None) => What::DeleteRights(None),
+        let kind = match (RequestCode(frame.header.code), field("resource")) {
+            (RequestCode::CREATE_USER, _) => EditKind::Create(user()?),
+            (RequestCode::UPDATE_USER, _) => EditKind::Update(user()?),
+            (RequestCode::DELETE_USER, _) => EditKind::Delete,
+            (RequestCode::DELETE_ACL, None) => EditKind::DeletePermissions(None),
             (RequestCode::DELETE_ACL, Some(resource)) => {
-                let is_default = rights::is_default(field("policyType").as_deref())?;
-                What::DeleteRights(Some((is_default, rights::pattern(&resource)?)))
+                let is_default = permissions::is_default(field("policyType").as_deref())?;
+                EditKind::DeletePermissions(Some((is_default, permissions::pattern(&resource)?)))
             }
-            _ if field(REPLACE).is_some() => What::SetRights(rights()?),
-            _ => What::AddRights(rights()?),
+            _ if field(REPLACE).is_some() => EditKind::SetPermissions(permissions()?),
+            _ => EditKind::AddPermissions(permissions()?),
         };
-        match &what {
-            What::Create(user) if given(&user.password).is_none() => return Err(no_password()),
-            What::Create(user) | What::Update(user) => _ = (is_super(user)?, is_disabled(user)?),
+        match &kind {
+            EditKind::Create(user) if non_blank(&user.password).is_none() => return Err(no_password()),
+            EditKind::Create(user) | EditKind::Update(user) => _ = (is_super(user)?, is_disabled(user)?),
             _ => {}
         }
-        Ok(Edit { name, what })
+        Ok(Edit { name, kind })
     }
 
     /// Checks that only a super user creates or changes a super user.
     ///
     /// # Errors
     /// The caller's rank is too low. The code and remark are Java RocketMQ's.
-    pub fn check_rank(&self, current: Option<&StoredUser>, by: Rank) -> Result<(), Invalid> {
-        let (code, verb) = match &self.what {
+    pub fn check_rank(&self, current: Option<&StoredUser>, by: Rank) -> Result<(), InvalidEdit> {
+        let (code, verb) = match &self.kind {
             _ if by >= Rank::Super => return Ok(()),
-            What::Create(user) if is_super(user)? == Some(true) => (ResponseCode::SYSTEM_ERROR, "create"),
-            What::Update(user) if is_super(user)? == Some(true) => (ResponseCode::SYSTEM_ERROR, "update"),
+            EditKind::Create(user) if is_super(user)? == Some(true) => (ResponseCode::SYSTEM_ERROR, "create"),
+            EditKind::Update(user) if is_super(user)? == Some(true) => (ResponseCode::SYSTEM_ERROR, "update"),
             _ if current.is_some_and(|user| user.is_super) => (ResponseCode::NO_PERMISSION, "update"),
             _ => return Ok(()),
         };
-        Err(Invalid { code, remark: format!("The super user can only be {verb} by super user") })
+        Err(InvalidEdit { code, remark: format!("The super user can only be {verb} by super user") })
     }
 
-    /// Returns what becomes of the user; `None` is no user.
+    /// Returns the user after the change, or `None` if it is deleted.
     ///
     /// # Errors
-    /// The change does not fit the user as it is.
-    pub fn apply(&self, current: Option<&StoredUser>, keys: &Keyring) -> Result<Option<StoredUser>, Invalid> {
-        Ok(Some(match (&self.what, current.map(|user| user.clone().resealed(keys))) {
-            (What::Delete, _) => return Ok(None),
-            (What::Create(info), None) => StoredUser::create(info, keys)?,
-            (What::Create(_), Some(_)) => return Err(Invalid::new("The user is existed")),
-            (What::Update(info), Some(user)) => user.update(info, keys)?,
-            (What::Update(_), None) => return Err(Invalid::new("The user is not exist")),
+    /// The change cannot be applied to the user's current state.
+    pub fn apply(
+        &self,
+        current: Option<&StoredUser>,
+        keys: &Keyring,
+    ) -> Result<Option<StoredUser>, InvalidEdit> {
+        Ok(Some(match (&self.kind, current.map(|user| user.clone().resealed(keys))) {
+            (EditKind::Delete, _) => return Ok(None),
+            (EditKind::Create(info), None) => StoredUser::create(info, keys)?,
+            (EditKind::Create(_), Some(_)) => return Err(InvalidEdit::new("The user is existed")),
+            (EditKind::Update(info), Some(user)) => user.update(info, keys)?,
+            (EditKind::Update(_), None) => return Err(InvalidEdit::new("The user is not exist")),
             (_, None) => {
-                return Err(Invalid::new(format!(
+                return Err(InvalidEdit::new(format!(
                     "The subject of User:{} is not exist.",
                     printable(&self.name)
                 )));
@@ -233,11 +242,13 @@ impl Edit {
         }))
     }
 
-    /// Says whether the user is as this change would leave it.
-    pub fn is_done(&self, current: Option<&StoredUser>, keys: &Keyring) -> bool {
-        match (&self.what, current) {
-            (What::Create(info), Some(user)) => user.clone().update(info, keys).as_ref() == Ok(user),
-            (What::DeleteRights(_), user) if user.is_none_or(|user| user.rights.is_empty()) => true,
+    /// Returns whether the user is already in the state that this change produces.
+    pub fn is_applied(&self, current: Option<&StoredUser>, keys: &Keyring) -> bool {
+        match (&self.kind, current) {
+            (EditKind::Create(info), Some(user)) => user.clone().update(info, keys).as_ref() == Ok(user),
+            (EditKind::DeletePermissions(_), user) if user.is_none_or(|user| user.permissions.is_empty()) => {
+                true
+            }
             _ => self.apply(current, keys).is_ok_and(|after| after.as_ref() == current),
         }
     }
@@ -255,23 +266,24 @@ pub(crate) fn subject_of(frame: &FrameView<'_>) -> Option<String> {
 }
 
 /// Decodes a body. The decoder's error is dropped because it could quote a password.
-fn decode<T: JsonBody>(body: &[u8]) -> Result<T, Invalid> {
-    T::decode(body).map_err(|_| Invalid::new("the body holds no user or rights"))
+fn decode<T: JsonBody>(body: &[u8]) -> Result<T, InvalidEdit> {
+    T::decode(body).map_err(|_| InvalidEdit::new("the body is not a valid user or ACL"))
 }
 
-fn given(password: &Option<Secret>) -> Option<&Secret> {
+fn non_blank(password: &Option<Secret>) -> Option<&Secret> {
     password.as_ref().filter(|password| !password.expose().trim().is_empty())
 }
 
-fn no_password() -> Invalid {
-    Invalid::new("password can not be blank")
+fn no_password() -> InvalidEdit {
+    InvalidEdit::new("password can not be blank")
 }
 
-fn seal(name: &str, password: &Option<Secret>, keys: &Keyring) -> Result<Option<Sealed>, Invalid> {
-    let Some(password) = given(password) else { return Ok(None) };
-    if password.expose().len() > MAX_TEXT {
-        return Err(Invalid::new(format!("a password has at most {MAX_TEXT} bytes")));
+fn seal(name: &str, password: &Option<Secret>, keys: &Keyring) -> Result<Option<Sealed>, InvalidEdit> {
+    let Some(password) = non_blank(password) else { return Ok(None) };
+    if password.expose().len() > MAX_TEXT_BYTES {
+        return Err(InvalidEdit::new(format!("a password has at most {MAX_TEXT_BYTES} bytes")));
     }
-    let no_key = || Invalid::new("there is no inner user, whose secret seals passwords; set innerUserFile");
+    let no_key =
+        || InvalidEdit::new("there is no inner user secret to encrypt passwords with; set innerUserFile");
     keys.seal(name, password).map(Some).ok_or_else(no_key)
 }
