@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::configs::names_member;
+use crate::configs::is_member_certificate;
 use crate::session::{Budget, Session, read_hello};
 use crate::{Kind, MEMBER_NAME, Mode, Policy, Port, Socket, Tls};
 
@@ -26,7 +26,7 @@ pub enum Reason {
     Plain,
     #[error("TLS is disabled on this port; see tls.server.mode")]
     Disabled,
-    #[error("a member calls with TLS, and tls.internal.mode is disabled here")]
+    #[error("a member connected with TLS, but tls.internal.mode is disabled here")]
     InternalDisabled,
     #[error(
         "the members' certificate is required (tls.internal.mode), which Java brokers and tools cannot present"
@@ -56,21 +56,21 @@ impl Reason {
 /// The error for a connection that was rejected. It has been counted and closed.
 #[derive(Debug, thiserror::Error)]
 #[error("{reason}{detail}")]
-pub struct Refused {
+pub struct Rejected {
     /// The category, as counted in metrics.
     pub reason: Reason,
     detail: String,
 }
 
-impl From<Reason> for Refused {
-    fn from(reason: Reason) -> Refused {
-        Refused { reason, detail: String::new() }
+impl From<Reason> for Rejected {
+    fn from(reason: Reason) -> Rejected {
+        Rejected { reason, detail: String::new() }
     }
 }
 
-impl From<io::Error> for Refused {
-    fn from(e: io::Error) -> Refused {
-        Refused { reason: Reason::Handshake, detail: format!(": {e}") }
+impl From<io::Error> for Rejected {
+    fn from(e: io::Error) -> Rejected {
+        Rejected { reason: Reason::Handshake, detail: format!(": {e}") }
     }
 }
 
@@ -109,24 +109,25 @@ impl Acceptor {
     ///
     /// # Errors
     /// The connection was rejected and closed.
-    pub async fn admit(&self, tcp: TcpStream, first: u8) -> Result<Socket, Refused> {
+    pub async fn admit(&self, tcp: TcpStream, first: u8) -> Result<Socket, Rejected> {
         let (policy, shared) = (self.tls.policy(), &self.tls.0);
         let session = match first {
             HANDSHAKE => {
-                match timeout(policy.handshake_timeout, Box::pin(self.shake_hands(&policy, &tcp))).await {
+                match timeout(policy.handshake_timeout, Box::pin(self.handshake(&policy, &tcp))).await {
                     Ok(session) => session.map(Some),
                     Err(_) => Err(Reason::Timeout.into()),
                 }
             }
-            _ => policy.admit(&self.port, Kind::Plain).map(|()| None).map_err(Refused::from),
+            _ => policy.admit(&self.port, Kind::Plain).map(|()| None).map_err(Rejected::from),
         };
-        let session = session.inspect_err(|e| _ = shared.refused[e.reason as usize].fetch_add(1, Relaxed))?;
+        let session =
+            session.inspect_err(|e| _ = shared.rejected[e.reason as usize].fetch_add(1, Relaxed))?;
         let for_members = matches!(self.port, Port::Members | Port::Controller);
         let open = shared.open[usize::from(for_members)][usize::from(session.is_some())].clone();
         Ok(Socket::new(tcp, session, Some(open)))
     }
 
-    async fn shake_hands(&self, policy: &Policy, tcp: &TcpStream) -> Result<Box<Session>, Refused> {
+    async fn handshake(&self, policy: &Policy, tcp: &TcpStream) -> Result<Box<Session>, Rejected> {
         // If the port allows no TLS at all, reject before parsing the ClientHello.
         policy.admit(&self.port, Kind::Member).or_else(|_| policy.admit(&self.port, Kind::Client))?;
         tcp.set_nodelay(true)?;
@@ -142,7 +143,7 @@ impl Acceptor {
             Arc::make_mut(&mut config).alpn_protocols.clone_from(&self.alpn);
         }
         let session = Session::accept(tcp, hello, config, kind, budget).await?;
-        if kind == Kind::Member && !session.peer_certificate().is_some_and(names_member) {
+        if kind == Kind::Member && !session.peer_certificate().is_some_and(is_member_certificate) {
             return Err(Reason::NotMember.into());
         }
         Ok(session)
@@ -159,7 +160,7 @@ impl Acceptor {
     }
 
     /// Resolves when the policy requires closing connections of this kind. Cancel safe.
-    pub async fn expels(&self, kind: Kind) {
+    pub async fn until_disallowed(&self, kind: Kind) {
         self.tls.until(|policy| !policy.keeps(&self.port, kind)).await;
     }
 

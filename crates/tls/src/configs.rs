@@ -33,18 +33,18 @@ pub enum ClientAuth<'a> {
 
 /// The TLS configuration for accepting connections.
 #[derive(Clone)]
-pub struct ServerSide(pub(crate) Arc<ServerConfig>);
+pub struct ServerTls(pub(crate) Arc<ServerConfig>);
 
-impl ServerSide {
+impl ServerTls {
     /// Returns a server that presents `identity`.
-    pub fn new(identity: &Identity, clients: ClientAuth<'_>) -> ServerSide {
-        let of = |trusted: &Authorities| {
+    pub fn new(identity: &Identity, clients: ClientAuth<'_>) -> ServerTls {
+        let builder = |trusted: &Authorities| {
             WebPkiClientVerifier::builder_with_provider(trusted.0.clone(), provider())
         };
         let verifier = match clients {
             ClientAuth::None => Ok(WebPkiClientVerifier::no_client_auth()),
-            ClientAuth::Optional(trusted) => of(trusted).allow_unauthenticated().build(),
-            ClientAuth::Required(trusted) => of(trusted).build(),
+            ClientAuth::Optional(trusted) => builder(trusted).allow_unauthenticated().build(),
+            ClientAuth::Required(trusted) => builder(trusted).build(),
         };
         let mut config = ServerConfig::builder_with_provider(provider())
             .with_safe_default_protocol_versions()
@@ -54,7 +54,7 @@ impl ServerSide {
         // Connections are long-lived, and a resumed session would skip the check of a certificate that has expired.
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
-        ServerSide(Arc::new(config))
+        ServerTls(Arc::new(config))
     }
 }
 
@@ -64,17 +64,17 @@ pub enum Trust {
     /// Servers with a certificate from these CAs.
     Only(Authorities),
     /// Any server, as Apache's clients do by default. This prevents eavesdropping, but not man-in-the-middle attacks.
-    Anybody,
+    Any,
 }
 
 /// The TLS configuration for opening connections.
 #[derive(Clone)]
-pub struct ClientSide {
+pub struct ClientTls {
     config: Arc<ClientConfig>,
     name: Option<ServerName<'static>>,
 }
 
-impl ClientSide {
+impl ClientTls {
     /// Creates a client configuration. A `server_name` is sent as SNI and required in the certificate. Without one, no
     /// name is checked, as in Apache's clients: routes contain addresses that certificates rarely list.
     ///
@@ -84,7 +84,7 @@ impl ClientSide {
         trust: Trust,
         identity: Option<&Identity>,
         server_name: Option<&str>,
-    ) -> Result<ClientSide, Error> {
+    ) -> Result<ClientTls, Error> {
         let name = server_name.map(parse_name).transpose()?;
         let builder = ClientConfig::builder_with_provider(provider())
             .with_safe_default_protocol_versions()
@@ -92,11 +92,13 @@ impl ClientSide {
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(Verifier { trust, checks_name: name.is_some() }));
         let mut config = match identity {
-            Some(own) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own.key.clone()))),
+            Some(identity) => {
+                builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity.key.clone())))
+            }
             None => builder.with_no_client_auth(),
         };
         config.resumption = Resumption::disabled();
-        Ok(ClientSide { config: Arc::new(config), name })
+        Ok(ClientTls { config: Arc::new(config), name })
     }
 
     /// Starts a handshake with `host:port`. The caller performs the I/O.
@@ -118,24 +120,24 @@ fn parse_name(name: &str) -> Result<ServerName<'static>, Error> {
 /// The server and client configurations for mutual TLS between a cluster's servers (its members). Both present the
 /// member certificate, which is issued for [`MEMBER_NAME`].
 #[derive(Clone)]
-pub struct MemberSides {
-    pub(crate) server: ServerSide,
-    pub(crate) client: ClientSide,
+pub struct MemberTls {
+    pub(crate) server: ServerTls,
+    pub(crate) client: ClientTls,
 }
 
-impl MemberSides {
+impl MemberTls {
     /// Creates the configurations for a member of the cluster whose CAs are `authorities`.
-    pub fn new(identity: &Identity, authorities: &Authorities) -> MemberSides {
-        let client = ClientSide::new(Trust::Only(authorities.clone()), Some(identity), Some(MEMBER_NAME));
-        MemberSides {
-            server: ServerSide::new(identity, ClientAuth::Required(authorities)),
+    pub fn new(identity: &Identity, authorities: &Authorities) -> MemberTls {
+        let client = ClientTls::new(Trust::Only(authorities.clone()), Some(identity), Some(MEMBER_NAME));
+        MemberTls {
+            server: ServerTls::new(identity, ClientAuth::Required(authorities)),
             client: client.expect("the members' name is a DNS name"),
         }
     }
 }
 
 /// Returns whether a verified certificate is a member certificate. Its CA may also have issued others.
-pub(crate) fn names_member(certificate: &CertificateDer<'_>) -> bool {
+pub(crate) fn is_member_certificate(certificate: &CertificateDer<'_>) -> bool {
     match (ParsedCertificate::try_from(certificate), parse_name(MEMBER_NAME)) {
         (Ok(certificate), Ok(name)) => verify_server_name(&certificate, &name).is_ok(),
         _ => false,

@@ -9,12 +9,12 @@ use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
 use crate::session::Session;
-use crate::{Authorities, ClientSide, Error, Identity, Kind, MemberSides, Mode, Policy, Socket, Tls, Trust};
+use crate::{Authorities, ClientTls, Error, Identity, Kind, MemberTls, Mode, Policy, Socket, Tls, Trust};
 
 /// The interval between member handshake attempts with a peer that did not accept one.
-const PROBE: Duration = Duration::from_secs(1);
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 /// The interval for a peer that presented another certificate. It is probably a Java server, which logs each attempt.
-const PROBE_STRANGER: Duration = Duration::from_secs(30);
+const UNKNOWN_PEER_PROBE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Opens connections; the default opens plain ones. Two connectors are equal if they share the same policy handle.
 #[derive(Clone, Default)]
@@ -33,7 +33,7 @@ impl Connector {
         fall_back: bool,
     ) -> Result<Connector, Error> {
         let sides =
-            MemberSides::new(&Identity::from_pem(certificate, key)?, &Authorities::from_pem(authorities)?);
+            MemberTls::new(&Identity::from_pem(certificate, key)?, &Authorities::from_pem(authorities)?);
         let internal = if fall_back { Mode::Permissive } else { Mode::Enforcing };
         Ok(Tls::new(Policy { internal, members: Some(sides), ..Policy::default() }).connector())
     }
@@ -50,7 +50,7 @@ impl Connector {
     ) -> Result<Connector, Error> {
         let identity = identity.map(|(certificate, key)| Identity::from_pem(certificate, key)).transpose()?;
         let trust = Trust::Only(Authorities::from_pem(authorities)?);
-        Ok(ClientSide::new(trust, identity.as_ref(), server_name)?.into())
+        Ok(ClientTls::new(trust, identity.as_ref(), server_name)?.into())
     }
 
     /// Connects to `host:port`. The caller applies the timeout.
@@ -60,12 +60,12 @@ impl Connector {
     pub async fn connect(&self, addr: &str) -> io::Result<Socket> {
         let (mut tcp, policy) = (dial(addr).await?, self.policy());
         if policy.internal == Mode::Enforcing || policy.member_sides().is_some() {
-            match shake_hands(&policy, Kind::Member, tcp, addr).await {
+            match handshake(&policy, Kind::Member, tcp, addr).await {
                 Err(_) if policy.internal == Mode::Permissive => tcp = dial(addr).await?,
                 outcome => return outcome,
             }
         }
-        shake_hands(&policy, if policy.encrypts_calls { Kind::Client } else { Kind::Plain }, tcp, addr).await
+        handshake(&policy, if policy.encrypts_calls { Kind::Client } else { Kind::Plain }, tcp, addr).await
     }
 
     /// Connects to a members-only port of a peer whose main port accepted a connection of kind `known`. Never attempts
@@ -82,7 +82,7 @@ impl Connector {
             }
             _ => Kind::Plain,
         };
-        shake_hands(&policy, kind, dial(addr).await?, addr).await
+        handshake(&policy, kind, dial(addr).await?, addr).await
     }
 
     /// Returns whether a member handshake with `host:port` succeeds.
@@ -92,30 +92,35 @@ impl Connector {
 
     /// Resolves when a connection of this kind to `host:port` should be replaced by a better protected one. Cancel
     /// safe.
-    pub async fn outdates(&self, addr: &str, kind: Kind) {
+    pub async fn until_upgradable(&self, addr: &str, kind: Kind) {
         let Some(tls) = self.0.as_ref().filter(|_| kind != Kind::Member) else {
             return std::future::pending().await;
         };
-        let must = |policy: &Policy| {
+        let is_required = |policy: &Policy| {
             policy.internal == Mode::Enforcing || (policy.encrypts_calls && kind == Kind::Plain)
         };
-        tls.until(|policy| must(policy) || policy.member_sides().is_some()).await;
-        let can = async {
+        tls.until(|policy| is_required(policy) || policy.member_sides().is_some()).await;
+        let is_possible = async {
             while let Err(e) = self.probe(addr).await {
-                sleep(if e.kind() == io::ErrorKind::InvalidData { PROBE_STRANGER } else { PROBE }).await;
+                sleep(if e.kind() == io::ErrorKind::InvalidData {
+                    UNKNOWN_PEER_PROBE_INTERVAL
+                } else {
+                    PROBE_INTERVAL
+                })
+                .await;
                 tls.until(|policy| policy.member_sides().is_some()).await;
             }
         };
         tokio::select! {
             biased;
-            () = tls.until(must) => {}
-            () = Box::pin(can) => {}
+            () = tls.until(is_required) => {}
+            () = Box::pin(is_possible) => {}
         }
     }
 
     async fn probe(&self, addr: &str) -> io::Result<Socket> {
         let policy = self.policy();
-        let attempt = async { shake_hands(&policy, Kind::Member, dial(addr).await?, addr).await };
+        let attempt = async { handshake(&policy, Kind::Member, dial(addr).await?, addr).await };
         timeout(policy.handshake_timeout, attempt).await?
     }
 
@@ -130,7 +135,7 @@ async fn dial(addr: &str) -> io::Result<TcpStream> {
     Ok(tcp)
 }
 
-async fn shake_hands(policy: &Policy, kind: Kind, tcp: TcpStream, addr: &str) -> io::Result<Socket> {
+async fn handshake(policy: &Policy, kind: Kind, tcp: TcpStream, addr: &str) -> io::Result<Socket> {
     let (side, settings, hint) = match kind {
         Kind::Plain => return Ok(tcp.into()),
         Kind::Client => (
@@ -151,8 +156,8 @@ async fn shake_hands(policy: &Policy, kind: Kind, tcp: TcpStream, addr: &str) ->
     }
 }
 
-impl From<ClientSide> for Connector {
-    fn from(side: ClientSide) -> Connector {
+impl From<ClientTls> for Connector {
+    fn from(side: ClientTls) -> Connector {
         Tls::new(Policy { encrypts_calls: true, client: Some(side), ..Policy::default() }).connector()
     }
 }

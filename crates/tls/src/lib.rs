@@ -29,8 +29,8 @@ mod socket;
 #[cfg(feature = "testing")]
 pub mod testing;
 
-pub use acceptor::{Acceptor, Admission, Reason, Refused};
-pub use configs::{ClientAuth, ClientSide, MemberSides, ServerSide, Trust};
+pub use acceptor::{Acceptor, Admission, Reason, Rejected};
+pub use configs::{ClientAuth, ClientTls, MemberTls, ServerTls, Trust};
 pub use connector::Connector;
 pub use pem::{Authorities, Error, Identity};
 pub use policy::{Kind, Mode, Policy, Port, Tls};

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
-use crate::{Acceptor, ClientSide, Connector, MemberSides, Reason, ServerSide};
+use crate::{Acceptor, ClientTls, Connector, MemberTls, Reason, ServerTls};
 
 /// Whether TLS is used.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -59,15 +59,15 @@ pub struct Policy {
     /// Overrides `mode` for the clients of these listeners.
     pub listener_modes: BTreeMap<String, Mode>,
     /// The server configuration for clients.
-    pub server: Option<ServerSide>,
+    pub server: Option<ServerTls>,
     /// The mode between members.
     pub internal: Mode,
     /// The configurations for mutual TLS between members.
-    pub members: Option<MemberSides>,
+    pub members: Option<MemberTls>,
     /// Whether outgoing connections that do not use member TLS use `client`.
     pub encrypts_calls: bool,
     /// The client configuration for outgoing connections that do not use member TLS.
-    pub client: Option<ClientSide>,
+    pub client: Option<ClientTls>,
     /// How long a handshake may take.
     pub handshake_timeout: Duration,
 }
@@ -120,7 +120,7 @@ impl Policy {
         !matches!(self.admit(port, kind), Err(Reason::Plain | Reason::NotMember))
     }
 
-    pub(crate) fn member_sides(&self) -> Option<&MemberSides> {
+    pub(crate) fn member_sides(&self) -> Option<&MemberTls> {
         self.members.as_ref().filter(|_| self.internal != Mode::Disabled)
     }
 }
@@ -136,7 +136,7 @@ pub(crate) struct Shared {
     pub enforces_internal: AtomicBool,
     /// Gauges of open connections, indexed by `[is_member_port][is_encrypted]`.
     pub open: [[Arc<AtomicU64>; 2]; 2],
-    pub refused: [AtomicU64; Reason::ALL.len()],
+    pub rejected: [AtomicU64; Reason::ALL.len()],
 }
 
 impl Tls {
@@ -174,8 +174,8 @@ impl Tls {
     }
 
     /// Returns the number of connections that were rejected for a reason.
-    pub fn refused(&self, reason: Reason) -> u64 {
-        self.0.refused[reason as usize].load(Relaxed)
+    pub fn rejected(&self, reason: Reason) -> u64 {
+        self.0.rejected[reason as usize].load(Relaxed)
     }
 
     /// Returns whether another clone, an acceptor or a connector exists.
@@ -184,8 +184,8 @@ impl Tls {
     }
 
     /// Resolves when the policy meets a condition.
-    pub(crate) async fn until(&self, holds: impl Fn(&Policy) -> bool) {
+    pub(crate) async fn until(&self, condition: impl Fn(&Policy) -> bool) {
         // This fails only if the sender is dropped, and `self` holds it.
-        let _ = self.0.policy.subscribe().wait_for(|policy| holds(policy)).await;
+        let _ = self.0.policy.subscribe().wait_for(|policy| condition(policy)).await;
     }
 }

@@ -9,17 +9,17 @@ use rustls::server::{Accepted, AcceptedAlert};
 use rustls::{Connection, ServerConfig};
 use tokio::net::TcpStream;
 
-use crate::{ClientSide, Kind};
+use crate::{ClientTls, Kind};
 
 /// The maximum number of bytes that one system call reads or writes.
-const MOST: usize = 64 * 1024;
+const MAX_IO_BYTES: usize = 64 * 1024;
 /// The minimum number of bytes that a read requests.
-const LEAST: usize = 4 * 1024;
+const MIN_READ_BYTES: usize = 4 * 1024;
 
 thread_local! {
     /// A larger read buffer, because rustls reads only 4 KiB per system call. It is thread-local, so idle connections
     /// need no memory for it.
-    static CIPHERTEXT: RefCell<Vec<u8>> = RefCell::new(vec![0; MOST]);
+    static CIPHERTEXT: RefCell<Vec<u8>> = RefCell::new(vec![0; MAX_IO_BYTES]);
 }
 
 /// The TLS state of one connection.
@@ -45,7 +45,7 @@ impl Budget {
             return Err(invalid("it is too long"));
         }
         tcp.readable().await?;
-        match read(&mut Wire(tcp).take(self.0 as u64)) {
+        match read(&mut NonBlocking(tcp).take(self.0 as u64)) {
             Ok(0) => return Err(io::Error::new(ErrorKind::UnexpectedEof, "closed by the peer")),
             Ok(bytes) => self.0 -= bytes,
             Err(e) if e.kind() == ErrorKind::WouldBlock => {}
@@ -59,15 +59,15 @@ impl Budget {
 pub(crate) async fn read_hello(tcp: &TcpStream, budget: &mut Budget) -> io::Result<Accepted> {
     let mut acceptor = rustls::server::Acceptor::default();
     loop {
-        budget.read(tcp, |wire| acceptor.read_tls(wire)).await?;
-        if let Some(hello) = acceptor.accept().map_err(|refusal| alert(tcp, refusal))? {
+        budget.read(tcp, |socket| acceptor.read_tls(socket)).await?;
+        if let Some(hello) = acceptor.accept().map_err(|error| alert(tcp, error))? {
             return Ok(hello);
         }
     }
 }
 
 fn alert(tcp: &TcpStream, (error, mut alert): (rustls::Error, AcceptedAlert)) -> io::Error {
-    let _ = alert.write_all(&mut Wire(tcp));
+    let _ = alert.write_all(&mut NonBlocking(tcp));
     invalid(error)
 }
 
@@ -83,30 +83,26 @@ impl Session {
         kind: Kind,
         budget: Budget,
     ) -> io::Result<Box<Session>> {
-        let connection = hello.into_connection(config).map_err(|refusal| alert(tcp, refusal))?;
-        Session::new(connection.into(), kind).shake_hands(tcp, budget).await
+        let connection = hello.into_connection(config).map_err(|error| alert(tcp, error))?;
+        Session::new(connection.into(), kind).handshake(tcp, budget).await
     }
 
     pub async fn connect(
         tcp: &TcpStream,
-        side: &ClientSide,
+        side: &ClientTls,
         addr: &str,
         kind: Kind,
     ) -> io::Result<Box<Session>> {
         let connection = side.begin(addr).map_err(io::Error::other)?;
-        Session::new(connection.into(), kind).shake_hands(tcp, Budget(2 * MOST)).await
+        Session::new(connection.into(), kind).handshake(tcp, Budget(2 * MAX_IO_BYTES)).await
     }
 
     fn new(mut connection: Connection, kind: Kind) -> Box<Session> {
-        connection.set_buffer_limit(Some(MOST));
+        connection.set_buffer_limit(Some(MAX_IO_BYTES));
         Box::new(Session { kind, connection, unread: Vec::new(), unreported: 0 })
     }
 
-    async fn shake_hands(
-        mut self: Box<Self>,
-        tcp: &TcpStream,
-        mut budget: Budget,
-    ) -> io::Result<Box<Session>> {
+    async fn handshake(mut self: Box<Self>, tcp: &TcpStream, mut budget: Budget) -> io::Result<Box<Session>> {
         loop {
             if let Err(e) = self.connection.process_new_packets() {
                 // The alert tells the peer why.
@@ -117,7 +113,7 @@ impl Session {
                 Err(e) if e.kind() == ErrorKind::WouldBlock => tcp.writable().await?,
                 Err(e) => return Err(e),
                 Ok(()) if !self.connection.is_handshaking() => return Ok(self),
-                Ok(()) => budget.read(tcp, |wire| self.connection.read_tls(wire)).await?,
+                Ok(()) => budget.read(tcp, |socket| self.connection.read_tls(socket)).await?,
             }
         }
     }
@@ -140,7 +136,7 @@ impl Session {
             return self.decrypt(&unread, buffer);
         }
         CIPHERTEXT.with_borrow_mut(|ciphertext| {
-            match tcp.try_read(&mut ciphertext[..buffer.len().clamp(LEAST, MOST)])? {
+            match tcp.try_read(&mut ciphertext[..buffer.len().clamp(MIN_READ_BYTES, MAX_IO_BYTES)])? {
                 0 => Ok(0),
                 bytes => self.decrypt(&ciphertext[..bytes], buffer),
             }
@@ -185,7 +181,7 @@ impl Session {
 
     pub fn flush(&mut self, tcp: &TcpStream) -> io::Result<()> {
         while self.connection.wants_write() {
-            if self.connection.write_tls(&mut Wire(tcp))? == 0 {
+            if self.connection.write_tls(&mut NonBlocking(tcp))? == 0 {
                 return Err(ErrorKind::WriteZero.into());
             }
         }
@@ -198,15 +194,15 @@ impl Session {
     }
 }
 
-struct Wire<'a>(&'a TcpStream);
+struct NonBlocking<'a>(&'a TcpStream);
 
-impl Read for Wire<'_> {
+impl Read for NonBlocking<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         self.0.try_read(buffer)
     }
 }
 
-impl Write for Wire<'_> {
+impl Write for NonBlocking<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.0.try_write(bytes)
     }
