@@ -16,11 +16,11 @@ use protocol::signature::{self, Signer};
 use tls::{Connector, Kind, Socket};
 use tokio::sync::{Notify, oneshot, watch};
 
-use crate::incoming::{Answers, Incoming, OnRequest, Response, ServerRequest};
+use crate::incoming::{Incoming, OnRequest, Response, ResponseSink, ServerRequest};
 use crate::parts::{self, MAX_SPLIT_BYTES};
 
 /// Maximum capacity of the write buffer that an idle connection retains.
-const MAX_IDLE_OUT: usize = 64 * 1024;
+const MAX_IDLE_WRITE_BUFFER: usize = 64 * 1024;
 
 /// Settings of a connection.
 #[derive(Debug, Clone)]
@@ -67,7 +67,7 @@ pub enum CallError {
     #[error("connection to {0} lost")]
     Lost(String),
     /// No response arrived in time. The request may have been executed.
-    #[error("{code:?} to {addr}: no answer within {timeout:?}")]
+    #[error("{code:?} to {addr}: no response within {timeout:?}")]
     Timeout {
         /// The server's address.
         addr: String,
@@ -107,10 +107,10 @@ impl Drop for AbortOnDrop {
 struct Inner {
     addr: String,
     options: ClientOptions,
-    next: AtomicI32,
+    next_opaque: AtomicI32,
     state: Mutex<State>,
     queued: Notify,
-    gone: Notify,
+    closed: Notify,
     kind: Kind,
     outdated: watch::Sender<bool>,
 }
@@ -118,7 +118,7 @@ struct Inner {
 #[derive(Default)]
 struct State {
     out: Vec<u8>,
-    waiting: HashMap<i32, oneshot::Sender<Response>>,
+    pending: HashMap<i32, oneshot::Sender<Response>>,
     lost: bool,
 }
 
@@ -133,10 +133,10 @@ impl Client {
         let inner = Arc::new(Inner {
             addr: addr.to_owned(),
             options,
-            next: AtomicI32::new(0),
+            next_opaque: AtomicI32::new(0),
             state: Mutex::default(),
             queued: Notify::new(),
-            gone: Notify::new(),
+            closed: Notify::new(),
             kind: stream.kind(),
             outdated: watch::Sender::new(false),
         });
@@ -174,11 +174,11 @@ impl Client {
     pub async fn lost(&self) {
         loop {
             // Register for the notification before checking, so that none is missed in between.
-            let gone = self.inner.gone.notified();
+            let closed = self.inner.closed.notified();
             if self.is_lost() {
                 return;
             }
-            gone.await;
+            closed.await;
         }
     }
 
@@ -194,8 +194,8 @@ impl Client {
         body: &[u8],
         timeout: Duration,
     ) -> Result<Response, CallError> {
-        let answer = self.start_call(code, ext, body, timeout);
-        answer.await
+        let response = self.start_call(code, ext, body, timeout);
+        response.await
     }
 
     /// Queues a request before returning, and returns a future for its response. Requests are therefore sent in call
@@ -207,7 +207,7 @@ impl Client {
         body: &[u8],
         timeout: Duration,
     ) -> impl Future<Output = Result<Response, CallError>> + use<> {
-        self.signed(code, ext, body, |form, ext| self.start(form, code, ext, body, timeout))
+        self.signed(code, ext, body, |encoding, ext| self.start(encoding, code, ext, body, timeout))
     }
 
     /// Queues a request like [`Client::start_call`], but never signs it, so a forwarded request keeps its original
@@ -224,16 +224,17 @@ impl Client {
 
     fn start(
         &self,
-        form: Serialization,
+        encoding: Serialization,
         code: RequestCode,
         ext: &dyn EncodeExt,
         body: &[u8],
         timeout: Duration,
     ) -> impl Future<Output = Result<Response, CallError>> + use<> {
-        let opaque = self.inner.next.fetch_add(1, Ordering::Relaxed);
+        let opaque = self.inner.next_opaque.fetch_add(1, Ordering::Relaxed);
         let (tx, rx) = oneshot::channel();
-        let head = CommandHead { flag: FLAG_ACCEPTS_PARTS, ..CommandHead::request(form, code.0, opaque) };
-        let queued = self.queue(&head, ext, body, Some(tx)).map(|()| Forget { client: self.clone(), opaque });
+        let head = CommandHead { flag: FLAG_ACCEPTS_PARTS, ..CommandHead::request(encoding, code.0, opaque) };
+        let queued =
+            self.queue(&head, ext, body, Some(tx)).map(|()| CallGuard { client: self.clone(), opaque });
         async move {
             let call = queued?;
             let addr = || call.client.addr().to_owned();
@@ -247,9 +248,9 @@ impl Client {
 
     /// Sends a one-way request, which gets no response.
     pub fn oneway(&self, code: RequestCode, ext: &impl EncodeExt, body: &[u8]) -> Result<(), CallError> {
-        let opaque = self.inner.next.fetch_add(1, Ordering::Relaxed);
-        let head = |form| CommandHead::request(form, code.0, opaque).oneway();
-        self.signed(code, ext, body, |form, ext| self.queue(&head(form), ext, body, None))
+        let opaque = self.inner.next_opaque.fetch_add(1, Ordering::Relaxed);
+        let head = |encoding| CommandHead::request(encoding, code.0, opaque).oneway();
+        self.signed(code, ext, body, |encoding, ext| self.queue(&head(encoding), ext, body, None))
     }
 
     /// Signs the request and picks a header encoding that Java can read: a binary header has only 16 bits for the code.
@@ -261,10 +262,11 @@ impl Client {
         send: impl FnOnce(Serialization, &dyn EncodeExt) -> T,
     ) -> T {
         let options = &self.inner.options;
-        let form = if i16::try_from(code.0).is_ok() { options.serialization } else { Serialization::Json };
-        let Some(credentials) = options.signer.get() else { return send(form, ext) };
+        let encoding =
+            if i16::try_from(code.0).is_ok() { options.serialization } else { Serialization::Json };
+        let Some(credentials) = options.signer.get() else { return send(encoding, ext) };
         let fields = signature::sign(ext, body, &credentials);
-        send(fields.form(form), &fields)
+        send(fields.compatible_serialization(encoding), &fields)
     }
 
     fn queue(
@@ -289,7 +291,7 @@ impl Client {
             return Err(CallError::TooLarge { addr: self.inner.addr.clone(), bytes });
         }
         if let Some(tx) = tx {
-            state.waiting.insert(head.opaque, tx);
+            state.pending.insert(head.opaque, tx);
         }
         drop(state);
         self.inner.queued.notify_one();
@@ -298,31 +300,31 @@ impl Client {
 }
 
 /// Removes a call from the pending table when it completes or is dropped.
-struct Forget {
+struct CallGuard {
     client: Client,
     opaque: i32,
 }
 
-impl Drop for Forget {
+impl Drop for CallGuard {
     fn drop(&mut self) {
-        self.client.inner.state.lock().waiting.remove(&self.opaque);
+        self.client.inner.state.lock().pending.remove(&self.opaque);
     }
 }
 
 impl Inner {
-    fn lose(&self) {
+    fn mark_lost(&self) {
         let mut state = self.state.lock();
         state.lost = true;
-        state.waiting.clear();
+        state.pending.clear();
         drop(state);
         self.queued.notify_one();
-        self.gone.notify_waiters();
+        self.closed.notify_waiters();
     }
 
     /// Swaps the queued bytes into `out`, leaving an empty buffer for further requests.
     fn take_queued(&self, out: &mut Vec<u8>) {
         out.clear();
-        if out.capacity() > MAX_IDLE_OUT {
+        if out.capacity() > MAX_IDLE_WRITE_BUFFER {
             *out = Vec::new();
         }
         std::mem::swap(out, &mut self.state.lock().out);
@@ -339,7 +341,7 @@ impl Inner {
                 continue;
             }
             if head.is_response() {
-                let caller = self.state.lock().waiting.remove(&head.opaque);
+                let caller = self.state.lock().pending.remove(&head.opaque);
                 let mut response = Response::new(head, payload);
                 if !parts.is_empty() {
                     parts.extend_from_slice(&response.body);
@@ -356,14 +358,14 @@ impl Inner {
             }
             let request = ServerRequest::new(head, payload, self.clone());
             if let Some(on_request) = &self.options.on_request {
-                on_request.take(request);
+                on_request.handle(request);
             }
         }
         Ok(())
     }
 }
 
-impl Answers for Inner {
+impl ResponseSink for Inner {
     fn addr(&self) -> &str {
         &self.addr
     }
@@ -386,7 +388,7 @@ impl Answers for Inner {
 /// Reads responses and writes requests until the connection is lost.
 async fn drive(mut stream: Socket, inner: Arc<Inner>) {
     let watch_tls = async {
-        inner.options.tls.outdates(&inner.addr, inner.kind).await;
+        inner.options.tls.until_upgradable(&inner.addr, inner.kind).await;
         inner.outdated.send_replace(true);
         std::future::pending().await
     };
@@ -396,7 +398,7 @@ async fn drive(mut stream: Socket, inner: Arc<Inner>) {
         _ = exchange(&mut stream, &inner) => {}
         () = watch_tls => {}
     }
-    inner.lose();
+    inner.mark_lost();
 }
 
 async fn exchange(stream: &mut Socket, inner: &Arc<Inner>) -> io::Result<()> {
@@ -447,7 +449,7 @@ mod tests {
         let signer = Signer::new(Some(signature::Credentials::new("ann", "secret")));
         let options = ClientOptions { signer, ..ClientOptions::default() };
         let client = Client::connect(&listener.local_addr().unwrap().to_string(), options).await.unwrap();
-        for (code, value, form) in [
+        for (code, value, encoding) in [
             (1, "", Serialization::Json),
             (1, "x", Serialization::Binary),
             (200_056, "x", Serialization::Json),
@@ -457,27 +459,27 @@ mod tests {
             let frame::Decoded::Frame(sent, _) = frame::decode(&queued) else { panic!("no frame") };
             assert_eq!(
                 (sent.header.serialization, sent.header.ext.get("filter")),
-                (form, Some(value.into()))
+                (encoding, Some(value.into()))
             );
         }
     }
 
     #[tokio::test]
-    async fn a_dropped_call_leaves_nothing_behind() {
+    async fn dropped_call_is_removed_from_the_pending_table() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let addr = listener.local_addr().unwrap().to_string();
         let client = Client::connect(&addr, ClientOptions::default()).await.unwrap();
         let call = client.call(RequestCode(1), &NoFields, b"", Duration::from_secs(3600));
         tokio::select! {
             biased;
-            _ = call => panic!("nobody answers"),
+            _ = call => panic!("the server never responds"),
             _ = listener.accept() => {}
         }
-        assert!(client.inner.state.lock().waiting.is_empty());
+        assert!(client.inner.state.lock().pending.is_empty());
     }
 
     #[tokio::test]
-    async fn whoever_waits_for_the_end_of_a_connection_hears_of_it_also_afterwards() {
+    async fn lost_resolves_for_early_and_late_waiters() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let addr = listener.local_addr().unwrap().to_string();
         let client = Client::connect(&addr, ClientOptions::default()).await.unwrap();
@@ -486,7 +488,7 @@ mod tests {
         let soon = Duration::from_secs(10);
         tokio::time::timeout(soon, async { tokio::join!(client.lost(), async { drop(stream) }) })
             .await
-            .expect("the end is heard of");
-        tokio::time::timeout(soon, client.lost()).await.expect("also by those who come late");
+            .expect("an early waiter is notified");
+        tokio::time::timeout(soon, client.lost()).await.expect("a late waiter is notified");
     }
 }

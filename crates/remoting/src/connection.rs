@@ -13,7 +13,7 @@ use protocol::frame::{self, CommandHead, FrameView, MalformedFrame};
 use protocol::header::FLAG_ACCEPTS_PARTS;
 use protocol::requests::NoFields;
 use rustix::net::sockopt::set_socket_linger;
-use tls::{Admission, Reason, Refused, Socket};
+use tls::{Admission, Reason, Rejected, Socket};
 use tokio::time::{Instant, Sleep, sleep, sleep_until};
 use tracing::{debug, warn};
 
@@ -26,16 +26,16 @@ use crate::server::{Open, Shared};
 use crate::slots::Class;
 
 /// How long a connection waits for pending responses during shutdown.
-pub const DRAIN: Duration = Duration::from_secs(3);
+pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long an active connection responds with `GO_AWAY` during shutdown; see [`Session::follows_go_away`].
 const GO_AWAY: Duration = Duration::from_millis(500);
 /// Number of consecutive reads after which a connection yields to other tasks.
-const READS_IN_A_ROW: u32 = 8;
+const READS_BEFORE_YIELD: u32 = 8;
 /// Number of response bytes after which a connection writes and yields. Otherwise a consumer with a backlog would
 /// occupy its thread for milliseconds and delay the sends on that thread.
-const ANSWERS_IN_A_ROW: usize = 64 * 1024;
+const BYTES_BEFORE_YIELD: usize = 64 * 1024;
 /// Maximum capacity of the write buffer that an idle connection retains.
-const MAX_IDLE_OUT: usize = 16 * 1024;
+const MAX_IDLE_WRITE_BUFFER: usize = 16 * 1024;
 
 /// The other end of a connection.
 #[derive(Clone)]
@@ -58,11 +58,7 @@ impl Peer {
     /// Returns the address to use for access control. A PROXY header is trusted only if `proxies` was configured
     /// explicitly, because by default any host in a private network may send one.
     pub fn source(&self, proxies: &crate::Networks) -> IpAddr {
-        if self.addr.ip() == self.socket_ip || proxies.are_private() {
-            self.socket_ip
-        } else {
-            self.addr.ip()
-        }
+        if self.addr.ip() == self.socket_ip || proxies.is_default() { self.socket_ip } else { self.addr.ip() }
     }
 
     /// Returns a peer that is connected directly and in plain text.
@@ -118,7 +114,7 @@ pub trait Session: Send {
     }
 
     /// Returns whether responses are pending. Shutdown waits for them.
-    fn owes(&self) -> bool {
+    fn has_pending_responses(&self) -> bool {
         false
     }
 
@@ -127,9 +123,9 @@ pub trait Session: Send {
 }
 
 /// Calls `on_close` even when a handler panics.
-struct Closing<S: Session>(S);
+struct CloseGuard<S: Session>(S);
 
-impl<S: Session> Drop for Closing<S> {
+impl<S: Session> Drop for CloseGuard<S> {
     fn drop(&mut self) {
         self.0.on_close();
     }
@@ -137,47 +133,47 @@ impl<S: Session> Drop for Closing<S> {
 
 /// The reason why a connection was closed, for the debug log and the counters.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Ended {
+pub(crate) enum CloseReason {
     #[error("closed by peer")]
     Eof,
     #[error("closed by us")]
-    Asked,
+    Requested,
     #[error("{0}")]
     Io(#[from] std::io::Error),
     #[error("malformed frame: {0}")]
     Malformed(#[from] MalformedFrame),
     #[error("a PROXY header from an address that is not in proxyProtocolFrom")]
-    Claim,
+    UntrustedProxy,
     #[error("neither a frame nor a PROXY header")]
     Unknown,
     #[error(transparent)]
-    Tls(#[from] Box<Refused>),
+    Tls(#[from] Box<Rejected>),
     #[error("idle for too long")]
     Idle,
     #[error("frame incomplete for too long")]
     SlowFrame,
-    #[error("answer not taken for too long")]
+    #[error("response not read for too long")]
     SlowReader,
     #[error("no budget left to hold {0} bytes")]
     Budget(usize),
     #[error("too many connections")]
-    Refused,
-    #[error("server stops")]
+    TooManyConnections,
+    #[error("server is shutting down")]
     Stopping,
 }
 
-impl Ended {
-    pub fn note(&self, peer: &Peer, stats: &Stats) {
+impl CloseReason {
+    pub fn record(&self, peer: &Peer, stats: &Stats) {
         match self {
-            Ended::Malformed(_) | Ended::Claim | Ended::Unknown => {
+            CloseReason::Malformed(_) | CloseReason::UntrustedProxy | CloseReason::Unknown => {
                 _ = stats.malformed.fetch_add(1, Ordering::Relaxed)
             }
             // On a port without TLS, a handshake is just a malformed frame.
-            Ended::Tls(refused) if refused.reason == Reason::Disabled => {
+            CloseReason::Tls(rejected) if rejected.reason == Reason::Disabled => {
                 _ = stats.malformed.fetch_add(1, Ordering::Relaxed)
             }
-            Ended::Idle | Ended::SlowFrame | Ended::SlowReader | Ended::Budget(_) => {
-                stats.expelled.fetch_add(1, Ordering::Relaxed);
+            CloseReason::Idle | CloseReason::SlowFrame | CloseReason::SlowReader | CloseReason::Budget(_) => {
+                stats.evicted.fetch_add(1, Ordering::Relaxed);
             }
             _ => {}
         }
@@ -190,22 +186,22 @@ pub(crate) async fn run(
     stream: Socket,
     peer: &Peer,
     session: impl Session,
-    open: Open,
+    open: ConnectionGuard,
     shared: Arc<Shared>,
     shutdown: Shutdown,
 ) {
-    let mut session = Closing(session);
+    let mut session = CloseGuard(session);
     let mut c = Connection {
         stream,
         mailbox: peer.mailbox.clone(),
-        input: Input::new(shared.clone()),
+        input: ReadBuffer::new(shared.clone()),
         out: Vec::new(),
-        written_in_a_row: 0,
+        written_since_yield: 0,
         shared,
         shutdown,
         stopping: None,
         going_away: None,
-        has_left: false,
+        peer_closed: false,
         open,
         flags: 0,
         peer: peer.addr,
@@ -213,14 +209,14 @@ pub(crate) async fn run(
     // Make the kernel reset the connection if this process is killed. Java 4.x clients fail their pending requests on a
     // reset, but after a normal close they wait for the timeout, which stalls a consumer for 30 s.
     let _ = set_socket_linger(c.stream.tcp(), Some(Duration::ZERO));
-    let ended = c.drive(&mut session).await.expect_err("drive ends only with a reason");
+    let reason = c.drive(&mut session).await.expect_err("drive ends only with a reason");
     let _ = set_socket_linger(c.stream.tcp(), None);
-    ended.note(peer, &c.shared.stats);
+    reason.record(peer, &c.shared.stats);
 }
 
 #[cold]
 fn go_away(request: &FrameView<'_>, out: &mut Vec<u8>) {
-    let head = CommandHead::answer(&request.header, ResponseCode::GO_AWAY.0, Some("this server stops"));
+    let head = CommandHead::response(&request.header, ResponseCode::GO_AWAY.0, Some("this server stops"));
     frame::encode(out, &head, &NoFields, &[]);
 }
 
@@ -234,10 +230,10 @@ enum Event {
 struct Connection {
     stream: Socket,
     mailbox: Arc<Mailbox>,
-    input: Input,
+    input: ReadBuffer,
     out: Vec<u8>,
     /// Bytes written since the connection last yielded after a write.
-    written_in_a_row: usize,
+    written_since_yield: usize,
     shared: Arc<Shared>,
     shutdown: Shutdown,
     /// During shutdown: the deadline at which the connection closes, even with pending responses.
@@ -246,8 +242,8 @@ struct Connection {
     going_away: Option<Instant>,
     /// The peer has closed and receives no more responses. Frames that it already sent are still handled, because a
     /// stopping consumer commits its offsets and closes without waiting.
-    has_left: bool,
-    open: Open,
+    peer_closed: bool,
+    open: ConnectionGuard,
     /// The union of the flags of all frames that have arrived.
     flags: i32,
     peer: SocketAddr,
@@ -256,14 +252,14 @@ struct Connection {
 impl Connection {
     async fn drive(
         &mut self,
-        session: &mut Closing<impl Session>,
-    ) -> Result<std::convert::Infallible, Ended> {
+        session: &mut CloseGuard<impl Session>,
+    ) -> Result<std::convert::Infallible, CloseReason> {
         let mut last_activity = Instant::now();
         let timer = sleep_until(
             last_activity + self.shared.limits.idle_timeout.min(self.shared.limits.frame_timeout),
         );
         tokio::pin!(timer);
-        let mut told_to_stop = false;
+        let mut stop_notified = false;
         let mut reads = 0;
         loop {
             // After a successful read, the loop reads again before it goes idle.
@@ -279,7 +275,7 @@ impl Connection {
                         reads = 0;
                     }
                     // A peer that never pauses must not monopolize this thread or delay the shutdown signal.
-                    if reads >= READS_IN_A_ROW {
+                    if reads >= READS_BEFORE_YIELD {
                         reads = 0;
                         tokio::task::yield_now().await;
                         if *self.shutdown.borrow() {
@@ -288,12 +284,12 @@ impl Connection {
                     }
                 }
                 Event::Other => {}
-                Event::Timer => self.check_time(last_activity, timer.as_mut())?,
+                Event::Timer => self.check_timeouts(last_activity, timer.as_mut())?,
                 Event::Stop => self.begin_stop(),
             }
             if let Some(deadline) = self.stopping {
                 let now = Instant::now();
-                if !std::mem::replace(&mut told_to_stop, true) {
+                if !std::mem::replace(&mut stop_notified, true) {
                     session.0.on_stop(&mut self.out);
                     let is_in_use = now < last_activity + GO_AWAY;
                     self.going_away = (is_in_use && session.0.follows_go_away()).then_some(now + GO_AWAY);
@@ -309,18 +305,19 @@ impl Connection {
                 self.write().await?;
                 last_activity = Instant::now();
             }
-            if !has_read && self.out.capacity() > MAX_IDLE_OUT {
+            if !has_read && self.out.capacity() > MAX_IDLE_WRITE_BUFFER {
                 // Retain some capacity: an empty buffer would be reallocated at every doubling during the next batch.
-                self.out = Vec::with_capacity(MAX_IDLE_OUT);
+                self.out = Vec::with_capacity(MAX_IDLE_WRITE_BUFFER);
             }
             if self.mailbox.is_closing() {
-                return Err(Ended::Asked);
+                return Err(CloseReason::Requested);
             }
-            if told_to_stop
+            if stop_notified
                 && self.going_away.is_none()
-                && (!session.0.owes() || self.stopping.is_some_and(|deadline| Instant::now() >= deadline))
+                && (!session.0.has_pending_responses()
+                    || self.stopping.is_some_and(|deadline| Instant::now() >= deadline))
             {
-                return Err(Ended::Stopping);
+                return Err(CloseReason::Stopping);
             }
         }
     }
@@ -329,7 +326,7 @@ impl Connection {
         &mut self,
         session: &mut impl Session,
         timer: Pin<&mut Sleep>,
-    ) -> Result<Event, Ended> {
+    ) -> Result<Event, CloseReason> {
         let stopping = self.stopping.is_some();
         let may_read = (!stopping || self.going_away.is_some()) && session.may_read();
         Ok(tokio::select! {
@@ -343,13 +340,13 @@ impl Connection {
         })
     }
 
-    async fn handle_frames(&mut self, session: &mut Closing<impl Session>) -> Result<(), Ended> {
-        let most = self.shared.limits.max_unanswered_bytes.min(ANSWERS_IN_A_ROW);
+    async fn handle_frames(&mut self, session: &mut CloseGuard<impl Session>) -> Result<(), CloseReason> {
+        let limit = self.shared.limits.max_unanswered_bytes.min(BYTES_BEFORE_YIELD);
         loop {
-            let mut is_refused = false;
+            let mut is_rejected = false;
             let (used, more) = self.input.each_frame(|frame| {
                 if self.open.is_pending() && !self.open.admit(session.0.classify(&frame)) {
-                    is_refused = true;
+                    is_rejected = true;
                     return false;
                 }
                 self.flags |= frame.header.flag;
@@ -358,12 +355,12 @@ impl Connection {
                 } else {
                     session.0.on_frame(frame, &mut self.out);
                 }
-                self.out.len() < most
+                self.out.len() < limit
             })?;
             session.0.on_read_end(&mut self.out);
             self.input.consume(used);
-            if is_refused {
-                return Err(Ended::Refused);
+            if is_rejected {
+                return Err(CloseReason::TooManyConnections);
             }
             if !more {
                 return Ok(());
@@ -373,8 +370,8 @@ impl Connection {
         }
     }
 
-    async fn handle_mailbox(&mut self, session: &mut impl Session) -> Result<(), Ended> {
-        if !self.mailbox.is_full() {
+    async fn handle_mailbox(&mut self, session: &mut impl Session) -> Result<(), CloseReason> {
+        if !self.mailbox.has_items() {
             return Ok(());
         }
         let mut tokens = Vec::new();
@@ -389,42 +386,44 @@ impl Connection {
     }
 
     fn begin_stop(&mut self) {
-        self.stopping.get_or_insert_with(|| Instant::now() + DRAIN);
+        self.stopping.get_or_insert_with(|| Instant::now() + DRAIN_TIMEOUT);
     }
 
-    fn check_time(&self, last_activity: Instant, timer: Pin<&mut Sleep>) -> Result<(), Ended> {
+    fn check_timeouts(&self, last_activity: Instant, timer: Pin<&mut Sleep>) -> Result<(), CloseReason> {
         let now = Instant::now();
         let limits = &self.shared.limits;
-        if self.input.begun.is_some_and(|t| now >= t + limits.frame_timeout) {
-            return Err(Ended::SlowFrame);
+        if self.input.frame_started.is_some_and(|t| now >= t + limits.frame_timeout) {
+            return Err(CloseReason::SlowFrame);
         }
         if now >= last_activity + limits.idle_timeout {
-            return Err(Ended::Idle);
+            return Err(CloseReason::Idle);
         }
         let idle = last_activity + limits.idle_timeout;
-        let next = self.input.begun.map_or(now + limits.frame_timeout, |t| t + limits.frame_timeout);
+        let next = self.input.frame_started.map_or(now + limits.frame_timeout, |t| t + limits.frame_timeout);
         timer.reset(idle.min(next));
         Ok(())
     }
 
-    async fn write(&mut self) -> Result<(), Ended> {
+    async fn write(&mut self) -> Result<(), CloseReason> {
         let split = parts::may_be_oversized(&self.out).then(|| self.fit_frames());
         let mut at = 0;
-        let mut held = None;
-        while at < self.out.len() && !self.has_left {
+        let mut reserved = None;
+        while at < self.out.len() && !self.peer_closed {
             match self.stream.try_write(&self.out[at..]) {
-                Ok(0) => return Err(Ended::Eof),
+                Ok(0) => return Err(CloseReason::Eof),
                 Ok(n) => at += n,
                 Err(e) if e.kind() == ErrorKind::WouldBlock => {
-                    if held.is_none() {
+                    if reserved.is_none() {
                         let bytes =
                             self.out.len().saturating_sub(split.as_ref().map_or(0, |split| split.bytes));
-                        held = Some(Reserved::take(&self.shared, bytes).ok_or(Ended::Budget(bytes))?);
+                        reserved = Some(
+                            Reservation::try_new(&self.shared, bytes).ok_or(CloseReason::Budget(bytes))?,
+                        );
                     }
                     self.writable().await?;
                 }
                 Err(e) if matches!(e.kind(), ErrorKind::ConnectionReset | ErrorKind::BrokenPipe) => {
-                    self.has_left = true;
+                    self.peer_closed = true;
                 }
                 Err(e) => return Err(e.into()),
             }
@@ -434,9 +433,9 @@ impl Connection {
         if split.is_some() {
             self.out = Vec::new();
         }
-        self.written_in_a_row += at;
-        if self.written_in_a_row >= ANSWERS_IN_A_ROW {
-            self.written_in_a_row = 0;
+        self.written_since_yield += at;
+        if self.written_since_yield >= BYTES_BEFORE_YIELD {
+            self.written_since_yield = 0;
             tokio::task::yield_now().await;
         }
         Ok(())
@@ -448,7 +447,7 @@ impl Connection {
         let mut budget = Budget::new(self.shared.stats.clone());
         let accepts_parts = self.flags & FLAG_ACCEPTS_PARTS != 0;
         if let Some(bytes) = parts::fit(&mut self.out, accepts_parts.then_some(&mut budget))
-            && let Some(times) = self.shared.oversized.lock().note(1, std::time::Instant::now())
+            && let Some(times) = self.shared.oversized_log.lock().record(1, std::time::Instant::now())
         {
             warn!(peer = %self.peer, bytes, times, "a frame was too large for its peer and was not sent");
         }
@@ -456,18 +455,18 @@ impl Connection {
     }
 
     /// Waits until the socket is writable, at most until the write timeout or the shutdown deadline.
-    async fn writable(&mut self) -> Result<(), Ended> {
+    async fn writable(&mut self) -> Result<(), CloseReason> {
         let (shutdown, stopping) = (&mut self.shutdown, &mut self.stopping);
         let stopped = async {
             if stopping.is_none() {
                 let _ = shutdown.wait_for(|stop| *stop).await;
             }
-            sleep_until(*stopping.get_or_insert_with(|| Instant::now() + DRAIN)).await;
+            sleep_until(*stopping.get_or_insert_with(|| Instant::now() + DRAIN_TIMEOUT)).await;
         };
         tokio::select! {
             ready = self.stream.writable() => Ok(ready?),
-            () = sleep(self.shared.limits.write_timeout) => Err(Ended::SlowReader),
-            () = stopped => Err(Ended::Stopping),
+            () = sleep(self.shared.limits.write_timeout) => Err(CloseReason::SlowReader),
+            () = stopped => Err(CloseReason::Stopping),
         }
     }
 }

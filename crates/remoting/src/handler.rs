@@ -65,14 +65,14 @@ impl Reply {
     }
 
     /// Turns the reply into an error response.
-    pub fn refuse(&mut self, code: ResponseCode, remark: impl Into<String>) {
+    pub fn set_error(&mut self, code: ResponseCode, remark: impl Into<String>) {
         self.code = code;
         self.remark = Some(remark.into());
     }
 
     /// Appends the reply to `out` as the response frame for `request`.
     pub fn encode(&self, request: &Header<'_>, out: &mut Vec<u8>) {
-        let head = CommandHead::answer(request, self.code.0, self.remark.as_deref());
+        let head = CommandHead::response(request, self.code.0, self.remark.as_deref());
         frame::encode(out, &head, self, &self.body);
     }
 }
@@ -107,8 +107,8 @@ impl<H: Handler> Session for HandlerSession<H> {
         self.handler.classify(&self.peer, frame)
     }
 
-    fn on_frame(&mut self, frame: FrameView<'_>, out: &mut Vec<u8>) {
-        if frame.header.is_response() {
+    fn on_frame(&mut self, request: FrameView<'_>, out: &mut Vec<u8>) {
+        if request.header.is_response() {
             return;
         }
         let request = Request { header: frame.header, body: frame.body };

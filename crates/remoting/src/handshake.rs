@@ -13,8 +13,8 @@ use tokio::time::timeout;
 use tracing::warn;
 
 use crate::Shutdown;
-use crate::connection::{Ended, Peer};
-use crate::limits::Reserved;
+use crate::connection::{CloseReason, Peer};
+use crate::limits::Reservation;
 use crate::server::{Shared, canonical};
 
 /// A PROXY header is read in steps of this size, so that memory use stays proportional to the bytes received.
@@ -27,23 +27,23 @@ pub(crate) async fn open(
     peer: &mut Peer,
     shared: &Shared,
     shutdown: &mut Shutdown,
-) -> Result<Socket, Ended> {
+) -> Result<Socket, CloseReason> {
     let mailbox = Arc::clone(&peer.mailbox);
     tokio::select! {
         biased;
         opened = admit(tcp, peer, shared) => opened,
         // There is no session yet, so the mailbox can only contain a request to close.
-        () = mailbox.filled() => Err(Ended::Asked),
-        _ = shutdown.wait_for(|stop| *stop) => Err(Ended::Stopping),
+        () = mailbox.filled() => Err(CloseReason::Requested),
+        _ = shutdown.wait_for(|stop| *stop) => Err(CloseReason::Stopping),
     }
 }
 
-async fn admit(mut tcp: TcpStream, peer: &mut Peer, shared: &Shared) -> Result<Socket, Ended> {
+async fn admit(mut tcp: TcpStream, peer: &mut Peer, shared: &Shared) -> Result<Socket, CloseReason> {
     let mut first = peek(&tcp, shared).await?;
     if proxy_header::decode(&[first]) != ProxyHeader::None {
         let header = timeout(shared.limits.frame_timeout, read_proxy_header(&mut tcp, shared));
-        let client = header.await.map_err(|_| Ended::SlowFrame)??;
-        check_claim(peer, shared)?;
+        let client = header.await.map_err(|_| CloseReason::SlowFrame)??;
+        check_proxy_trusted(peer, shared)?;
         peer.addr = client.map_or(peer.addr, canonical);
         first = peek(&tcp, shared).await?;
     }
@@ -51,9 +51,11 @@ async fn admit(mut tcp: TcpStream, peer: &mut Peer, shared: &Shared) -> Result<S
         .acceptor
         .admit(tcp, first)
         .await
-        .inspect_err(|refused| {
-            if let Some(times) = shared.refusals.lock()[refused.reason as usize].note(1, Instant::now()) {
-                warn!(from = %peer.addr, port = peer.local.port(), times, "connection refused: {refused}");
+        .inspect_err(|rejected| {
+            if let Some(times) =
+                shared.tls_rejection_log.lock()[rejected.reason as usize].record(1, Instant::now())
+            {
+                warn!(from = %peer.addr, port = peer.local.port(), times, "connection refused: {rejected}");
             }
         })
         .map_err(Box::new)?;
@@ -61,39 +63,40 @@ async fn admit(mut tcp: TcpStream, peer: &mut Peer, shared: &Shared) -> Result<S
     Ok(socket)
 }
 
-async fn peek(tcp: &TcpStream, shared: &Shared) -> Result<u8, Ended> {
+async fn peek(tcp: &TcpStream, shared: &Shared) -> Result<u8, CloseReason> {
     let mut first = [0];
-    match timeout(shared.limits.idle_timeout, tcp.peek(&mut first)).await.map_err(|_| Ended::Idle)?? {
-        0 => Err(Ended::Eof),
+    match timeout(shared.limits.idle_timeout, tcp.peek(&mut first)).await.map_err(|_| CloseReason::Idle)?? {
+        0 => Err(CloseReason::Eof),
         _ => Ok(first[0]),
     }
 }
 
 /// Reads the PROXY header, and nothing beyond it. Returns the client address that it contains.
-async fn read_proxy_header(tcp: &mut TcpStream, shared: &Shared) -> Result<Option<SocketAddr>, Ended> {
+async fn read_proxy_header(tcp: &mut TcpStream, shared: &Shared) -> Result<Option<SocketAddr>, CloseReason> {
     let (mut header, mut step) = (Vec::new(), [0; HEADER_STEP]);
     loop {
         let missing = match proxy_header::decode(&header) {
-            ProxyHeader::Of { client, .. } => return Ok(client),
+            ProxyHeader::Complete { client, .. } => return Ok(client),
             ProxyHeader::NeedMore(wanted) => wanted - header.len(),
-            ProxyHeader::None => return Err(Ended::Unknown),
+            ProxyHeader::None => return Err(CloseReason::Unknown),
         };
         let large = (header.len() > HEADER_STEP).then_some(header.len());
-        let _held =
-            large.map(|bytes| Reserved::take(shared, bytes).ok_or(Ended::Budget(bytes))).transpose()?;
+        let _reservation = large
+            .map(|bytes| Reservation::try_new(shared, bytes).ok_or(CloseReason::Budget(bytes)))
+            .transpose()?;
         match tcp.read(&mut step[..missing.min(HEADER_STEP)]).await? {
-            0 => return Err(Ended::Eof),
+            0 => return Err(CloseReason::Eof),
             bytes => header.extend_from_slice(&step[..bytes]),
         }
     }
 }
 
-fn check_claim(peer: &Peer, shared: &Shared) -> Result<(), Ended> {
-    if shared.limits.proxy_protocol_from.contain(peer.socket_ip) {
+fn check_proxy_trusted(peer: &Peer, shared: &Shared) -> Result<(), CloseReason> {
+    if shared.limits.proxy_protocol_from.contains(peer.socket_ip) {
         return Ok(());
     }
-    if let Some(times) = shared.claims.lock().note(1, Instant::now()) {
-        warn!(from = %peer.socket_ip, times, "{}: add the load balancer there, or let it send none", Ended::Claim);
+    if let Some(times) = shared.untrusted_proxy_log.lock().record(1, Instant::now()) {
+        warn!(from = %peer.socket_ip, times, "{}: add the load balancer there, or disable its PROXY protocol", CloseReason::UntrustedProxy);
     }
-    Err(Ended::Claim)
+    Err(CloseReason::UntrustedProxy)
 }

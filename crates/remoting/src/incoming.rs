@@ -14,11 +14,11 @@ use protocol::requests::EncodeExt;
 use crate::handler::Reply;
 
 /// The size of the read buffer.
-const READ: usize = 64 * 1024;
+const READ_BUFFER_SIZE: usize = 64 * 1024;
 /// Minimum free space for a read, unless less is needed to complete a large frame.
-const LEAST_READ: usize = 4 * 1024;
+const MIN_READ: usize = 4 * 1024;
 /// Frames smaller than this are copied out of the read buffer. Larger ones share it.
-const COPIED_BELOW: usize = 4 * 1024;
+const COPY_THRESHOLD: usize = 4 * 1024;
 
 /// A client's read buffer, which splits the byte stream into frames.
 #[derive(Default)]
@@ -32,9 +32,9 @@ pub(crate) struct Incoming {
 impl Incoming {
     /// Returns the free space to read into. Never empty.
     pub fn space(&mut self) -> &mut [u8] {
-        let least = if self.wanted < LEAST_READ { self.filled + LEAST_READ } else { self.wanted };
-        if self.buffer.len() < least {
-            let mut buffer = BytesMut::zeroed(least.max(READ));
+        let min_len = if self.wanted < MIN_READ { self.filled + MIN_READ } else { self.wanted };
+        if self.buffer.len() < min_len {
+            let mut buffer = BytesMut::zeroed(min_len.max(READ_BUFFER_SIZE));
             buffer[..self.filled].copy_from_slice(&self.buffer[..self.filled]);
             self.buffer = buffer;
         }
@@ -56,7 +56,7 @@ impl Incoming {
             }
             Decoded::Malformed(reason) => return Err(reason),
         };
-        let frame = if used < COPIED_BELOW {
+        let frame = if used < COPY_THRESHOLD {
             let frame = Bytes::copy_from_slice(&self.buffer[..used]);
             self.buffer.advance(used);
             frame
@@ -65,7 +65,7 @@ impl Incoming {
         };
         self.filled -= used;
         self.wanted = 0;
-        Ok(Some((head, Payload { frame, parts })))
+        Ok(Some((head, Payload { frame, layout })))
     }
 }
 
@@ -99,14 +99,14 @@ impl Head {
 
 /// The positions of the custom fields and the body in a frame.
 #[derive(Clone, Copy)]
-struct Parts {
+struct Layout {
     fields: (usize, usize),
     json: bool,
     body: usize,
 }
 
-impl Parts {
-    fn of(view: &FrameView<'_>, buffer: &[u8]) -> Parts {
+impl Layout {
+    fn of(view: &FrameView<'_>, buffer: &[u8]) -> Layout {
         let start = |part: &[u8]| part.as_ptr() as usize - buffer.as_ptr() as usize;
         let (fields, json) = match view.header.ext {
             ExtFields::None => (&[][..], false),
@@ -114,7 +114,7 @@ impl Parts {
             ExtFields::Binary(entries) => (entries, false),
         };
         let fields = if fields.is_empty() { (0, 0) } else { (start(fields), start(fields) + fields.len()) };
-        Parts { fields, json, body: start(view.body) }
+        Layout { fields, json, body: start(view.body) }
     }
 }
 
@@ -122,13 +122,13 @@ impl Parts {
 #[derive(Clone)]
 pub(crate) struct Payload {
     frame: Bytes,
-    parts: Parts,
+    layout: Layout,
 }
 
 impl Payload {
     fn fields(&self) -> ExtFields<'_> {
-        let fields = &self.frame[self.parts.fields.0..self.parts.fields.1];
-        match self.parts.json {
+        let fields = &self.frame[self.layout.fields.0..self.layout.fields.1];
+        match self.layout.json {
             _ if fields.is_empty() => ExtFields::None,
             true => std::str::from_utf8(fields).map_or(ExtFields::None, ExtFields::Json),
             false => ExtFields::Binary(fields),
@@ -136,7 +136,7 @@ impl Payload {
     }
 
     pub fn body(&self) -> Bytes {
-        self.frame.slice(self.parts.body..)
+        self.frame.slice(self.layout.body..)
     }
 }
 
@@ -202,11 +202,11 @@ pub struct OnRequest(Arc<dyn Fn(ServerRequest) + Send + Sync>);
 
 impl OnRequest {
     /// Wraps a closure.
-    pub fn new(take: impl Fn(ServerRequest) + Send + Sync + 'static) -> OnRequest {
-        OnRequest(Arc::new(take))
+    pub fn new(handle: impl Fn(ServerRequest) + Send + Sync + 'static) -> OnRequest {
+        OnRequest(Arc::new(handle))
     }
 
-    pub(crate) fn take(&self, request: ServerRequest) {
+    pub(crate) fn handle(&self, request: ServerRequest) {
         (self.0)(request);
     }
 }
@@ -218,7 +218,7 @@ impl fmt::Debug for OnRequest {
 }
 
 /// The destination for responses to a server's requests.
-pub(crate) trait Answers: Send + Sync {
+pub(crate) trait ResponseSink: Send + Sync {
     /// The server's address.
     fn addr(&self) -> &str;
     /// Lets `encode` append one frame to the send queue.
@@ -231,8 +231,8 @@ pub struct ServerRequest {
     head: Head,
     payload: Payload,
     /// Whether the server is still waiting for a response.
-    owed: bool,
-    server: Arc<dyn Answers>,
+    needs_response: bool,
+    server: Arc<dyn ResponseSink>,
 }
 
 impl ServerRequest {
@@ -262,7 +262,7 @@ impl ServerRequest {
     }
 
     /// Sends the response. Does nothing if the request was one-way or the connection is lost.
-    pub fn answer(mut self, reply: &Reply) {
+    pub fn respond(mut self, reply: &Reply) {
         self.send(reply);
     }
 
@@ -304,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_of_every_size_are_the_same_however_their_bytes_come() {
+    fn responses_decode_the_same_for_any_read_size() {
         let bodies = [0, 1, 3_000, 5_000, 200_000].map(|size| vec![size as u8; size]);
         for serialization in [Serialization::Json, Serialization::Binary] {
             let wire: Vec<u8> = bodies.iter().flat_map(|body| frame(serialization, body)).collect();
@@ -323,10 +323,10 @@ mod tests {
                 }
                 let read: Vec<_> = found.iter().map(|r| r.body.to_vec()).collect();
                 assert_eq!(read, bodies, "{serialization:?} by {step}");
-                for answer in &found {
-                    assert_eq!((answer.code.0, answer.remark.as_deref()), (7, Some("words")));
+                for response in &found {
+                    assert_eq!((response.code.0, response.remark.as_deref()), (7, Some("words")));
                     assert_eq!(
-                        (answer.field("a").as_deref(), answer.field("b").as_deref()),
+                        (response.field("a").as_deref(), response.field("b").as_deref()),
                         (Some("1"), Some("x\"y"))
                     );
                 }
@@ -335,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn a_small_answer_holds_no_large_buffer_and_a_large_one_is_not_copied() {
+    fn small_response_is_copied_and_large_response_shares_the_buffer() {
         let mut incoming = Incoming::default();
         let wire =
             [frame(Serialization::Binary, b"small"), frame(Serialization::Binary, &[7; 10_000])].concat();

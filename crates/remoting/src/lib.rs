@@ -26,7 +26,7 @@ pub mod networks;
 mod open_files;
 mod opening;
 mod parts;
-mod rarely;
+mod read_buffer;
 pub mod server;
 mod slots;
 

@@ -64,19 +64,19 @@ pub struct Stats {
     /// Connections closed because of a malformed frame.
     pub malformed: AtomicU64,
     /// Connections closed because of a timeout or an exhausted memory budget.
-    pub expelled: AtomicU64,
+    pub evicted: AtomicU64,
     /// Bytes read.
     pub bytes_in: AtomicU64,
     /// Bytes written.
     pub bytes_out: AtomicU64,
     /// Whether a listener has been started, so that messages that apply to all listeners are logged only once.
-    pub(crate) served: AtomicBool,
+    pub(crate) listener_started: AtomicBool,
     /// Bytes of responses that are being sent in parts.
     pub(crate) split_bytes: AtomicUsize,
     /// The admission state: pending connections and the number of admitted ones.
     pub(crate) slots: Mutex<Slots>,
     /// When a connection was last refused, and the rate limiter for logging that.
-    pub(crate) last_refused: Mutex<(Option<Instant>, Rarely)>,
+    pub(crate) last_refused: Mutex<(Option<Instant>, LogRateLimiter)>,
 }
 
 impl Stats {
@@ -87,21 +87,21 @@ impl Stats {
 }
 
 /// A reservation from the memory budget, released on drop.
-pub(crate) struct Reserved {
+pub(crate) struct Reservation {
     stats: Arc<Stats>,
     bytes: usize,
 }
 
-impl Reserved {
+impl Reservation {
     /// Reserves `bytes`, or returns `None` if the budget is exhausted.
-    pub fn take(shared: &Shared, bytes: usize) -> Option<Reserved> {
-        let reserved = Reserved { stats: shared.stats.clone(), bytes };
+    pub fn try_new(shared: &Shared, bytes: usize) -> Option<Reservation> {
+        let reserved = Reservation { stats: shared.stats.clone(), bytes };
         let before = shared.stats.buffered_bytes.fetch_add(bytes, Ordering::Relaxed);
         (before + bytes <= shared.limits.max_buffered_bytes).then_some(reserved)
     }
 }
 
-impl Drop for Reserved {
+impl Drop for Reservation {
     fn drop(&mut self) {
         self.stats.buffered_bytes.fetch_sub(self.bytes, Ordering::Relaxed);
     }

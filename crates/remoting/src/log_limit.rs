@@ -2,24 +2,24 @@
 
 use std::time::{Duration, Instant};
 
-const PAUSE: Duration = Duration::from_secs(60);
+const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Counts events and allows one log line per minute, which covers all events since the previous line.
 #[derive(Debug, Default)]
-pub(crate) struct Rarely {
+pub(crate) struct LogRateLimiter {
     last: Option<Instant>,
-    since: u64,
+    unlogged: u64,
 }
 
-impl Rarely {
+impl LogRateLimiter {
     /// Records `times` more events. If a line should be logged, returns the number of events since the previous one.
-    pub fn note(&mut self, times: u64, now: Instant) -> Option<u64> {
-        self.since += times;
-        if self.since == 0 || self.last.is_some_and(|last| now < last + PAUSE) {
+    pub fn record(&mut self, times: u64, now: Instant) -> Option<u64> {
+        self.unlogged += times;
+        if self.unlogged == 0 || self.last.is_some_and(|last| now < last + LOG_INTERVAL) {
             return None;
         }
         self.last = Some(now);
-        Some(std::mem::take(&mut self.since))
+        Some(std::mem::take(&mut self.unlogged))
     }
 }
 
@@ -28,14 +28,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_speaks_at_once_and_the_others_once_a_minute() {
-        let (mut rarely, now) = (Rarely::default(), Instant::now());
+    fn first_event_is_logged_immediately_and_later_ones_once_a_minute() {
+        let (mut limit, now) = (LogRateLimiter::default(), Instant::now());
         let at = |seconds| now + Duration::from_secs(seconds);
-        assert_eq!(rarely.note(0, at(0)), None);
-        assert_eq!(rarely.note(1, at(0)), Some(1));
-        assert_eq!(rarely.note(1, at(1)), None);
-        assert_eq!(rarely.note(2, at(59)), None);
-        assert_eq!(rarely.note(0, at(60)), Some(3));
-        assert_eq!(rarely.note(0, at(200)), None);
+        assert_eq!(limit.record(0, at(0)), None);
+        assert_eq!(limit.record(1, at(0)), Some(1));
+        assert_eq!(limit.record(1, at(1)), None);
+        assert_eq!(limit.record(2, at(59)), None);
+        assert_eq!(limit.record(0, at(60)), Some(3));
+        assert_eq!(limit.record(0, at(200)), None);
     }
 }

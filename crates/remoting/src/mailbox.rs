@@ -14,7 +14,7 @@ const MAX_FRAME_BYTES: usize = 256 * 1024;
 pub struct Mailbox {
     inner: Mutex<Inner>,
     notify: Notify,
-    full: AtomicBool,
+    has_items: AtomicBool,
     closing: AtomicBool,
 }
 
@@ -32,9 +32,9 @@ impl Mailbox {
     }
 
     /// Queues frames like [`Mailbox::send`], unless more than `limit` bytes are already queued.
-    pub fn send_within(&self, most: usize, encode: impl FnOnce(&mut Vec<u8>)) -> bool {
+    pub fn send_within(&self, limit: usize, encode: impl FnOnce(&mut Vec<u8>)) -> bool {
         let mut inner = self.inner.lock();
-        if inner.frames.len() > most || self.closing.load(Ordering::Relaxed) {
+        if inner.frames.len() > limit || self.closing.load(Ordering::Relaxed) {
             return false;
         }
         encode(&mut inner.frames);
@@ -57,19 +57,19 @@ impl Mailbox {
     }
 
     fn wake(&self) {
-        self.full.store(true, Ordering::Release);
+        self.has_items.store(true, Ordering::Release);
         self.notify.notify_one();
     }
 
     /// Waits until the mailbox has something to process.
     pub(crate) async fn filled(&self) {
-        while !self.full.load(Ordering::Acquire) {
+        while !self.has_items.load(Ordering::Acquire) {
             self.notify.notified().await;
         }
     }
 
-    pub(crate) fn is_full(&self) -> bool {
-        self.full.load(Ordering::Acquire)
+    pub(crate) fn has_items(&self) -> bool {
+        self.has_items.load(Ordering::Acquire)
     }
 
     pub(crate) fn is_closing(&self) -> bool {
@@ -78,7 +78,7 @@ impl Mailbox {
 
     /// Drains the mailbox: appends frames to `out` and tokens to `tokens`. Called by the task that runs the connection.
     pub fn take(&self, out: &mut Vec<u8>, tokens: &mut Vec<u64>) {
-        self.full.store(false, Ordering::Release);
+        self.has_items.store(false, Ordering::Release);
         let mut inner = self.inner.lock();
         if out.is_empty() {
             std::mem::swap(out, &mut inner.frames);

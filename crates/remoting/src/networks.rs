@@ -27,17 +27,17 @@ impl Networks {
 
     /// Returns [`Networks::PRIVATE`].
     pub fn private() -> Networks {
-        Self::PRIVATE.parse().expect("a constant list, which a test reads")
+        Self::PRIVATE.parse().expect("the constant list is valid")
     }
 
     /// Returns whether this list equals [`Networks::PRIVATE`], the default of `proxyProtocolFrom`.
-    pub(crate) fn are_private(&self) -> bool {
+    pub(crate) fn is_default(&self) -> bool {
         static PRIVATE: std::sync::LazyLock<Networks> = std::sync::LazyLock::new(Networks::private);
         *self == *PRIVATE
     }
 
     /// Returns whether any of the networks contains `address`.
-    pub fn contain(&self, address: IpAddr) -> bool {
+    pub fn contains(&self, address: IpAddr) -> bool {
         let address = address.to_canonical();
         self.0.iter().any(|network| network.contains(address))
     }
@@ -57,12 +57,12 @@ impl Network {
 /// A parse error for [`Networks`]. Its message describes the expected format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("none, or networks such as 10.0.0.0/8 or fd00::/8, or addresses, separated by ,")]
-pub struct NotNetworks;
+pub struct ParseNetworksError;
 
 impl FromStr for Networks {
-    type Err = NotNetworks;
+    type Err = ParseNetworksError;
 
-    fn from_str(text: &str) -> Result<Self, NotNetworks> {
+    fn from_str(text: &str) -> Result<Self, ParseNetworksError> {
         if text == NONE {
             return Ok(Networks::default());
         }
@@ -100,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_list_holds_what_its_networks_hold() {
+    fn list_contains_the_addresses_of_its_networks() {
         let networks: Networks = "10.0.0.0/8, 192.0.2.7,fd00::/8".parse().unwrap();
         for (address, inside) in [
             ("10.255.0.1", true),
@@ -111,19 +111,19 @@ mod tests {
             ("fd12::1", true),
             ("fe80::1", false),
         ] {
-            assert_eq!(networks.contain(address.parse().unwrap()), inside, "{address}");
+            assert_eq!(networks.contains(address.parse().unwrap()), inside, "{address}");
         }
-        assert!("0.0.0.0/0,::/0".parse::<Networks>().unwrap().contain("203.0.113.1".parse().unwrap()));
-        assert!(!"none".parse::<Networks>().unwrap().contain("127.0.0.1".parse().unwrap()));
+        assert!("0.0.0.0/0,::/0".parse::<Networks>().unwrap().contains("203.0.113.1".parse().unwrap()));
+        assert!(!"none".parse::<Networks>().unwrap().contains("127.0.0.1".parse().unwrap()));
     }
 
     #[test]
-    fn lists_are_written_as_they_are_read() {
+    fn lists_round_trip_and_invalid_ones_are_rejected() {
         let private: Networks = Networks::PRIVATE.parse().unwrap();
         assert_eq!(private.to_string(), Networks::PRIVATE);
         assert_eq!("none".parse::<Networks>().unwrap().to_string(), "none");
         for text in ["", "none,::1", "10.0.0.0/33", "10.0.0/8", "x", "::/129", "10.0.0.0/-1", "10.0.0.0/"] {
-            assert_eq!(text.parse::<Networks>(), Err(NotNetworks), "{text}");
+            assert_eq!(text.parse::<Networks>(), Err(ParseNetworksError), "{text}");
         }
     }
 }

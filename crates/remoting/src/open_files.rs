@@ -10,7 +10,7 @@ use tracing::{info, warn};
 use crate::limits::{Limits, Stats};
 
 /// How often a server counts its open files.
-pub(crate) const LOOK: Duration = Duration::from_secs(1);
+pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A sample of the process's file descriptor usage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,8 +25,8 @@ pub(crate) struct OpenFiles {
 
 impl OpenFiles {
     /// Measures the current usage.
-    pub fn look(limits: &Limits, stats: &Stats) -> OpenFiles {
-        let allowed = getrlimit(Resource::Nofile).current.map_or(usize::MAX, |most| most as usize);
+    pub fn sample(limits: &Limits, stats: &Stats) -> OpenFiles {
+        let allowed = getrlimit(Resource::Nofile).current.map_or(usize::MAX, |limit| limit as usize);
         let connections = stats.connections.load(Ordering::Relaxed);
         OpenFiles {
             allowed,
@@ -47,7 +47,7 @@ impl OpenFiles {
     }
 
     /// Logs a hint at startup if the limit on open files is too low for `maxConnections`.
-    pub fn tell(&self, limits: &Limits) {
+    pub fn log_if_too_low(&self, limits: &Limits) {
         let wanted = limits.max_connections + self.others + self.reserve;
         if wanted > self.allowed {
             info!(
@@ -88,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn connections_get_what_others_leave_and_go_when_others_need_more() {
+    fn connections_use_the_remaining_files_and_yield_to_other_files() {
         let files = OpenFiles { allowed: 256, others: 40, reserve: 64 };
         assert_eq!(files.connections(), 152);
         assert_eq!([0, 152, 184, 185, 216].map(|open| files.surplus(open)), [0, 0, 0, 33, 64]);

@@ -22,7 +22,7 @@ use crate::limits::Stats;
 /// count against `maxBufferedBytes`, so that a joining slave and clients do not compete for one budget.
 pub const MAX_SPLIT_BYTES: usize = 512 << 20;
 /// Body size of one part.
-const PART: usize = 4 << 20;
+const PART_SIZE: usize = 4 << 20;
 
 /// Returns whether the encoded frames are long enough that one of them may be oversized.
 #[inline]
@@ -66,7 +66,8 @@ pub(crate) fn fit(out: &mut Vec<u8>, mut budget: Option<&mut Budget>) -> Option<
             out.extend_from_slice(frame);
             continue;
         }
-        let Some((header, head, body)) = open(frame).filter(|(header, ..)| header.is_response()) else {
+        let Some((header, head, body)) = parse_frame(frame).filter(|(header, ..)| header.is_response())
+        else {
             undelivered = Some(length);
             continue;
         };
@@ -77,7 +78,7 @@ pub(crate) fn fit(out: &mut Vec<u8>, mut budget: Option<&mut Budget>) -> Option<
             }
             Some(false) if length <= MAX_SPLIT_BYTES => (
                 ResponseCode::SYSTEM_BUSY,
-                format!("and others take the {MAX_SPLIT_BYTES} bytes for large responses; retry later"),
+                format!("and the {MAX_SPLIT_BYTES} bytes for large responses are in use; retry later"),
             ),
             Some(false) => (
                 ResponseCode::SYSTEM_ERROR,
@@ -89,24 +90,24 @@ pub(crate) fn fit(out: &mut Vec<u8>, mut budget: Option<&mut Budget>) -> Option<
             ),
         };
         let remark = format!("the response has {length} bytes, {why}");
-        frame::encode(out, &CommandHead::answer(&header, code.0, Some(&remark)), &NoFields, &[]);
+        frame::encode(out, &CommandHead::response(&header, code.0, Some(&remark)), &NoFields, &[]);
         undelivered = Some(length);
     }
     undelivered
 }
 
 /// Splits an encoded frame into its decoded header, the raw bytes before the body, and the body.
-fn open(frame: &[u8]) -> Option<(Header<'_>, &[u8], &[u8])> {
-    let &[_, _, _, _, form, high, middle, low] = frame.first_chunk()?;
-    let serialization = if form == 0 { Serialization::Json } else { Serialization::Binary };
+fn parse_frame(frame: &[u8]) -> Option<(Header<'_>, &[u8], &[u8])> {
+    let &[_, _, _, _, encoding, high, middle, low] = frame.first_chunk()?;
+    let serialization = if encoding == 0 { Serialization::Json } else { Serialization::Binary };
     let (head, body) = frame.split_at_checked(8 + u32::from_be_bytes([0, high, middle, low]) as usize)?;
     let header = header::decode(serialization, &head[8..]).ok()?;
-    (head.len() + PART <= MAX_FRAME).then_some((header, head, body))
+    (head.len() + PART_SIZE <= MAX_FRAME).then_some((header, head, body))
 }
 
 fn split(out: &mut Vec<u8>, header: &Header<'_>, head: &[u8], body: &[u8]) {
-    let part = CommandHead { flag: FLAG_RESPONSE | FLAG_PART, ..CommandHead::answer(header, 0, None) };
-    let mut parts = body.chunks_exact(PART);
+    let part = CommandHead { flag: FLAG_RESPONSE | FLAG_PART, ..CommandHead::response(header, 0, None) };
+    let mut parts = body.chunks_exact(PART_SIZE);
     parts.by_ref().for_each(|bytes| frame::encode(out, &part, &NoFields, bytes));
     let start = out.len();
     out.extend_from_slice(head);
@@ -139,8 +140,8 @@ mod tests {
     }
 
     #[test]
-    fn an_oversized_frame_is_split_refused_or_dropped_and_its_neighbours_stay() {
-        let (before, after, part) = ((1, 7, 5), (3, 7, 6), (2, 0, PART));
+    fn oversized_frame_is_split_rejected_or_dropped_without_affecting_others() {
+        let (before, after, part) = ((1, 7, 5), (3, 7, 6), (2, 0, PART_SIZE));
         let stats = Arc::<Stats>::default();
         let mut budget = Budget::new(stats.clone());
         assert_eq!(

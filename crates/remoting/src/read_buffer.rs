@@ -9,42 +9,42 @@ use protocol::frame::{self, Decoded, FrameView, MalformedFrame};
 use tls::Socket;
 use tokio::time::Instant;
 
-use crate::connection::Ended;
-use crate::limits::Reserved;
+use crate::connection::CloseReason;
+use crate::limits::Reservation;
 use crate::server::Shared;
 
 /// Bytes that were read from a connection and not handled yet.
-pub(crate) struct Input {
+pub(crate) struct ReadBuffer {
     buffer: Vec<u8>,
     filled: usize,
     /// The buffer's share of the memory budget. `None` while it is a pooled read buffer in use.
-    reserved: Option<Reserved>,
+    reserved: Option<Reservation>,
     /// The length of the first incomplete frame, if it is larger than the buffer.
     wanted: usize,
     /// When the first bytes of the incomplete frame arrived.
-    pub begun: Option<Instant>,
+    pub frame_started: Option<Instant>,
     shared: Arc<Shared>,
 }
 
-impl Input {
-    pub fn new(shared: Arc<Shared>) -> Input {
-        Input { buffer: Vec::new(), filled: 0, reserved: None, wanted: 0, begun: None, shared }
+impl ReadBuffer {
+    pub fn new(shared: Arc<Shared>) -> ReadBuffer {
+        ReadBuffer { buffer: Vec::new(), filled: 0, reserved: None, wanted: 0, frame_started: None, shared }
     }
 
     /// Reads once. Returns false if no data was available.
-    pub fn read(&mut self, stream: &mut Socket) -> Result<bool, Ended> {
+    pub fn read(&mut self, stream: &mut Socket) -> Result<bool, CloseReason> {
         if self.filled == self.buffer.len() {
             self.grow()?;
         }
         match stream.try_read(&mut self.buffer[self.filled..]) {
-            Ok(0) => Err(Ended::Eof),
+            Ok(0) => Err(CloseReason::Eof),
             Ok(n) => {
                 self.filled += n;
                 self.shared.stats.bytes_in.fetch_add(n as u64, Ordering::Relaxed);
                 Ok(true)
             }
             Err(e) if e.kind() == std::io::ErrorKind::WouldBlock => {
-                self.rest()?;
+                self.shrink()?;
                 Ok(false)
             }
             Err(e) => Err(e.into()),
@@ -53,10 +53,10 @@ impl Input {
 
     /// Takes a pooled read buffer or doubles the current one, but never beyond the size of the incomplete frame. Memory
     /// therefore stays proportional to the bytes received.
-    fn grow(&mut self) -> Result<(), Ended> {
-        let least = self.shared.limits.read_buffer;
-        if self.buffer.len() < least {
-            let mut buffer = self.shared.pool.take(least);
+    fn grow(&mut self) -> Result<(), CloseReason> {
+        let min_len = self.shared.limits.read_buffer;
+        if self.buffer.len() < min_len {
+            let mut buffer = self.shared.pool.take(min_len);
             buffer[..self.filled].copy_from_slice(&self.buffer[..self.filled]);
             self.replace(buffer, None);
             return Ok(());
@@ -68,7 +68,7 @@ impl Input {
     }
 
     /// Shrinks the buffer to the incomplete frame, if any. Called when there is nothing more to read.
-    fn rest(&mut self) -> Result<(), Ended> {
+    fn shrink(&mut self) -> Result<(), CloseReason> {
         if self.filled == 0 {
             self.replace(Vec::new(), None);
         } else if self.filled <= self.buffer.len() / 2 {
@@ -82,16 +82,16 @@ impl Input {
     }
 
     /// Sets the buffer's share of the memory budget to `bytes`.
-    fn reserve(&mut self, bytes: usize) -> Result<(), Ended> {
+    fn reserve(&mut self, bytes: usize) -> Result<(), CloseReason> {
         self.reserved = None;
-        self.reserved = Some(Reserved::take(&self.shared, bytes).ok_or(Ended::Budget(bytes))?);
+        self.reserved = Some(Reservation::try_new(&self.shared, bytes).ok_or(CloseReason::Budget(bytes))?);
         Ok(())
     }
 
     fn replace(&mut self, buffer: Vec<u8>, reserved: Option<Reserved>) {
         let old = std::mem::replace(&mut self.buffer, buffer);
-        self.shared.pool.give(old, self.shared.limits.read_buffer);
-        self.reserved = reserved;
+        self.shared.pool.put(old, self.shared.limits.read_buffer);
+        self.reserved = None;
     }
 
     /// Calls `each` for every complete frame until it returns false. Returns the number of bytes consumed and whether
@@ -123,7 +123,7 @@ impl Input {
         if used > 0 {
             self.buffer.copy_within(used..self.filled, 0);
             self.filled -= used;
-            self.begun = None;
+            self.frame_started = None;
         }
         if self.filled == 0 {
             self.replace(Vec::new(), None);
@@ -133,7 +133,7 @@ impl Input {
     }
 }
 
-impl Drop for Input {
+impl Drop for ReadBuffer {
     fn drop(&mut self) {
         self.replace(Vec::new(), None);
     }
@@ -144,19 +144,19 @@ impl Drop for Input {
 pub(crate) struct BufferPool(parking_lot::Mutex<Vec<Vec<u8>>>);
 
 /// Maximum number of buffers in the pool.
-const POOLED: usize = 64;
+const MAX_POOLED: usize = 64;
 
 impl BufferPool {
     fn take(&self, size: usize) -> Vec<u8> {
         self.0.lock().pop().unwrap_or_else(|| vec![0; size])
     }
 
-    fn give(&self, buffer: Vec<u8>, size: usize) {
+    fn put(&self, buffer: Vec<u8>, size: usize) {
         if buffer.len() != size {
             return;
         }
         let mut pool = self.0.lock();
-        if pool.len() < POOLED {
+        if pool.len() < MAX_POOLED {
             pool.push(buffer);
         }
     }

@@ -41,12 +41,12 @@ pub(crate) struct Shared {
     pub stats: Arc<Stats>,
     pub pool: BufferPool,
     /// Rate limiter for logging PROXY headers from untrusted addresses.
-    pub claims: Mutex<Rarely>,
+    pub untrusted_proxy_log: Mutex<LogRateLimiter>,
     pub acceptor: Acceptor,
     /// Rate limiters for logging TLS rejections, by reason.
-    pub refusals: Mutex<[Rarely; Reason::ALL.len()]>,
+    pub tls_rejection_log: Mutex<[LogRateLimiter; Reason::ALL.len()]>,
     /// Rate limiter for logging frames that were too large to deliver.
-    pub oversized: Mutex<Rarely>,
+    pub oversized_log: Mutex<LogRateLimiter>,
     files: Mutex<OpenFiles>,
 }
 
@@ -66,7 +66,7 @@ impl Shared {
     fn report_limit(&self, connections: u64, lacks_files: bool) {
         let (mut last, now) = (self.stats.last_refused.lock(), Instant::now());
         last.0 = Some(now);
-        match last.1.note(connections, now) {
+        match last.1.record(connections, now) {
             Some(clients) if lacks_files => self.files.lock().warn(clients),
             Some(clients) => {
                 warn!(clients, "clients refused: maxConnections={} are open", self.limits.max_connections)
@@ -98,78 +98,78 @@ pub async fn serve_tls(
     stats: Arc<Stats>,
     mut shutdown: Shutdown,
 ) {
-    let files = OpenFiles::look(&limits, &stats);
-    if !stats.served.swap(true, Ordering::Relaxed) {
-        files.tell(&limits);
+    let files = OpenFiles::sample(&limits, &stats);
+    if !stats.listener_started.swap(true, Ordering::Relaxed) {
+        files.log_if_too_low(&limits);
     }
     let shared = Arc::new(Shared {
         limits,
         stats,
         pool: BufferPool::default(),
-        claims: Mutex::default(),
+        untrusted_proxy_log: Mutex::default(),
         acceptor,
-        refusals: Mutex::default(),
-        oversized: Mutex::default(),
+        tls_rejection_log: Mutex::default(),
+        oversized_log: Mutex::default(),
         files: Mutex::new(files),
     });
     shared.set_files(files);
-    let mut door = Door {
+    let mut state = AcceptLoop {
         service,
         shared,
         shutdown: shutdown.clone(),
         connections: JoinSet::new(),
-        guests: HashMap::new(),
-        failed: Rarely::default(),
+        handles: HashMap::new(),
+        accept_error_log: LogRateLimiter::default(),
     };
-    let mut look = tokio::time::interval(LOOK);
-    look.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut check_interval = tokio::time::interval(CHECK_INTERVAL);
+    check_interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         let accepted = tokio::select! {
             _ = shutdown.wait_for(|stop| *stop) => break,
-            Some(ended) = door.connections.join_next_with_id(), if !door.connections.is_empty() => {
+            Some(ended) = state.connections.join_next_with_id(), if !state.connections.is_empty() => {
                 // A handler panic ends only its own connection, and the panic hook has already reported it.
                 let id = ended.map_or_else(|panic| panic.id(), |(id, ())| id);
-                door.guests.remove(&id);
+                state.handles.remove(&id);
                 continue;
             }
-            _ = look.tick() => {
-                door.look();
-                door.enforce_tls();
+            _ = check_interval.tick() => {
+                state.enforce_limits();
+                state.enforce_tls();
                 continue;
             }
             accepted = listener.accept() => accepted,
         };
         match accepted {
-            Ok((socket, _)) if door.has_room() => door.open(socket),
+            Ok((socket, _)) if state.has_room() => state.open(socket),
             Ok((socket, _)) => {
-                if door.make_room() {
-                    door.open(socket);
+                if state.make_room() {
+                    state.open(socket);
                 }
                 // An evicted connection holds its file descriptor until its task has run.
                 tokio::task::yield_now().await;
             }
             Err(e) => {
                 // The system is out of sockets. Retry when some may be free again.
-                if let Some(times) = door.failed.note(1, Instant::now()) {
-                    warn!(times, "accept: {e}; clients wait");
+                if let Some(times) = state.accept_error_log.record(1, Instant::now()) {
+                    warn!(times, "accept a connection: {e}; retrying");
                 }
                 tokio::time::sleep(ACCEPT_PAUSE).await;
             }
         }
     }
     drop(listener);
-    while door.connections.join_next().await.is_some() {}
+    while state.connections.join_next().await.is_some() {}
 }
 
 /// The state of one accept loop and its open connections.
-struct Door<S> {
+struct AcceptLoop<S> {
     service: Arc<S>,
     shared: Arc<Shared>,
     shutdown: Shutdown,
     connections: JoinSet<()>,
     /// The handle of each connection by task id, used to close it.
-    guests: HashMap<Id, Arc<Guest>>,
-    failed: Rarely,
+    handles: HashMap<Id, Arc<ConnectionHandle>>,
+    accept_error_log: LogRateLimiter,
 }
 
 struct Guest {
@@ -180,7 +180,7 @@ struct Guest {
     slot: OnceLock<Class>,
 }
 
-impl<S: Service> Door<S> {
+impl<S: Service> AcceptLoop<S> {
     fn has_room(&self) -> bool {
         self.shared.stats.slots.lock().has_room()
     }
@@ -199,7 +199,7 @@ impl<S: Service> Door<S> {
         let (addr, local) = match ends {
             Ok(ends) => ends,
             Err(e) => {
-                debug!("a connection was gone before it was served: {e}");
+                debug!("a connection was closed before it was served: {e}");
                 return;
             }
         };
@@ -210,31 +210,31 @@ impl<S: Service> Door<S> {
         let (service, shared, mut shutdown) =
             (self.service.clone(), self.shared.clone(), self.shutdown.clone());
         let task = self.connections.spawn(async move {
-            let socket = match Box::pin(opening::open(socket, &mut peer, &shared, &mut shutdown)).await {
+            let socket = match Box::pin(handshake::open(socket, &mut peer, &shared, &mut shutdown)).await {
                 Ok(socket) => socket,
-                Err(ended) => return ended.note(&peer, &shared.stats),
+                Err(ended) => return ended.record(&peer, &shared.stats),
             };
-            let _ = open.guest.kind.set(socket.kind());
+            let _ = open.handle.kind.set(socket.kind());
             connection::run(socket, &peer, service.accept(&peer), open, shared, shutdown).await;
         });
-        self.guests.insert(task.id(), guest);
+        self.handles.insert(task.id(), handle);
     }
 
     /// Closes connections that were admitted under a less strict TLS mode.
     fn enforce_tls(&self) {
         for kind in [Kind::Plain, Kind::Client].into_iter().filter(|kind| !self.shared.acceptor.keeps(*kind))
         {
-            self.guests
+            self.handles
                 .values()
-                .filter(|guest| guest.kind.get() == Some(&kind))
-                .for_each(|guest| guest.mailbox.close());
+                .filter(|handle| handle.kind.get() == Some(&kind))
+                .for_each(|handle| handle.mailbox.close());
         }
     }
 
     /// Recounts the process's open files, evicts overdue pending connections, and closes connections if files are
     /// running out.
-    fn look(&mut self) {
-        let (shared, files) = (&self.shared, OpenFiles::look(&self.shared.limits, &self.shared.stats));
+    fn enforce_limits(&mut self) {
+        let (shared, files) = (&self.shared, OpenFiles::sample(&self.shared.limits, &self.shared.stats));
         shared.set_files(files);
         let evicted = shared.stats.slots.lock().evict_overdue(Instant::now());
         if evicted > 0 {
@@ -246,13 +246,13 @@ impl<S: Service> Door<S> {
             return;
         }
         // Each listener of the server closes its proportional share.
-        let part = (surplus * self.guests.len()).div_ceil(open.max(1));
-        let with_slot = |slot| self.guests.values().filter(move |guest| guest.slot.get().copied() == slot);
+        let part = (surplus * self.handles.len()).div_ceil(open.max(1));
+        let with_slot = |slot| self.handles.values().filter(move |handle| handle.slot.get().copied() == slot);
         // Close pending connections first, and never those of members.
-        let guests = [None, Some(Class::Client), Some(Class::Forwarded)].into_iter().flat_map(with_slot);
-        let closed = guests.take(part).map(|guest| guest.mailbox.close()).count() as u64;
+        let handles = [None, Some(Class::Client), Some(Class::Forwarded)].into_iter().flat_map(with_slot);
+        let closed = handles.take(part).map(|handle| handle.mailbox.close()).count() as u64;
         if closed > 0 {
-            shared.stats.expelled.fetch_add(closed, Ordering::Relaxed);
+            shared.stats.evicted.fetch_add(closed, Ordering::Relaxed);
             shared.report_limit(closed, true);
         }
     }
@@ -264,24 +264,24 @@ pub(crate) fn canonical(addr: SocketAddr) -> SocketAddr {
 }
 
 /// Counts a connection, and holds its slot, until dropped.
-pub(crate) struct Open {
+pub(crate) struct ConnectionGuard {
     id: u64,
-    guest: Arc<Guest>,
+    handle: Arc<ConnectionHandle>,
     shared: Arc<Shared>,
 }
 
-impl Open {
-    fn new(id: u64, guest: Arc<Guest>, shared: Arc<Shared>) -> Open {
+impl ConnectionGuard {
+    fn new(id: u64, handle: Arc<ConnectionHandle>, shared: Arc<Shared>) -> ConnectionGuard {
         shared.stats.connections.fetch_add(1, Ordering::Relaxed);
         shared.stats.accepted.fetch_add(1, Ordering::Relaxed);
-        shared.stats.slots.lock().add(id, guest.mailbox.clone(), Instant::now());
-        Open { id, guest, shared }
+        shared.stats.slots.lock().add(id, handle.mailbox.clone(), Instant::now());
+        ConnectionGuard { id, handle, shared }
     }
 
     /// Returns whether the connection has no slot yet.
     #[inline]
     pub fn is_pending(&self) -> bool {
-        self.guest.slot.get().is_none()
+        self.handle.slot.get().is_none()
     }
 
     /// Tries to take a slot, and returns whether a request of this class should be served.
@@ -291,7 +291,7 @@ impl Open {
         let (slot, lacks_files) = (slots.take(self.id, class), slots.lacks_files());
         drop(slots);
         match slot {
-            Some(slot) => self.guest.slot.set(slot).is_ok(),
+            Some(slot) => self.handle.slot.set(slot).is_ok(),
             None if class == Class::Undecided => true,
             None => {
                 self.shared.on_refused(1, lacks_files);
@@ -301,9 +301,9 @@ impl Open {
     }
 }
 
-impl Drop for Open {
+impl Drop for ConnectionGuard {
     fn drop(&mut self) {
-        self.shared.stats.slots.lock().release(self.id, self.guest.slot.get().copied());
+        self.shared.stats.slots.lock().release(self.id, self.handle.slot.get().copied());
         self.shared.stats.connections.fetch_sub(1, Ordering::Relaxed);
     }
 }

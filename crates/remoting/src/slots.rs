@@ -17,7 +17,7 @@ const MEMBER_RESERVE: usize = 4_096;
 /// Forwarded connections per client slot. Each client of the two other members of a group may need one.
 const FORWARDED_PER_CLIENT: usize = 2;
 /// How long a connection may stay pending while more than `maxConnections` are open.
-const GRACE: Duration = Duration::from_secs(2);
+const MAX_PENDING_TIME: Duration = Duration::from_secs(2);
 
 /// The kind of peer on a connection, inferred from a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -84,7 +84,7 @@ impl Slots {
     pub fn evict_overdue(&mut self, now: Instant) -> u64 {
         let mut evicted = 0;
         while self.pending.len() + self.clients > self.capacity.clients
-            && self.pending.first_key_value().is_some_and(|(_, (since, _))| now >= *since + GRACE)
+            && self.pending.first_key_value().is_some_and(|(_, (since, _))| now >= *since + MAX_PENDING_TIME)
         {
             evicted += u64::from(self.evict());
         }
@@ -176,7 +176,7 @@ mod tests {
         assert!(slots.evict() && slots.has_room());
         assert_eq!([0, 1, 2].map(|at| mailboxes[at].is_closing()), [false, true, false]);
         assert_eq!(slots.evict_overdue(now), 0);
-        slots.evict_overdue(now + GRACE);
+        slots.evict_overdue(now + MAX_PENDING_TIME);
         assert_eq!(mailboxes.iter().filter(|mailbox| !mailbox.is_closing()).count(), 3);
     }
 }

@@ -13,7 +13,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use support::*;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn clients_are_refused_and_sent_away_before_the_store_runs_out_of_files() {
+async fn clients_are_refused_and_evicted_before_the_store_runs_out_of_files() {
     let maximum = getrlimit(Resource::Nofile).maximum;
     setrlimit(Resource::Nofile, Rlimit { current: Some(256), maximum }).unwrap();
     let mut store: Vec<File> = (0..150).map(|_| File::open("/dev/null").unwrap()).collect();
@@ -23,7 +23,7 @@ async fn clients_are_refused_and_sent_away_before_the_store_runs_out_of_files() 
     loop {
         let mut client = server.connect().await;
         client.write(&request(ECHO, 1, b"hello")).await;
-        if client.answer().await.is_none() {
+        if client.read_response().await.is_none() {
             break;
         }
         clients.push(client);
@@ -34,5 +34,5 @@ async fn clients_are_refused_and_sent_away_before_the_store_runs_out_of_files() 
 
     // The store uses more than half of the reserve.
     store.extend((0..40).map_while(|_| File::open("/dev/null").ok()));
-    until("clients are sent away", || server.seen.closed.load(Ordering::SeqCst) > 0).await;
+    until("clients are evicted", || server.observed.closed.load(Ordering::SeqCst) > 0).await;
 }

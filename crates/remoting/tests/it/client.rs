@@ -39,12 +39,12 @@ fn call(
 ) -> tokio::task::JoinHandle<Result<Vec<u8>, CallError>> {
     let client = client.clone();
     tokio::spawn(async move {
-        let answer = client.call(RequestCode(ECHO), &NoFields, body, timeout).await?;
-        Ok(answer.body.to_vec())
+        let response = client.call(RequestCode(ECHO), &NoFields, body, timeout).await?;
+        Ok(response.body.to_vec())
     })
 }
 
-fn answer(opaque: i32, body: &[u8]) -> Vec<u8> {
+fn response_frame(opaque: i32, body: &[u8]) -> Vec<u8> {
     let mut bytes = request(0, opaque, body);
     // Sets the response flag in the binary header.
     bytes[8 + 12] = 1;
@@ -52,22 +52,22 @@ fn answer(opaque: i32, body: &[u8]) -> Vec<u8> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn answers_find_their_calls_whatever_their_order() {
+async fn responses_are_matched_to_calls_in_any_order() {
     let (client, mut server) = connected().await;
     let calls = [call(&client, b"0", DEADLINE), call(&client, b"1", DEADLINE)];
     let mut bytes = Vec::new();
-    let mut asked = Vec::new();
-    while asked.len() < 2 {
+    let mut requests = Vec::new();
+    while requests.len() < 2 {
         soon("calls", server.read_buf(&mut bytes)).await.unwrap();
         while let Decoded::Frame(f, used) = frame::decode(&bytes) {
-            asked.push((f.header.opaque, f.body.to_vec()));
+            requests.push((f.header.opaque, f.body.to_vec()));
             bytes.drain(..used);
         }
     }
     // The first response matches no call; the others arrive in reverse order.
-    server.write_all(&answer(12345, b"?")).await.unwrap();
-    for (opaque, body) in asked.iter().rev() {
-        server.write_all(&answer(*opaque, body)).await.unwrap();
+    server.write_all(&response_frame(12345, b"?")).await.unwrap();
+    for (opaque, body) in requests.iter().rev() {
+        server.write_all(&response_frame(*opaque, body)).await.unwrap();
     }
     for (i, c) in calls.into_iter().enumerate() {
         assert_eq!(c.await.unwrap().unwrap(), i.to_string().into_bytes());
@@ -75,15 +75,15 @@ async fn answers_find_their_calls_whatever_their_order() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_call_without_an_answer_ends_in_time_and_a_late_answer_disturbs_nobody() {
+async fn call_times_out_and_a_late_response_is_ignored() {
     let (client, mut server) = connected().await;
     let late = call(&client, b"late", Duration::from_millis(50));
     let opaque = frames(&mut server, 1).await[0].0;
     assert!(matches!(late.await.unwrap(), Err(CallError::Timeout { .. })));
-    server.write_all(&answer(opaque, b"late")).await.unwrap();
+    server.write_all(&response_frame(opaque, b"late")).await.unwrap();
     let next = call(&client, b"next", DEADLINE);
     let opaque = frames(&mut server, 1).await[0].0;
-    server.write_all(&answer(opaque, b"next")).await.unwrap();
+    server.write_all(&response_frame(opaque, b"next")).await.unwrap();
     assert_eq!(next.await.unwrap().unwrap(), b"next");
 }
 
@@ -101,7 +101,7 @@ async fn a_lost_connection_fails_all_its_calls_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn bytes_that_are_no_frame_lose_the_connection() {
+async fn malformed_frame_closes_the_connection() {
     let (client, mut server) = connected().await;
     let waiting = call(&client, b"x", Duration::from_secs(3600));
     frames(&mut server, 1).await;
@@ -110,7 +110,7 @@ async fn bytes_that_are_no_frame_lose_the_connection() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_request_of_the_server_is_refused_and_a_one_way_one_is_not_answered() {
+async fn server_request_without_a_handler_is_rejected_and_a_oneway_gets_no_response() {
     let (client, mut server) = connected().await;
     server.write_all(&oneway(40, 1)).await.unwrap();
     server.write_all(&request(220, 2, b"")).await.unwrap();
@@ -119,24 +119,24 @@ async fn a_request_of_the_server_is_refused_and_a_one_way_one_is_not_answered() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn more_than_the_queue_holds_is_refused_at_once() {
+async fn request_beyond_the_queue_limit_is_rejected_immediately() {
     let server = Server::start(Limits::default()).await;
     let options = ClientOptions { max_queued_bytes: 1000, ..ClientOptions::default() };
     let client = Client::connect(&server.addr.to_string(), options).await.unwrap();
-    let refused = client.call(RequestCode(ECHO), &NoFields, &[0; 2000], DEADLINE).await;
-    assert!(matches!(refused, Err(CallError::Full(_))));
+    let rejected = client.call(RequestCode(ECHO), &NoFields, &[0; 2000], DEADLINE).await;
+    assert!(matches!(rejected, Err(CallError::Full(_))));
     assert!(client.call(RequestCode(ECHO), &NoFields, b"fits", DEADLINE).await.is_ok());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nobody_listening_is_told_with_the_address() {
+async fn connect_error_names_the_address() {
     let addr = testkit::ports::reserve().to_string();
     let error = Client::connect(&addr, ClientOptions::default()).await.err().unwrap();
     assert!(error.to_string().contains(&addr), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_request_of_the_server_is_answered_by_who_takes_it_now_or_later_and_only_once() {
+async fn server_request_gets_exactly_one_response_immediately_or_later() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let addr = listener.local_addr().unwrap().to_string();
     let (later, mut held) = tokio::sync::mpsc::unbounded_channel();
@@ -144,7 +144,7 @@ async fn a_request_of_the_server_is_answered_by_who_takes_it_now_or_later_and_on
         307 => {
             let mut reply = Reply::default();
             reply.body = request.body().to_vec();
-            request.answer(&reply);
+            request.respond(&reply);
         }
         309 => later.send(request).unwrap(),
         _ => {}
@@ -159,25 +159,25 @@ async fn a_request_of_the_server_is_answered_by_who_takes_it_now_or_later_and_on
     assert_eq!(frames(&mut server, 2).await, [(2, 0, 1), (4, 3, 1)]);
     let held = soon("held", held.recv()).await.unwrap();
     assert_eq!(held.server(), addr);
-    held.answer(&Reply::default());
+    held.respond(&Reply::default());
     assert_eq!(frames(&mut server, 1).await, [(1, 0, 1)]);
     drop(client);
 }
 
 #[tokio::test]
-async fn a_request_that_crosses_a_stop_is_turned_away_and_earlier_ones_are_answered() {
+async fn request_during_shutdown_gets_go_away_and_earlier_ones_complete() {
     let server = Server::start(Limits::default()).await;
     let client = Client::connect(&server.addr.to_string(), ClientOptions::default()).await.unwrap();
     let start = |code, body: &[u8]| client.start_call(RequestCode(code), &NoFields, body, DEADLINE);
-    let (held, parked) = (start(HOLD, &3u32.to_be_bytes()), start(FOLLOW, b""));
-    until("both are held", || server.seen.frames.load(SeqCst) == 2).await;
-    server.ask_to_stop();
-    parked.await.unwrap();
+    let (held, suspended) = (start(HOLD, &3u32.to_be_bytes()), start(FOLLOW, b""));
+    until("both are held", || server.observed.frames.load(SeqCst) == 2).await;
+    server.trigger_shutdown();
+    suspended.await.unwrap();
 
     assert!(matches!(start(ECHO, b"late").await, Err(CallError::Lost(_))));
-    assert!(client.is_lost(), "its owner is to connect anew");
-    server.seen.mailboxes.lock()[0].token(0);
-    assert_eq!(held.await.unwrap().body[..], [7; 3], "the late one was not answered before the close");
-    assert_eq!(server.seen.frames.load(SeqCst), 2, "the late one was served");
+    assert!(client.is_lost(), "the client must reconnect");
+    server.observed.mailboxes.lock()[0].token(0);
+    assert_eq!(held.await.unwrap().body[..], [7; 3], "the late request got no response before the close");
+    assert_eq!(server.observed.frames.load(SeqCst), 2, "the late one was served");
     server.stopped().await;
 }

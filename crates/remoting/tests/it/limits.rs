@@ -12,15 +12,15 @@ use crate::support::*;
 const MIB: usize = 1 << 20;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_frame_larger_than_the_read_buffer_is_answered_and_its_memory_given_back() {
+async fn frame_larger_than_the_read_buffer_is_served_and_its_memory_released() {
     let server = Server::start(Limits { max_buffered_bytes: 32 * MIB, ..Limits::default() }).await;
     let mut wire = server.connect().await;
     for opaque in 0..3 {
         let body = vec![opaque as u8; 15 * MIB];
         wire.write(&request(ECHO, opaque, &body)).await;
-        assert!(wire.answer().await == Some((opaque, body)));
+        assert!(wire.read_response().await == Some((opaque, body)));
     }
-    until("the budget is whole again", || server.stats.buffered_bytes.load(SeqCst) == 0).await;
+    until("the budget is released", || server.stats.buffered_bytes.load(SeqCst) == 0).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -30,14 +30,14 @@ async fn a_frame_over_the_budget_ends_its_connection_and_no_other() {
     let frame = request(ECHO, 1, &vec![0; 4 * MIB]);
     // The server may close while the rest is on its way.
     let _ = soon("write", tokio::io::AsyncWriteExt::write_all(&mut large.stream, &frame)).await;
-    assert_eq!(large.answer().await, None);
+    assert_eq!(large.read_response().await, None);
     small.echo(2).await;
-    assert_eq!(server.stats.expelled.load(SeqCst), 1);
+    assert_eq!(server.stats.evicted.load(SeqCst), 1);
     assert_eq!(server.stats.buffered_bytes.load(SeqCst), 0);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn beginnings_of_frames_cost_what_came_of_them_and_count_in_the_budget() {
+async fn partial_frames_count_their_received_bytes_against_the_budget() {
     let server = Server::start(Limits { max_buffered_bytes: 256 << 10, ..Limits::default() }).await;
     let frame = request(ECHO, 1, &vec![0; 60_000]);
     let mut few = Vec::new();
@@ -54,56 +54,56 @@ async fn beginnings_of_frames_cost_what_came_of_them_and_count_in_the_budget() {
         wire.write(&frame[..50_000]).await;
         much.push(wire);
     }
-    until("some are expelled", || server.stats.expelled.load(SeqCst) >= 15).await;
+    until("some are expelled", || server.stats.evicted.load(SeqCst) >= 15).await;
     assert!(server.stats.buffered_bytes.load(SeqCst) <= 256 << 10);
     // Free the budget for frames that need more than one read.
     drop(much);
     until("the others are gone", || server.stats.buffered_bytes.load(SeqCst) == 1000).await;
     for wire in &mut few[..50] {
         wire.write(&frame[10..]).await;
-        assert_eq!(wire.answer().await.unwrap().0, 1);
+        assert_eq!(wire.read_response().await.unwrap().0, 1);
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn answers_to_many_tokens_are_written_as_they_come() {
+async fn responses_to_many_tokens_are_written_incrementally() {
     let server = Server::start(Limits { max_unanswered_bytes: MIB, ..Limits::default() }).await;
     let mut wire = server.connect().await;
     let all: Vec<u8> = (0..64).flat_map(|i| request(HOLD, i, &(MIB as u32).to_be_bytes())).collect();
     wire.write(&all).await;
-    until("all are held", || server.seen.frames.load(SeqCst) == 64).await;
-    let mailbox = server.seen.mailboxes.lock()[0].clone();
+    until("all are held", || server.observed.frames.load(SeqCst) == 64).await;
+    let mailbox = server.observed.mailboxes.lock()[0].clone();
     (0..64).for_each(|token| mailbox.token(token));
     for _ in 0..64 {
-        assert_eq!(wire.answer().await.unwrap().1.len(), MIB);
+        assert_eq!(wire.read_response().await.unwrap().1.len(), MIB);
     }
-    assert!(server.seen.most_waiting.load(SeqCst) < 3 * MIB);
+    assert!(server.observed.max_unwritten.load(SeqCst) < 3 * MIB);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn answers_to_pipelined_requests_are_written_as_they_come() {
+async fn responses_to_pipelined_requests_are_written_incrementally() {
     let server = Server::start(Limits { max_unanswered_bytes: MIB, ..Limits::default() }).await;
     let mut wire = server.connect().await;
     let all: Vec<u8> = (0..64).flat_map(|i| request(BIG, i, &(MIB as u32).to_be_bytes())).collect();
     wire.write(&all).await;
     for i in 0..64 {
-        assert_eq!(wire.answer().await.unwrap().0, i);
+        assert_eq!(wire.read_response().await.unwrap().0, i);
     }
-    assert!(server.seen.most_waiting.load(SeqCst) < 2 * MIB);
+    assert!(server.observed.max_unwritten.load(SeqCst) < 2 * MIB);
 }
 
 /// Runs on one thread, so that the other connection runs only when the busy one yields.
 #[tokio::test]
-async fn a_connection_with_many_large_answers_lets_another_in_between() {
+async fn connection_with_many_large_responses_yields_to_another() {
     let server = Server::start(Limits::default()).await;
     let (mut busy, mut other) = (server.connect().await, server.connect().await);
     busy.echo(0).await;
     other.echo(0).await;
     let all: Vec<u8> = (0..16).flat_map(|i| request(BIG, i, &40_000u32.to_be_bytes())).collect();
     busy.write(&all).await;
-    until("it has begun", || server.seen.frames.load(SeqCst) > 2).await;
+    until("it has begun", || server.observed.frames.load(SeqCst) > 2).await;
     other.echo(1).await;
-    assert!(server.seen.frames.load(SeqCst) < 2 + 16, "the echo waited for all of them");
+    assert!(server.observed.frames.load(SeqCst) < 2 + 16, "the echo waited for all of them");
 }
 
 /// Requests a response that is larger than the socket buffers and never reads it.
@@ -114,35 +114,35 @@ async fn slow_reader(server: &Server) -> Wire {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_peer_that_takes_no_answers_is_expelled_and_holds_up_nobody() {
+async fn slow_reader_is_evicted_and_does_not_block_others() {
     let server =
         Server::start(Limits { write_timeout: Duration::from_millis(300), ..Limits::default() }).await;
     let slow = slow_reader(&server).await;
     server.connect().await.echo(1).await;
-    until("it is expelled", || server.stats.expelled.load(SeqCst) == 1).await;
+    until("it is expelled", || server.stats.evicted.load(SeqCst) == 1).await;
     drop(slow);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn answers_nobody_takes_count_in_the_budget() {
+async fn unread_responses_count_against_the_budget() {
     let server = Server::start(Limits { max_buffered_bytes: 40 * MIB, ..Limits::default() }).await;
     let mut slow = Vec::new();
     for _ in 0..8 {
         slow.push(slow_reader(&server).await);
     }
-    until("those over the budget are expelled", || server.stats.expelled.load(SeqCst) >= 5).await;
+    until("those over the budget are expelled", || server.stats.evicted.load(SeqCst) >= 5).await;
     assert!(server.stats.buffered_bytes.load(SeqCst) <= 40 * MIB);
     server.connect().await.echo(1).await;
     drop(slow);
-    until("the budget is whole again", || server.stats.buffered_bytes.load(SeqCst) == 0).await;
+    until("the budget is released", || server.stats.buffered_bytes.load(SeqCst) == 0).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_peer_that_takes_no_answers_does_not_keep_the_server_from_stopping() {
+async fn slow_reader_does_not_block_shutdown() {
     let server = Server::start(Limits::default()).await;
     let _slow = slow_reader(&server).await;
-    until("it is asked", || server.seen.frames.load(SeqCst) == 1).await;
-    server.ask_to_stop();
+    until("the request is handled", || server.observed.frames.load(SeqCst) == 1).await;
+    server.trigger_shutdown();
     server.stopped().await;
 }
 
@@ -151,18 +151,18 @@ async fn a_silent_peer_is_closed_after_the_idle_time() {
     let server =
         Server::start(Limits { idle_timeout: Duration::from_millis(100), ..Limits::default() }).await;
     let mut wire = server.connect().await;
-    assert_eq!(wire.answer().await, None);
-    assert_eq!(server.stats.expelled.load(SeqCst), 1);
+    assert_eq!(wire.read_response().await, None);
+    assert_eq!(server.stats.evicted.load(SeqCst), 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_frame_that_never_ends_is_cut_off() {
+async fn incomplete_frame_times_out() {
     let server =
         Server::start(Limits { frame_timeout: Duration::from_millis(100), ..Limits::default() }).await;
     let mut wire = server.connect().await;
     wire.write(&request(ECHO, 1, b"unfinished")[..12]).await;
-    assert_eq!(wire.answer().await, None);
-    assert_eq!(server.stats.expelled.load(SeqCst), 1);
+    assert_eq!(wire.read_response().await, None);
+    assert_eq!(server.stats.evicted.load(SeqCst), 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -179,12 +179,12 @@ async fn a_response_larger_than_a_frame_arrives_in_parts_or_as_an_error() {
 
     let mut other = server.connect().await;
     other.write(&request(BIG, 1, &size)).await;
-    assert_eq!(other.answer().await, Some((1, Vec::new())));
+    assert_eq!(other.read_response().await, Some((1, Vec::new())));
     other.echo(2).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn silent_connections_keep_no_client_out_and_clients_no_member() {
+async fn idle_connections_do_not_lock_out_clients_nor_clients_members() {
     let server = Server::start(Limits { max_connections: 1, ..Limits::default() }).await;
     let mut silent = Vec::new();
     for _ in 0..300 {
@@ -192,11 +192,11 @@ async fn silent_connections_keep_no_client_out_and_clients_no_member() {
     }
     let mut client = server.connect().await;
     client.echo(1).await;
-    assert_eq!(silent[0].answer().await, None);
+    assert_eq!(silent[0].read_response().await, None);
     for (code, response) in [(ECHO, None), (JOIN, Some((2, Vec::new())))] {
         let mut late = server.connect().await;
         late.write(&request(code, 2, b"")).await;
-        assert_eq!(late.answer().await, response);
+        assert_eq!(late.read_response().await, response);
     }
     client.echo(3).await;
     assert!(server.stats.last_refused().is_some());

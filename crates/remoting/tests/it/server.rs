@@ -15,36 +15,36 @@ use tokio::net::{TcpListener, UdpSocket};
 use crate::support::*;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_frame_in_pieces_is_answered_once_it_is_whole() {
+async fn fragmented_frame_is_handled_once_complete() {
     let server = Server::start(Limits::default()).await;
     let mut wire = server.connect().await;
     for (i, byte) in request(ECHO, 5, b"slowly").iter().enumerate() {
         wire.write(&[*byte]).await;
-        let came = || server.stats.bytes_in.load(SeqCst) == i as u64 + 1;
-        until("the byte is read", came).await;
+        let was_read = || server.stats.bytes_in.load(SeqCst) == i as u64 + 1;
+        until("the byte is read", was_read).await;
     }
-    assert_eq!(wire.answer().await, Some((5, b"slowly".to_vec())));
-    assert_eq!(server.seen.frames.load(SeqCst), 1);
+    assert_eq!(wire.read_response().await, Some((5, b"slowly".to_vec())));
+    assert_eq!(server.observed.frames.load(SeqCst), 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn frames_of_one_read_are_answered_in_order_with_one_write() {
+async fn frames_of_one_read_get_their_responses_in_one_write() {
     let server = Server::start(Limits::default()).await;
     let mut wire = server.connect().await;
     let all: Vec<u8> = (0..100).flat_map(|i| request(ECHO, i, b"x")).collect();
     wire.write(&all).await;
     let mut bytes = vec![0; all.len() * 2];
-    let n = soon("answers", wire.stream.read(&mut bytes)).await.unwrap();
-    assert_eq!(n, all.len(), "all answers are there with the first byte");
+    let n = soon("responses", wire.stream.read(&mut bytes)).await.unwrap();
+    assert_eq!(n, all.len(), "all responses arrive in one read");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_one_way_request_is_never_answered() {
+async fn oneway_request_gets_no_response() {
     let server = Server::start(Limits::default()).await;
     let mut wire = server.connect().await;
     wire.write(&oneway(ECHO, 1)).await;
     wire.echo(2).await;
-    assert_eq!(server.seen.frames.load(SeqCst), 2);
+    assert_eq!(server.observed.frames.load(SeqCst), 2);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -53,34 +53,34 @@ async fn a_panic_ends_its_connection_and_no_other() {
     let (mut bad, mut good) = (server.connect().await, server.connect().await);
     good.echo(1).await;
     bad.write(&request(PANIC, 1, b"")).await;
-    assert_eq!(bad.answer().await, None);
-    until("the session is told", || server.seen.closed.load(SeqCst) == 1).await;
+    assert_eq!(bad.read_response().await, None);
+    until("the session is notified", || server.observed.closed.load(SeqCst) == 1).await;
     good.echo(2).await;
     let mut third = server.connect().await;
     third.echo(3).await;
-    until("the place is free again", || server.stats.connections.load(SeqCst) == 2).await;
+    until("the slot is released", || server.stats.connections.load(SeqCst) == 2).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn bytes_that_are_no_frame_end_their_connection_and_no_other() {
+async fn malformed_frame_closes_only_its_own_connection() {
     let server = Server::start(Limits::default()).await;
     let (mut bad, mut good) = (server.connect().await, server.connect().await);
     bad.write(&[0xff; 64]).await;
-    assert_eq!(bad.answer().await, None);
+    assert_eq!(bad.read_response().await, None);
     good.echo(1).await;
     assert_eq!(server.stats.malformed.load(SeqCst), 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_connection_beyond_the_limit_is_closed_and_a_free_place_is_given_again() {
+async fn connection_beyond_the_limit_is_closed_and_a_released_slot_is_reused() {
     let server = Server::start(Limits { max_connections: 1, ..Limits::default() }).await;
     let mut first = server.connect().await;
     first.echo(1).await;
     let mut second = server.connect().await;
     second.write(&request(ECHO, 2, b"")).await;
-    assert_eq!(second.answer().await, None);
+    assert_eq!(second.read_response().await, None);
     drop(first);
-    until("the place is free", || server.stats.connections.load(SeqCst) == 0).await;
+    until("the slot is released", || server.stats.connections.load(SeqCst) == 0).await;
     server.connect().await.echo(2).await;
 }
 
@@ -88,8 +88,8 @@ async fn a_connection_beyond_the_limit_is_closed_and_a_free_place_is_given_again
 async fn a_peer_that_never_pauses_does_not_keep_the_server_from_stopping() {
     let server = Server::start(Limits { read_buffer: 1024, ..Limits::default() }).await;
     let flood = flood(server.addr, WORK);
-    until("the flood runs", || server.seen.frames.load(SeqCst) > 100).await;
-    server.ask_to_stop();
+    until("the flood runs", || server.observed.frames.load(SeqCst) > 100).await;
+    server.trigger_shutdown();
     server.stopped().await;
     flood.join().unwrap();
 }
@@ -107,72 +107,72 @@ fn flood(addr: std::net::SocketAddr, code: i32) -> std::thread::JoinHandle<()> {
 async fn a_peer_that_never_pauses_leaves_the_thread_to_others() {
     let server = Server::start(Limits { read_buffer: 1024, ..Limits::default() }).await;
     let flood = flood(server.addr, WORK);
-    until("the flood runs", || server.seen.frames.load(SeqCst) > 100).await;
+    until("the flood runs", || server.observed.frames.load(SeqCst) > 100).await;
     let mut other = server.connect().await;
     for i in 0..10 {
         other.echo(i).await;
     }
-    server.ask_to_stop();
+    server.trigger_shutdown();
     server.stopped().await;
     flood.join().unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_stopping_server_gives_the_answers_it_owes() {
+async fn shutdown_waits_for_pending_responses() {
     let server = Server::start(Limits::default()).await;
     let mut wire = server.connect().await;
     wire.write(&request(HOLD, 1, &3u32.to_be_bytes())).await;
-    until("it is held", || server.seen.frames.load(SeqCst) == 1).await;
-    server.ask_to_stop();
-    let mailbox = server.seen.mailboxes.lock()[0].clone();
+    until("it is held", || server.observed.frames.load(SeqCst) == 1).await;
+    server.trigger_shutdown();
+    let mailbox = server.observed.mailboxes.lock()[0].clone();
     mailbox.token(1);
-    assert_eq!(wire.answer().await, Some((1, vec![7; 3])));
-    assert_eq!(wire.answer().await, None);
+    assert_eq!(wire.read_response().await, Some((1, vec![7; 3])));
+    assert_eq!(wire.read_response().await, None);
     server.stopped().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_stopping_server_answers_what_it_held() {
+async fn shutdown_completes_suspended_requests() {
     let server = Server::start(Limits::default()).await;
     let mut wire = server.connect().await;
     wire.write(&request(PARK, 9, b"")).await;
-    until("it is held", || server.seen.frames.load(SeqCst) == 1).await;
-    server.ask_to_stop();
-    assert_eq!(wire.answer().await, Some((9, b"stopping".to_vec())));
-    assert_eq!(wire.answer().await, None);
+    until("it is held", || server.observed.frames.load(SeqCst) == 1).await;
+    server.trigger_shutdown();
+    assert_eq!(wire.read_response().await, Some((9, b"stopping".to_vec())));
+    assert_eq!(wire.read_response().await, None);
     server.stopped().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn answers_leave_while_nothing_more_is_read() {
+async fn responses_are_sent_while_reading_is_paused() {
     let server = Server::start(Limits::default()).await;
     let mut wire = server.connect().await;
     let mut all = request(HOLD, 1, &3u32.to_be_bytes());
     all.extend(request(CLOSE, 2, b""));
     wire.write(&all).await;
-    until("both are handled", || server.seen.frames.load(SeqCst) == 2).await;
+    until("both are handled", || server.observed.frames.load(SeqCst) == 2).await;
     wire.write(&request(ECHO, 3, b"later")).await;
-    let mailbox = server.seen.mailboxes.lock()[0].clone();
+    let mailbox = server.observed.mailboxes.lock()[0].clone();
     mailbox.token(1);
-    assert_eq!(wire.answer().await, Some((1, vec![7; 3])));
-    assert_eq!(wire.answer().await, Some((3, b"later".to_vec())));
+    assert_eq!(wire.read_response().await, Some((1, vec![7; 3])));
+    assert_eq!(wire.read_response().await, Some((3, b"later".to_vec())));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_a_client_sent_before_it_left_is_handled_although_nobody_takes_the_answers() {
+async fn requests_sent_before_a_client_closed_are_still_handled() {
     let server = Server::start(Limits { read_buffer: 512, ..Limits::default() }).await;
     let mut wire = server.connect().await;
     // With an unread response, the kernel resets the connection as soon as the client closes it.
     wire.write(&[request(ECHO, 1, b"unread"), request(CLOSE, 2, b"")].concat()).await;
-    until("an answer is on its way", || server.stats.bytes_out.load(SeqCst) > 0).await;
+    until("a response is written", || server.stats.bytes_out.load(SeqCst) > 0).await;
     let commits = (4..104).flat_map(|opaque| oneway(ECHO, opaque));
-    let last_words: Vec<u8> = request(ECHO, 3, b"asked").into_iter().chain(commits).collect();
-    wire.write(&last_words).await;
+    let final_requests: Vec<u8> = request(ECHO, 3, b"asked").into_iter().chain(commits).collect();
+    wire.write(&final_requests).await;
     drop(wire);
-    let mailbox = server.seen.mailboxes.lock()[0].clone();
+    let mailbox = server.observed.mailboxes.lock()[0].clone();
     mailbox.token(0);
-    until("the connection has ended", || server.seen.closed.load(SeqCst) == 1).await;
-    assert_eq!(server.seen.frames.load(SeqCst), 103);
+    until("the connection has ended", || server.observed.closed.load(SeqCst) == 1).await;
+    assert_eq!(server.observed.frames.load(SeqCst), 103);
 }
 
 /// A handler that blocks until the runtime has shut down, as one that is blocked on disk I/O might.

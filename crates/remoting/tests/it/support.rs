@@ -51,7 +51,7 @@ pub async fn until(what: &str, condition: impl Fn() -> bool) {
 
 /// Observations that a server's sessions record for the test.
 #[derive(Default)]
-pub struct Seen {
+pub struct Observations {
     /// Mailboxes in the order of the connections.
     pub mailboxes: Mutex<Vec<Arc<Mailbox>>>,
     /// Peer addresses in the order of the connections.
@@ -61,10 +61,10 @@ pub struct Seen {
     /// Connections closed.
     pub closed: AtomicUsize,
     /// The largest number of unwritten bytes that a session has seen.
-    pub most_waiting: AtomicUsize,
+    pub max_unwritten: AtomicUsize,
 }
 
-struct ScriptService(Arc<Seen>);
+struct ScriptService(Arc<Observations>);
 
 impl Service for ScriptService {
     type Session = Script;
@@ -73,9 +73,9 @@ impl Service for ScriptService {
         self.0.mailboxes.lock().push(peer.mailbox.clone());
         self.0.peers.lock().push(peer.addr);
         Script {
-            seen: self.0.clone(),
+            observed: self.0.clone(),
             held: VecDeque::new(),
-            parked: Vec::new(),
+            suspended: Vec::new(),
             closed: false,
             follows: false,
         }
@@ -84,14 +84,14 @@ impl Service for ScriptService {
 
 /// The scripted session.
 pub struct Script {
-    seen: Arc<Seen>,
+    observed: Arc<Observations>,
     held: VecDeque<(i32, usize)>,
-    parked: Vec<i32>,
+    suspended: Vec<i32>,
     closed: bool,
     follows: bool,
 }
 
-fn answer(out: &mut Vec<u8>, opaque: i32, body: &[u8]) {
+fn encode_response(out: &mut Vec<u8>, opaque: i32, body: &[u8]) {
     let head = CommandHead { flag: 1, ..CommandHead::request(Serialization::Binary, 0, opaque) };
     frame::encode(out, &head, &NoFields, body);
 }
@@ -106,24 +106,24 @@ impl Session for Script {
     }
 
     fn on_frame(&mut self, frame: FrameView<'_>, out: &mut Vec<u8>) {
-        self.seen.frames.fetch_add(1, Ordering::SeqCst);
-        self.seen.most_waiting.fetch_max(out.len(), Ordering::SeqCst);
+        self.observed.frames.fetch_add(1, Ordering::SeqCst);
+        self.observed.max_unwritten.fetch_max(out.len(), Ordering::SeqCst);
         let opaque = frame.header.opaque;
         match frame.header.code {
-            PANIC => panic!("as asked"),
+            PANIC => panic!("requested by the test"),
             HOLD => self.held.push_back((opaque, number(frame.body))),
-            PARK => self.parked.push(opaque),
+            PARK => self.suspended.push(opaque),
             FOLLOW => {
                 self.follows = true;
-                self.parked.push(opaque);
+                self.suspended.push(opaque);
             }
             CLOSE => self.closed = true,
-            BIG => answer(out, opaque, &vec![7; number(frame.body)]),
+            BIG => encode_response(out, opaque, &vec![7; number(frame.body)]),
             code => {
-                let begun = std::time::Instant::now();
-                while code == WORK && begun.elapsed() < Duration::from_micros(200) {}
+                let started = std::time::Instant::now();
+                while code == WORK && started.elapsed() < Duration::from_micros(200) {}
                 if !frame.header.is_oneway() {
-                    answer(out, opaque, frame.body);
+                    encode_response(out, opaque, frame.body);
                 }
             }
         }
@@ -131,15 +131,15 @@ impl Session for Script {
 
     fn on_token(&mut self, token: u64, out: &mut Vec<u8>) {
         self.closed = false;
-        self.seen.most_waiting.fetch_max(out.len(), Ordering::SeqCst);
+        self.observed.max_unwritten.fetch_max(out.len(), Ordering::SeqCst);
         if let Some(at) = self.held.iter().position(|(o, _)| *o as u64 == token) {
             let (opaque, size) = self.held.remove(at).unwrap();
-            answer(out, opaque, &vec![7; size]);
+            encode_response(out, opaque, &vec![7; size]);
         }
     }
 
     fn on_stop(&mut self, out: &mut Vec<u8>) {
-        self.parked.drain(..).for_each(|opaque| answer(out, opaque, b"stopping"));
+        self.suspended.drain(..).for_each(|opaque| encode_response(out, opaque, b"stopping"));
     }
 
     fn follows_go_away(&self) -> bool {
@@ -150,19 +150,19 @@ impl Session for Script {
         !self.closed
     }
 
-    fn owes(&self) -> bool {
+    fn has_pending_responses(&self) -> bool {
         !self.held.is_empty()
     }
 
     fn on_close(&mut self) {
-        self.seen.closed.fetch_add(1, Ordering::SeqCst);
+        self.observed.closed.fetch_add(1, Ordering::SeqCst);
     }
 }
 
 /// A server on a free port.
 pub struct Server {
     pub addr: std::net::SocketAddr,
-    pub seen: Arc<Seen>,
+    pub observed: Arc<Observations>,
     pub stats: Arc<Stats>,
     stop: watch::Sender<bool>,
     task: JoinHandle<()>,
@@ -177,17 +177,17 @@ impl Server {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let addr = listener.local_addr().unwrap();
         let (stop, stopped) = watch::channel(false);
-        let (seen, stats) = (Arc::<Seen>::default(), Arc::<Stats>::default());
-        let service = Arc::new(ScriptService(seen.clone()));
+        let (observed, stats) = (Arc::<Observations>::default(), Arc::<Stats>::default());
+        let service = Arc::new(ScriptService(observed.clone()));
         let task = tokio::spawn(serve_tls(listener, acceptor, service, limits, stats.clone(), stopped));
-        Server { addr, seen, stats, stop, task }
+        Server { addr, observed, stats, stop, task }
     }
 
     pub async fn connect(&self) -> Wire {
         Wire { stream: soon("connect", TcpStream::connect(self.addr)).await.unwrap(), buffer: Vec::new() }
     }
 
-    pub fn ask_to_stop(&self) {
+    pub fn trigger_shutdown(&self) {
         self.stop.send_replace(true);
     }
 
@@ -224,14 +224,14 @@ impl Wire {
     }
 
     /// Returns the next response's opaque id and body, or `None` if the connection is closed.
-    pub async fn answer(&mut self) -> Option<(i32, Vec<u8>)> {
+    pub async fn read_response(&mut self) -> Option<(i32, Vec<u8>)> {
         loop {
             if let Decoded::Frame(f, used) = frame::decode(&self.buffer) {
                 let found = (f.header.opaque, f.body.to_vec());
                 self.buffer.drain(..used);
                 return Some(found);
             }
-            match soon("answer", self.stream.read_buf(&mut self.buffer)).await {
+            match soon("response", self.stream.read_buf(&mut self.buffer)).await {
                 Ok(1..) => {}
                 _ => return None,
             }
@@ -241,6 +241,6 @@ impl Wire {
     /// Sends an echo request and checks its response.
     pub async fn echo(&mut self, opaque: i32) {
         self.write(&request(ECHO, opaque, b"hello")).await;
-        assert_eq!(self.answer().await, Some((opaque, b"hello".to_vec())));
+        assert_eq!(self.read_response().await, Some((opaque, b"hello".to_vec())));
     }
 }

@@ -8,8 +8,8 @@ use protocol::requests::NoFields;
 use remoting::{Client, ClientOptions, Limits};
 use tls::testing::Authority;
 use tls::{
-    Authorities, ClientAuth, ClientSide, Connector, Identity, Kind, MEMBER_NAME, MemberSides, Mode, Policy,
-    Port, Reason, ServerSide, Tls, Trust,
+    Authorities, ClientAuth, ClientTls, Connector, Identity, Kind, MEMBER_NAME, MemberTls, Mode, Policy,
+    Port, Reason, ServerTls, Tls, Trust,
 };
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -27,24 +27,25 @@ fn trusted(authority: &Authority) -> Authorities {
 }
 
 /// Returns a client that trusts any server, so that every rejection comes from the server.
-fn lax(own: Option<Identity>, name: Option<&str>) -> Connector {
-    ClientSide::new(Trust::Anybody, own.as_ref(), name).unwrap().into()
+fn trust_all(own: Option<Identity>, name: Option<&str>) -> Connector {
+    ClientTls::new(Trust::Any, own.as_ref(), name).unwrap().into()
 }
 
-struct Rig {
+struct Fixture {
     company: Authority,
     cluster: Authority,
     tls: Tls,
     server: Server,
 }
 
-impl Rig {
-    async fn start(port: Port, mode: Mode, internal: Mode) -> Rig {
+impl Fixture {
+    async fn start(port: Port, mode: Mode, internal: Mode) -> Fixture {
         let tls = Tls::default();
         let server = Server::start_with(tls.acceptor(port), Limits::default()).await;
-        let rig = Rig { company: Authority::new("company"), cluster: Authority::new("cluster"), tls, server };
-        rig.tls.set(rig.policy(mode, internal));
-        rig
+        let fixture =
+            Fixture { company: Authority::new("company"), cluster: Authority::new("cluster"), tls, server };
+        fixture.tls.set(fixture.policy(mode, internal));
+        fixture
     }
 
     fn policy(&self, mode: Mode, internal: Mode) -> Policy {
@@ -52,8 +53,8 @@ impl Rig {
             mode,
             internal,
             listener_modes: [("outside".to_owned(), Enforcing)].into(),
-            server: Some(ServerSide::new(&identity(&self.company, "mq.test"), ClientAuth::None)),
-            members: Some(MemberSides::new(&identity(&self.cluster, MEMBER_NAME), &trusted(&self.cluster))),
+            server: Some(ServerTls::new(&identity(&self.company, "mq.test"), ClientAuth::None)),
+            members: Some(MemberTls::new(&identity(&self.cluster, MEMBER_NAME), &trusted(&self.cluster))),
             ..Policy::default()
         }
     }
@@ -85,11 +86,11 @@ async fn echoes(client: &Client, size: usize) -> bool {
     client
         .call(RequestCode(ECHO), &NoFields, &body, DEADLINE)
         .await
-        .is_ok_and(|answer| answer.body[..] == body)
+        .is_ok_and(|response| response.body[..] == body)
 }
 
 #[tokio::test]
-async fn each_port_serves_whom_its_modes_say() {
+async fn each_port_admits_the_peers_that_its_modes_allow() {
     let listener = |name: &str| Port::Listener(name.to_owned());
     // The expected results are for a plain client, a TLS client and a member.
     for (port, mode, internal, want) in [
@@ -106,92 +107,97 @@ async fn each_port_serves_whom_its_modes_say() {
         (Port::Members, Enforcing, Permissive, [true, false, true]),
         (Port::Members, Permissive, Enforcing, [false, false, true]),
     ] {
-        let rig = Rig::start(port.clone(), mode, internal).await;
+        let fixture = Fixture::start(port.clone(), mode, internal).await;
         let mut got = Vec::new();
-        for tls in [Connector::default(), lax(None, None), rig.member(Enforcing).connector()] {
-            got.push(rig.served(tls).await.is_some());
+        for tls in [Connector::default(), trust_all(None, None), fixture.member(Enforcing).connector()] {
+            got.push(fixture.served(tls).await.is_some());
         }
         assert_eq!(got, want, "{port:?} {mode:?} {internal:?}");
-        assert_eq!(rig.server.seen.frames.load(SeqCst), want.iter().filter(|served| **served).count());
+        assert_eq!(
+            fixture.server.observed.frames.load(SeqCst),
+            want.iter().filter(|served| **served).count()
+        );
     }
 }
 
 #[tokio::test]
-async fn a_member_is_who_has_the_members_name_from_the_clusters_authority() {
-    let rig = Rig::start(Port::Main, Permissive, Permissive).await;
+async fn member_needs_the_member_name_from_the_cluster_ca() {
+    let fixture = Fixture::start(Port::Main, Permissive, Permissive).await;
     for (own, want) in [
         (None, false),
-        (Some(identity(&rig.company, MEMBER_NAME)), false),
-        (Some(identity(&rig.cluster, "somebody.test")), false),
-        (Some(identity(&rig.cluster, MEMBER_NAME)), true),
+        (Some(identity(&fixture.company, MEMBER_NAME)), false),
+        (Some(identity(&fixture.cluster, "somebody.test")), false),
+        (Some(identity(&fixture.cluster, MEMBER_NAME)), true),
     ] {
-        assert_eq!(rig.served(lax(own, Some(MEMBER_NAME))).await.is_some(), want);
+        assert_eq!(fixture.served(trust_all(own, Some(MEMBER_NAME))).await.is_some(), want);
     }
 }
 
 #[tokio::test]
 async fn a_client_verifies_authority_validity_and_the_name_it_was_given() {
-    let rig = Rig::start(Port::Main, Permissive, Disabled).await;
-    let believes = async |authority: &Authority, name| {
-        rig.served(Connector::client(authority.pem().as_bytes(), None, name).unwrap()).await.is_some()
+    let fixture = Fixture::start(Port::Main, Permissive, Disabled).await;
+    let accepts = async |authority: &Authority, name| {
+        fixture.served(Connector::client(authority.pem().as_bytes(), None, name).unwrap()).await.is_some()
     };
-    assert!(believes(&rig.company, None).await && believes(&rig.company, Some("mq.test")).await);
-    assert!(!believes(&rig.company, Some("other.test")).await);
-    assert!(!believes(&Authority::new("company"), None).await);
-    let old = rig.company.issue_for(&["mq.test"], 2000..2001);
+    assert!(accepts(&fixture.company, None).await && accepts(&fixture.company, Some("mq.test")).await);
+    assert!(!accepts(&fixture.company, Some("other.test")).await);
+    assert!(!accepts(&Authority::new("company"), None).await);
+    let old = fixture.company.issue_for(&["mq.test"], 2000..2001);
     let old = Identity::from_pem(old.certificate.as_bytes(), old.key.as_bytes()).unwrap();
-    rig.tls.set(Policy {
-        server: Some(ServerSide::new(&old, ClientAuth::None)),
-        ..rig.policy(Permissive, Disabled)
+    fixture.tls.set(Policy {
+        server: Some(ServerTls::new(&old, ClientAuth::None)),
+        ..fixture.policy(Permissive, Disabled)
     });
-    assert!(!believes(&rig.company, None).await);
+    assert!(!accepts(&fixture.company, None).await);
 }
 
 #[tokio::test]
 async fn certificates_of_clients_are_verified_whether_optional_or_required() {
-    let rig = Rig::start(Port::Main, Enforcing, Disabled).await;
-    let company = trusted(&rig.company);
+    let fixture = Fixture::start(Port::Main, Enforcing, Disabled).await;
+    let company = trusted(&fixture.company);
     for (clients, without) in
         [(ClientAuth::Optional(&company), true), (ClientAuth::Required(&company), false)]
     {
-        let server = Some(ServerSide::new(&identity(&rig.company, "mq.test"), clients));
-        rig.tls.set(Policy { server, ..rig.policy(Enforcing, Disabled) });
-        for (issuer, want) in [(None, without), (Some(&rig.company), true), (Some(&rig.cluster), false)] {
+        let server = Some(ServerTls::new(&identity(&fixture.company, "mq.test"), clients));
+        fixture.tls.set(Policy { server, ..fixture.policy(Enforcing, Disabled) });
+        for (issuer, want) in
+            [(None, without), (Some(&fixture.company), true), (Some(&fixture.cluster), false)]
+        {
             let own = issuer.map(|issuer| identity(issuer, "shop.test"));
-            assert_eq!(rig.served(lax(own, None)).await.is_some(), want);
+            assert_eq!(fixture.served(trust_all(own, None)).await.is_some(), want);
         }
     }
 }
 
 #[tokio::test]
 async fn enforcing_closes_plain_connections_and_keeps_the_others() {
-    let rig = Rig::start(Port::Main, Permissive, Disabled).await;
-    let plain = rig.served(Connector::default()).await.unwrap();
-    let encrypted = rig.served(lax(None, None)).await.unwrap();
-    rig.tls.set(rig.policy(Enforcing, Disabled));
+    let fixture = Fixture::start(Port::Main, Permissive, Disabled).await;
+    let plain = fixture.served(Connector::default()).await.unwrap();
+    let encrypted = fixture.served(trust_all(None, None)).await.unwrap();
+    fixture.tls.set(fixture.policy(Enforcing, Disabled));
     soon("the plain one is closed", plain.lost()).await;
     assert!(echoes(&encrypted, 1).await);
-    assert_eq!([false, true].map(|tls| rig.tls.connections(false, tls)), [0, 1]);
+    assert_eq!([false, true].map(|tls| fixture.tls.connections(false, tls)), [0, 1]);
 }
 
 #[tokio::test]
 async fn a_permissive_member_falls_back_and_learns_when_its_peer_is_ready() {
-    let rig = Rig::start(Port::Main, Disabled, Disabled).await;
-    let member = rig.member(Permissive);
-    let old = rig.served(member.connector()).await.unwrap();
+    let fixture = Fixture::start(Port::Main, Disabled, Disabled).await;
+    let member = fixture.member(Permissive);
+    let old = fixture.served(member.connector()).await.unwrap();
     assert_eq!((old.kind(), old.is_outdated()), (Kind::Plain, false));
-    rig.tls.set(rig.policy(Disabled, Permissive));
+    fixture.tls.set(fixture.policy(Disabled, Permissive));
     soon("the link is outdated", old.outdated()).await;
-    assert_eq!(rig.served(member.connector()).await.unwrap().kind(), Kind::Member);
+    assert_eq!(fixture.served(member.connector()).await.unwrap().kind(), Kind::Member);
     assert!(echoes(&old, 1).await);
-    member.set(Policy { members: None, ..rig.policy(Disabled, Enforcing) });
-    assert!(rig.served(member.connector()).await.is_none(), "without its files it must not fall back");
+    member.set(Policy { members: None, ..fixture.policy(Disabled, Enforcing) });
+    assert!(fixture.served(member.connector()).await.is_none(), "without its files it must not fall back");
 }
 
 #[tokio::test]
 async fn frames_arrive_whole_at_the_edges_of_records_and_buffers() {
-    let rig = Rig::start(Port::Main, Enforcing, Disabled).await;
-    let client = rig.served(lax(None, None)).await.unwrap();
+    let fixture = Fixture::start(Port::Main, Enforcing, Disabled).await;
+    let client = fixture.served(trust_all(None, None)).await.unwrap();
     let edges = [16 << 10, 64 << 10].into_iter().flat_map(|edge| edge - 40..edge);
     for size in edges.clone() {
         assert!(echoes(&client, size).await, "{size}");
@@ -205,22 +211,23 @@ async fn frames_arrive_whole_at_the_edges_of_records_and_buffers() {
 
 /// Replication writes, never flushes, and reads its peer's reports a few bytes at a time.
 #[tokio::test]
-async fn what_a_full_socket_left_behind_is_sent_while_the_writer_only_reads() {
-    let rig = Rig::start(Port::Members, Disabled, Enforcing).await;
+async fn buffered_tls_data_is_sent_while_the_writer_only_reads() {
+    let fixture = Fixture::start(Port::Members, Disabled, Enforcing).await;
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (addr, connector) = (listener.local_addr().unwrap().to_string(), rig.tls.connector());
-    let accept = async { rig.tls.acceptor(Port::Members).accept(listener.accept().await.unwrap().0).await };
+    let (addr, connector) = (listener.local_addr().unwrap().to_string(), fixture.tls.connector());
+    let accept =
+        async { fixture.tls.acceptor(Port::Members).accept(listener.accept().await.unwrap().0).await };
     let (mut near, mut far) = tokio::try_join!(connector.connect(&addr), accept).unwrap();
     let (chunk, mut written) = (pattern(60_000), Vec::new());
     while let Ok(taken) = tokio::time::timeout(Duration::from_millis(100), near.write(&chunk)).await {
         written.extend_from_slice(&chunk[..taken.unwrap()]);
     }
     let mut read = vec![0; written.len()];
-    let answer = async {
+    let respond = async {
         far.read_exact(&mut read).await?;
         far.write_all(&[1, 2]).await
     };
-    let (first, ()) = soon("all arrives", async { tokio::try_join!(near.read_u8(), answer) }).await.unwrap();
+    let (first, ()) = soon("all arrives", async { tokio::try_join!(near.read_u8(), respond) }).await.unwrap();
     assert_eq!((first, soon("the rest", near.read_u8()).await.unwrap()), (1, 2));
     assert!(read == written);
 }
@@ -235,9 +242,9 @@ async fn drip(mut from: impl AsyncRead + Unpin, mut to: impl AsyncWrite + Unpin)
 
 #[tokio::test]
 async fn a_handshake_may_follow_a_proxy_header_and_come_byte_by_byte() {
-    let rig = Rig::start(Port::Main, Enforcing, Disabled).await;
+    let fixture = Fixture::start(Port::Main, Enforcing, Disabled).await;
     let balancer = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (addr, server) = (balancer.local_addr().unwrap().to_string(), rig.server.addr);
+    let (addr, server) = (balancer.local_addr().unwrap().to_string(), fixture.server.addr);
     tokio::spawn(async move {
         let ends = [balancer.accept().await.unwrap().0, TcpStream::connect(server).await.unwrap()];
         ends.iter().for_each(|end| end.set_nodelay(true).unwrap());
@@ -245,23 +252,23 @@ async fn a_handshake_may_follow_a_proxy_header_and_come_byte_by_byte() {
         let header = b"PROXY TCP4 203.0.113.7 10.0.0.2 4711 10911\r\n".as_slice();
         tokio::join!(drip(header.chain(from_client), to_server), drip(from_server, to_client));
     });
-    assert!(served(&addr, lax(None, None)).await.is_some());
-    assert_eq!(*rig.server.seen.peers.lock(), ["203.0.113.7:4711".parse().unwrap()]);
+    assert!(served(&addr, trust_all(None, None)).await.is_some());
+    assert_eq!(*fixture.server.observed.peers.lock(), ["203.0.113.7:4711".parse().unwrap()]);
 }
 
 #[tokio::test]
-async fn a_handshake_that_is_cut_damaged_endless_or_stalled_ends_its_own_connection() {
-    let rig = Rig::start(Port::Main, Enforcing, Disabled).await;
-    let healthy = rig.served(lax(None, None)).await.unwrap();
+async fn truncated_corrupt_oversized_or_stalled_handshake_closes_only_its_connection() {
+    let fixture = Fixture::start(Port::Main, Enforcing, Disabled).await;
+    let healthy = fixture.served(trust_all(None, None)).await.unwrap();
     let mut hello = Vec::new();
-    ClientSide::new(Trust::Anybody, None, None)
+    ClientTls::new(Trust::Any, None, None)
         .unwrap()
         .begin("mq.test:1")
         .unwrap()
         .write_tls(&mut hello)
         .unwrap();
     let is_closed = async |bytes: &[u8], hangs_up: bool| {
-        let mut stream = rig.server.connect().await.stream;
+        let mut stream = fixture.server.connect().await.stream;
         if stream.write_all(bytes).await.is_ok() && hangs_up {
             let _ = stream.shutdown().await;
         }
@@ -274,10 +281,12 @@ async fn a_handshake_that_is_cut_damaged_endless_or_stalled_ends_its_own_connect
     // Two records of a hello that claims 60,000 bytes.
     let record = [&[0x16, 3, 1, 0x40, 0, 1, 0, 0xea, 0x60][..], &[0; 0x4000 - 4]].concat();
     is_closed(&record.repeat(2), false).await;
-    assert_eq!(rig.tls.refused(Reason::Handshake), 2 * hello.len() as u64 - 1);
-    rig.tls.set(Policy { handshake_timeout: Duration::from_millis(50), ..rig.policy(Enforcing, Disabled) });
+    assert_eq!(fixture.tls.rejected(Reason::Handshake), 2 * hello.len() as u64 - 1);
+    fixture
+        .tls
+        .set(Policy { handshake_timeout: Duration::from_millis(50), ..fixture.policy(Enforcing, Disabled) });
     is_closed(&hello, false).await;
-    assert_eq!(rig.tls.refused(Reason::Timeout), 1);
+    assert_eq!(fixture.tls.rejected(Reason::Timeout), 1);
     assert!(echoes(&healthy, 1).await);
-    assert_eq!(rig.server.stats.connections.load(SeqCst), 1);
+    assert_eq!(fixture.server.stats.connections.load(SeqCst), 1);
 }
