@@ -9,7 +9,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use access::{Gate, Keyring, Mode, Policy, Rank, Reason, Refused, Server, Visitor, Who, changes_users};
+use access::{
+    AccessDenied, AuthCache, Authorizer, Keyring, Mode, Policy, Principal, Rank, Reason, Server,
+    changes_users,
+};
 use parking_lot::Mutex;
 use protocol::codes::RequestCode;
 use protocol::frame::FrameView;
@@ -19,23 +22,23 @@ use tracing::{info, warn};
 
 use crate::metrics::Metrics;
 pub use audit::Audit;
-use audit::Refusals;
+use audit::Denials;
 pub use settings::Settings;
 
 /// Files are compared by content, because timestamps and inodes are unreliable in a mounted Secret.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
-const LOOKS_PER_SUMMARY: u64 = 60;
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const POLLS_PER_SUMMARY: u64 = 60;
 
 /// Access control of one server.
 pub struct Access {
     /// Authenticates and authorizes the server's requests.
-    pub gate: Gate,
+    pub authorizer: Authorizer,
     settings: Settings,
     policy: Mutex<Policy>,
     signer: Signer,
     keys: watch::Sender<Keyring>,
-    refusals: Mutex<Refusals>,
-    refused: [AtomicU64; Reason::LABELS.len()],
+    denials: Mutex<Denials>,
+    denied_by_reason: [AtomicU64; Reason::LABELS.len()],
 }
 
 impl Access {
@@ -50,34 +53,34 @@ impl Access {
             return Err(problems.join("; "));
         }
         let access = Arc::new(Access {
-            gate: Gate::new(server),
+            authorizer: Authorizer::new(server),
             settings: settings.clone(),
             policy: Mutex::default(),
             signer: Signer::default(),
             keys: watch::Sender::default(),
-            refusals: Mutex::default(),
-            refused: Default::default(),
+            denials: Mutex::default(),
+            denied_by_reason: Default::default(),
         });
-        access.take_over(policy);
+        access.apply(policy);
         Ok(access)
     }
 
     /// Reloads the files periodically and logs summaries of denied requests, until cancelled.
     pub async fn watch(self: Arc<Self>) {
-        let mut told = Vec::new();
-        for look in 1.. {
-            tokio::time::sleep(LOOK_EVERY).await;
+        let mut logged = Vec::new();
+        for poll in 1.. {
+            tokio::time::sleep(POLL_INTERVAL).await;
             if self.settings != Settings::default() {
                 let access = self.clone();
                 let problems = tokio::task::spawn_blocking(move || access.reload()).await.unwrap_or_default();
-                for why in problems.iter().filter(|why| !told.contains(*why)) {
-                    warn!("access control stays as it was: {why}");
+                for reason in problems.iter().filter(|reason| !logged.contains(*reason)) {
+                    warn!("access control file rejected, keeping the current settings: {reason}");
                 }
-                told = problems;
+                logged = problems;
             }
-            if look % LOOKS_PER_SUMMARY == 0 {
-                let refusals = std::mem::take(&mut *self.refusals.lock());
-                refusals.summarize();
+            if poll % POLLS_PER_SUMMARY == 0 {
+                let denials = std::mem::take(&mut *self.denials.lock());
+                denials.summarize();
             }
         }
     }
@@ -86,19 +89,18 @@ impl Access {
     pub fn reload(&self) -> Vec<String> {
         let mut policy = self.policy.lock().clone();
         let problems = self.settings.load(&mut policy);
-        self.take_over(policy);
+        self.apply(policy);
         problems
     }
 
     /// Registers the access control metrics.
     pub fn register(self: &Arc<Self>, metrics: &Metrics) {
         let access = self.clone();
-        let mode = move || f64::from(access.gate.mode() as u8);
+        let mode = move || f64::from(access.authorizer.mode() as u8);
         metrics.gauge("gantry_acl_mode", "Access control: 0 off, 1 report, 2 enforce.", mode);
-        let (access, help) =
-            (self.clone(), "Requests without permission; mode report serves them all the same.");
+        let (access, help) = (self.clone(), "Requests without permission; mode report serves them anyway.");
         metrics.counters("gantry_refused_requests", help, move |emit| {
-            for (reason, count) in std::iter::zip(Reason::LABELS, &access.refused) {
+            for (reason, count) in std::iter::zip(Reason::LABELS, &access.denied_by_reason) {
                 emit(&[("reason", reason)], count.load(Ordering::Relaxed) as f64);
             }
         });
@@ -120,24 +122,29 @@ impl Access {
     }
 
     /// Overwrites the mode and the default policy in `pairs` with the values in effect.
-    pub fn show(&self, pairs: &mut [(String, String)]) {
+    pub fn update_properties(&self, pairs: &mut [(String, String)]) {
         let policy = self.policy.lock();
         for (key, now) in settings::live_properties(policy.mode, policy.default) {
             pairs.iter_mut().filter(|(known, _)| known == key).for_each(|(_, value)| value.clone_from(&now));
         }
     }
 
-    /// Judges a request as the mode says.
+    /// Authorizes a request according to the current mode.
     ///
     /// # Errors
-    /// It is to be answered with NO_PERMISSION; it has been counted and logged.
-    pub fn admit(&self, visitor: &mut Visitor, from: IpAddr, frame: &FrameView<'_>) -> Result<(), Refused> {
+    /// The request must get a NO_PERMISSION response. The denial has been counted and logged.
+    pub fn authorize(
+        &self,
+        cache: &mut AuthCache,
+        from: IpAddr,
+        frame: &FrameView<'_>,
+    ) -> Result<(), AccessDenied> {
         let code = RequestCode(frame.header.code);
         // Changes to users are enforced even in report mode, so they must not be logged as allowed here; see `enforce`.
-        let is_left_to_handler = || changes_users(code) && self.gate.mode() == Mode::Report;
-        match self.gate.is_on().then(|| self.gate.admit(visitor, from, frame, now_ms)) {
-            Some(Err(refused)) if !is_left_to_handler() && self.refuses(&refused, from, code.name()) => {
-                Err(refused)
+        let is_checked_by_handler = || changes_users(code) && self.authorizer.mode() == Mode::Report;
+        match self.authorizer.is_on().then(|| self.authorizer.admit(cache, from, frame, now_ms)) {
+            Some(Err(denial)) if !is_checked_by_handler() && self.on_denied(&denial, from, code.name()) => {
+                Err(denial)
             }
             _ => Ok(()),
         }
@@ -147,33 +154,36 @@ impl Access {
     ///
     /// # Errors
     /// The request must get a NO_PERMISSION response. The denial has been counted and logged.
-    pub fn insist(&self, from: IpAddr, frame: &FrameView<'_>) -> Result<Who, Refused> {
-        let who = self
-            .gate
-            .admit(&mut Visitor::default(), from, frame, now_ms)
+    pub fn enforce(&self, from: IpAddr, frame: &FrameView<'_>) -> Result<Principal, AccessDenied> {
+        let caller = self
+            .authorizer
+            .admit(&mut AuthCache::default(), from, frame, now_ms)
             .and_then(|()| self.identify(from, frame));
-        who.inspect_err(|refused| self.note(refused, from, RequestCode(frame.header.code).name(), true))
+        caller.inspect_err(|denial| {
+            self.record_denial(denial, from, RequestCode(frame.header.code).name(), true)
+        })
     }
 
     /// Returns the user that signed a request, regardless of the mode.
     ///
     /// # Errors
     /// The request does not prove an identity. This is not counted as a denial.
-    pub fn identify(&self, from: IpAddr, frame: &FrameView<'_>) -> Result<Who, Refused> {
-        self.gate.identify(from, frame, now_ms())
+    pub fn identify(&self, from: IpAddr, frame: &FrameView<'_>) -> Result<Principal, AccessDenied> {
+        self.authorizer.identify(from, frame, now_ms())
     }
 
     /// Returns whether a request is of a kind that only members send and, in enforce mode, is signed by the inner user.
     pub fn is_from_member(&self, from: IpAddr, frame: &FrameView<'_>) -> bool {
-        let is_inner = || self.identify(from, frame).is_ok_and(|who| who.account.rank == Rank::Inner);
-        self.gate.server().is_for_members(frame) && (self.gate.mode() != Mode::Enforce || is_inner())
+        let is_inner = || self.identify(from, frame).is_ok_and(|caller| caller.account.rank == Rank::Inner);
+        self.authorizer.server().is_for_members(frame)
+            && (self.authorizer.mode() != Mode::Enforce || is_inner())
     }
 
     /// Counts and logs a denial, and returns whether it is enforced.
     #[cold]
-    pub fn refuses(&self, refused: &Refused, from: IpAddr, request: &str) -> bool {
-        let is_enforced = self.gate.mode() == Mode::Enforce;
-        self.note(refused, from, request, is_enforced);
+    pub fn on_denied(&self, denial: &AccessDenied, from: IpAddr, request: &str) -> bool {
+        let is_enforced = self.authorizer.mode() == Mode::Enforce;
+        self.record_denial(denial, from, request, is_enforced);
         is_enforced
     }
 
@@ -181,30 +191,30 @@ impl Access {
     /// mode, only changes to users and ACLs are audited.
     pub fn audit(&self, from: IpAddr, frame: &FrameView<'_>) -> Option<Audit> {
         let code = RequestCode(frame.header.code);
-        if !self.gate.is_on() && !changes_users(code) {
+        if !self.authorizer.is_on() && !changes_users(code) {
             return None;
         }
-        let resource = self.gate.server().audited(frame)?;
-        let who = self.identify(from, frame).map(|who| (who.account.name.clone(), who.from));
-        let (user, from) = who.unwrap_or_else(|_| ("-".to_owned(), from));
+        let resource = self.authorizer.server().audit_subject(frame)?;
+        let caller = self.identify(from, frame).map(|caller| (caller.account.name.clone(), caller.from));
+        let (user, from) = caller.unwrap_or_else(|_| ("-".to_owned(), from));
         Some(Audit { user, from, request: code.name(), resource })
     }
 
-    fn note(&self, refused: &Refused, from: IpAddr, request: &str, is_enforced: bool) {
-        self.refused[refused.reason as usize].fetch_add(1, Ordering::Relaxed);
-        if self.refusals.lock().is_first(refused, from) {
-            let verdict = if is_enforced { "refused" } else { "would be refused" };
-            let (user, reason) = (&refused.user, refused.reason.label());
-            info!(target: "audit", user, %from, request, reason, "{verdict}: {refused}");
+    fn record_denial(&self, denial: &AccessDenied, from: IpAddr, request: &str, is_enforced: bool) {
+        self.denied_by_reason[denial.reason as usize].fetch_add(1, Ordering::Relaxed);
+        if self.denials.lock().is_first(denial, from) {
+            let outcome = if is_enforced { "refused" } else { "would be refused" };
+            let (user, reason) = (&denial.user, denial.reason.label());
+            info!(target: "audit", user, %from, request, reason, "{outcome}: {denial}");
         }
     }
 
-    fn take_over(&self, policy: Policy) {
+    fn apply(&self, policy: Policy) {
         let mut current = self.policy.lock();
         if *current == policy {
             return;
         }
-        self.gate.set_policy(&policy);
+        self.authorizer.set_policy(&policy);
         if current.inner_users != policy.inner_users {
             let secrets: Vec<_> = policy.inner_users.iter().map(|user| &user.secret).collect();
             self.keys.send_modify(|keys| *keys = keys.rotated(&secrets));

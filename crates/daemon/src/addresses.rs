@@ -47,13 +47,13 @@ pub async fn listen(addr: SocketAddr) -> io::Result<TcpListener> {
     if addr.ip() != Ipv4Addr::UNSPECIFIED {
         return TcpListener::bind(addr).await;
     }
-    match listen_on_both(addr.port()) {
+    match listen_dual_stack(addr.port()) {
         Err(e) if e.kind() != io::ErrorKind::AddrInUse => TcpListener::bind(addr).await,
         bound => bound,
     }
 }
 
-fn listen_on_both(port: u16) -> io::Result<TcpListener> {
+fn listen_dual_stack(port: u16) -> io::Result<TcpListener> {
     let socket = TcpSocket::new_v6()?;
     rustix::net::sockopt::set_ipv6_v6only(&socket, false)?;
     socket.set_reuseaddr(true)?;
@@ -65,10 +65,10 @@ fn listen_on_both(port: u16) -> io::Result<TcpListener> {
 ///
 /// # Errors
 /// The name does not resolve, or there is no route to any of its addresses.
-pub async fn reaching(target: &str) -> io::Result<IpAddr> {
+pub async fn local_ip_for(target: &str) -> io::Result<IpAddr> {
     let mut last = io::Error::new(io::ErrorKind::NotFound, format!("{target} has no address"));
     for to in tokio::net::lookup_host(target).await? {
-        match on_the_way(to).await {
+        match source_ip(to).await {
             Ok(own) => return Ok(own),
             Err(e) => last = e,
         }
@@ -76,7 +76,7 @@ pub async fn reaching(target: &str) -> io::Result<IpAddr> {
     Err(last)
 }
 
-async fn on_the_way(to: SocketAddr) -> io::Result<IpAddr> {
+async fn source_ip(to: SocketAddr) -> io::Result<IpAddr> {
     let any = if to.is_ipv4() { IpAddr::V4(Ipv4Addr::UNSPECIFIED) } else { Ipv6Addr::UNSPECIFIED.into() };
     // Connecting a UDP socket only selects the route.
     let socket = UdpSocket::bind((any, 0)).await?;
@@ -93,7 +93,7 @@ mod tests {
     const NEEDS_IPV6: &str = "this test needs the loopback address ::1";
 
     #[tokio::test]
-    async fn every_address_is_of_both_families() {
+    async fn wildcard_address_listens_on_ipv4_and_ipv6() {
         let listener = listen("0.0.0.0:0".parse().unwrap()).await.unwrap();
         let port = listener.local_addr().unwrap().port();
         TcpStream::connect(("127.0.0.1", port)).await.unwrap();
@@ -103,14 +103,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn one_address_is_only_that_one() {
+    async fn specific_address_binds_only_its_own_family() {
         let listener = listen("127.0.0.1:0".parse().unwrap()).await.unwrap();
         assert!(listener.local_addr().unwrap().is_ipv4());
     }
 
     #[tokio::test]
-    async fn the_own_address_is_of_the_family_of_the_other_end() {
-        assert_eq!(reaching("127.0.0.1:9876").await.unwrap(), IpAddr::from([127, 0, 0, 1]));
-        assert_eq!(reaching("[::1]:9876").await.expect(NEEDS_IPV6), IpAddr::V6(Ipv6Addr::LOCALHOST));
+    async fn local_ip_has_the_address_family_of_the_target() {
+        assert_eq!(local_ip_for("127.0.0.1:9876").await.unwrap(), IpAddr::from([127, 0, 0, 1]));
+        assert_eq!(local_ip_for("[::1]:9876").await.expect(NEEDS_IPV6), IpAddr::V6(Ipv6Addr::LOCALHOST));
     }
 }

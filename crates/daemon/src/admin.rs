@@ -22,21 +22,21 @@ use tls::{Port, Tls};
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpListener;
 
-use crate::http::{CONNECTION_LIMIT, serve_bounded};
+use crate::http::{CONNECTION_TIMEOUT, serve_bounded};
 
 /// Maximum size of the live settings in bytes.
-pub const MAX_CONFIG: usize = 256 << 10;
+pub const MAX_CONFIG_SIZE: usize = 256 << 10;
 /// Maximum size of a token in bytes.
-const MAX_TOKEN: u64 = 4 << 10;
+const MAX_TOKEN_SIZE: u64 = 4 << 10;
 
-const PATHS: &str = "there are GET /admin/v1/status and PUT /admin/v1/config";
-const DIRECTED_PATHS: &str = "there are GET /admin/v1/status, GET /admin/v1/groups?after=N, PUT /admin/v1/config and POST /admin/v1/orders";
+const PATHS: &str = "the routes are GET /admin/v1/status and PUT /admin/v1/config";
+const PATHS_WITH_COMMANDS: &str = "the routes are GET /admin/v1/status, GET /admin/v1/groups?after=N, PUT /admin/v1/config and POST /admin/v1/orders";
 
 /// How long a request may be suspended, so that its response is sent before the connection's time limit.
-pub const ANSWER_WITHIN: Duration = CONNECTION_LIMIT.saturating_sub(Duration::from_secs(2));
+pub const RESPONSE_TIMEOUT: Duration = CONNECTION_TIMEOUT.saturating_sub(Duration::from_secs(2));
 
 /// The admin API of a process. Both methods may block on disk I/O; they are called on a blocking thread.
-pub trait Administered: Send + Sync + 'static {
+pub trait AdminApi: Send + Sync + 'static {
     /// Returns the status of the process as JSON.
     fn status(&self) -> String;
 
@@ -48,21 +48,21 @@ pub trait Administered: Send + Sync + 'static {
 }
 
 /// An admin API that also executes commands and can be watched. Both requests return the status.
-pub trait Directed: Administered {
+pub trait CommandApi: AdminApi {
     /// Resolves when the revision of the status differs from `after`, or after [`RESPONSE_TIMEOUT`].
     fn changed(&self, after: u64) -> impl Future<Output = ()> + Send;
 
     /// Executes a command. The future is cancelled after [`RESPONSE_TIMEOUT`] or when the client disconnects.
-    fn order(self: Arc<Self>, body: &[u8]) -> impl Future<Output = Result<(), OrderError>> + Send;
+    fn execute(self: Arc<Self>, body: &[u8]) -> impl Future<Output = Result<(), CommandError>> + Send;
 }
 
 /// A human-readable reason why a command was not executed.
 #[derive(Debug)]
-pub enum OrderError {
+pub enum CommandError {
     /// The body is not a valid command (HTTP 400).
-    Unreadable(String),
+    Malformed(String),
     /// The command is not possible in the current state (HTTP 409).
-    Refused(String),
+    Rejected(String),
 }
 
 /// Serves the admin port until the future is dropped. Cancel safe. The token file is read for each request, so a new
@@ -74,7 +74,7 @@ pub async fn serve(
     listener: TcpListener,
     tls: &Tls,
     token: PathBuf,
-    process: Arc<dyn Administered>,
+    process: Arc<dyn AdminApi>,
 ) -> io::Result<()> {
     serve_bounded(listener, tls.acceptor(Port::Members), router(token, process)).await
 }
@@ -84,23 +84,23 @@ pub async fn serve(
 ///
 /// # Errors
 /// The listener failed. The process should stop.
-pub async fn serve_directed<P: Directed>(
+pub async fn serve_with_commands<P: CommandApi>(
     listener: TcpListener,
     tls: &Tls,
     token: Option<PathBuf>,
     process: Arc<P>,
 ) -> io::Result<()> {
-    let wrong_method = async || words(StatusCode::METHOD_NOT_ALLOWED, DIRECTED_PATHS);
+    let wrong_method = async || text_response(StatusCode::METHOD_NOT_ALLOWED, PATHS_WITH_COMMANDS);
     let routes = Router::new()
         .route("/admin/v1/groups", get(watch::<P>).fallback(wrong_method))
-        .route("/admin/v1/orders", post(order::<P>).fallback(wrong_method))
+        .route("/admin/v1/orders", post(execute_command::<P>).fallback(wrong_method))
         .with_state(process.clone())
-        .merge(routes(process, DIRECTED_PATHS));
-    serve_bounded(listener, tls.acceptor(Port::Members), guarded(routes, token)).await
+        .merge(routes(process, PATHS_WITH_COMMANDS));
+    serve_bounded(listener, tls.acceptor(Port::Members), with_limit_and_auth(routes, token)).await
 }
 
-fn router(token: PathBuf, process: Arc<dyn Administered>) -> Router {
-    guarded(routes(process, PATHS), Some(token))
+fn router(token: PathBuf, process: Arc<dyn AdminApi>) -> Router {
+    with_limit_and_auth(routes(process, PATHS), Some(token))
 }
 
 fn routes(process: Arc<dyn Administered>, paths: &'static str) -> Router {
@@ -118,18 +118,18 @@ fn routes(process: Arc<dyn Administered>, paths: &'static str) -> Router {
         .with_state(process)
 }
 
-fn guarded(routes: Router, token: Option<PathBuf>) -> Router {
-    let routes = routes.layer(DefaultBodyLimit::max(MAX_CONFIG));
+fn with_limit_and_auth(routes: Router, token: Option<PathBuf>) -> Router {
+    let routes = routes.layer(DefaultBodyLimit::max(MAX_CONFIG_SIZE));
     match token {
         Some(token) => routes.layer(middleware::from_fn_with_state(Arc::new(token), check_token)),
         None => routes,
     }
 }
 
-async fn watch<P: Directed>(State(process): State<Arc<P>>, RawQuery(query): RawQuery) -> Response {
+async fn watch<P: CommandApi>(State(process): State<Arc<P>>, RawQuery(query): RawQuery) -> Response {
     if let Some(query) = query {
         let Some(after) = query.strip_prefix("after=").and_then(|after| after.parse().ok()) else {
-            return words(
+            return text_response(
                 StatusCode::BAD_REQUEST,
                 &format!("?{query}: allowed is after=N, the last revision seen"),
             );
@@ -145,10 +145,10 @@ async fn order<P: Directed>(State(process): State<Arc<P>>, body: Bytes) -> Respo
         Ok(Err(OrderError::Unreadable(why))) => {
             words(StatusCode::BAD_REQUEST, &format!("the body is no order: {why}"))
         }
-        Ok(Err(OrderError::Refused(why))) => words(StatusCode::CONFLICT, &why),
-        Err(_) => words(
+        Ok(Err(CommandError::Rejected(reason))) => text_response(StatusCode::CONFLICT, &reason),
+        Err(_) => text_response(
             StatusCode::CONFLICT,
-            &format!("not done within {ANSWER_WITHIN:?}; see the status, or ask again"),
+            &format!("not done within {RESPONSE_TIMEOUT:?}; see the status, or try again"),
         ),
     }
 }
@@ -167,13 +167,13 @@ async fn check_token(State(token): State<Arc<PathBuf>>, request: Request, next: 
     match is_allowed(&token, request.headers()).await {
         Ok(true) => next.run(request).await,
         Ok(false) => {
-            let why = "no `Authorization: Bearer TOKEN` with the token of adminTokenFile";
+            let reason = "no `Authorization: Bearer TOKEN` with the token of adminTokenFile";
             let scheme = [(header::WWW_AUTHENTICATE, "Bearer")];
-            (scheme, words(StatusCode::UNAUTHORIZED, why)).into_response()
+            (scheme, text_response(StatusCode::UNAUTHORIZED, reason)).into_response()
         }
         Err(e) => {
-            let why = format!("nobody is let in: adminTokenFile={}: {e}", token.display());
-            words(StatusCode::INTERNAL_SERVER_ERROR, &why)
+            let reason = format!("all requests are rejected: adminTokenFile={}: {e}", token.display());
+            text_response(StatusCode::INTERNAL_SERVER_ERROR, &reason)
         }
     }
 }
@@ -183,26 +183,26 @@ async fn check_token(State(token): State<Arc<PathBuf>>, request: Request, next: 
 /// # Errors
 /// The file cannot be read, or is empty.
 pub async fn read_token(token: &Path) -> io::Result<Vec<u8>> {
-    let mut known = Vec::new();
-    tokio::fs::File::open(token).await?.take(MAX_TOKEN).read_to_end(&mut known).await?;
-    let known = known.trim_ascii();
-    if known.is_empty() {
+    let mut expected = Vec::new();
+    tokio::fs::File::open(token).await?.take(MAX_TOKEN_SIZE).read_to_end(&mut expected).await?;
+    let expected = expected.trim_ascii();
+    if expected.is_empty() {
         return Err(io::Error::other("the file is empty"));
     }
-    Ok(known.to_vec())
+    Ok(expected.to_vec())
 }
 
 async fn is_allowed(token: &Path, headers: &HeaderMap) -> io::Result<bool> {
-    let known = read_token(token).await?;
+    let expected = read_token(token).await?;
     let given = headers.get(header::AUTHORIZATION).map(|value| value.as_bytes());
     let given = given.and_then(|value| value.strip_prefix(b"Bearer "));
-    Ok(given.is_some_and(|given| are_equal(&known, given.trim_ascii())))
+    Ok(given.is_some_and(|given| constant_time_eq(&expected, given.trim_ascii())))
 }
 
 /// Compares tokens in constant time: the duration does not depend on the position of the first difference.
-pub fn are_equal(known: &[u8], given: &[u8]) -> bool {
-    let differences = std::iter::zip(known, given).fold(0, |all, (a, b)| black_box(all | (a ^ b)));
-    known.len() == given.len() && differences == 0
+pub fn constant_time_eq(expected: &[u8], given: &[u8]) -> bool {
+    let differences = std::iter::zip(expected, given).fold(0, |all, (a, b)| black_box(all | (a ^ b)));
+    expected.len() == given.len() && differences == 0
 }
 
 fn json(text: String) -> Response {
@@ -226,7 +226,7 @@ mod tests {
 
     struct Process;
 
-    impl Administered for Process {
+    impl AdminApi for Process {
         fn status(&self) -> String {
             "{}".to_owned()
         }
@@ -255,7 +255,7 @@ mod tests {
             Port { address, token }
         }
 
-        async fn ask(&self, request: &str, token: &str, body: &[u8]) -> (u16, String) {
+        async fn send(&self, request: &str, token: &str, body: &[u8]) -> (u16, String) {
             let mut stream = TcpStream::connect(self.address).await.unwrap();
             let length = body.len();
             let head = format!(
@@ -264,10 +264,10 @@ mod tests {
             stream.write_all(head.as_bytes()).await.unwrap();
             // The server does not read a body that it rejects as too long.
             let _ = stream.write_all(body).await;
-            let mut answer = Vec::new();
-            let _ = stream.read_to_end(&mut answer).await;
-            let answer = String::from_utf8(answer).unwrap();
-            let (head, body) = answer.split_once("\r\n\r\n").unwrap();
+            let mut response = Vec::new();
+            let _ = stream.read_to_end(&mut response).await;
+            let response = String::from_utf8(response).unwrap();
+            let (head, body) = response.split_once("\r\n\r\n").unwrap();
             (head[9..12].parse().unwrap(), body.to_owned())
         }
     }
@@ -279,40 +279,43 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn whoever_knows_the_token_is_answered() {
+    async fn requests_with_the_token_are_served() {
         let port = Port::open("known").await;
-        let long = vec![b'a'; MAX_CONFIG + 1];
-        let ask = async |request, body| port.ask(request, "Bearer secret", body).await;
-        assert_eq!(ask("GET /admin/v1/status", b"").await, (200, "{}".to_owned()));
-        assert_eq!(ask("PUT /admin/v1/config", b"a=1").await, (200, "a=1".to_owned()));
-        assert_eq!(ask("PUT /admin/v1/config", b"bad").await, (400, "bad: not good\n".to_owned()));
-        assert_eq!(ask("PUT /admin/v1/config", b"\xff").await.0, 400);
-        assert_eq!(ask("PUT /admin/v1/config", &long).await.0, 413);
-        assert_eq!(ask("POST /admin/v1/status", b"").await, (405, format!("{PATHS}\n")));
-        assert_eq!(ask("GET /admin/v1/config", b"").await, (405, format!("{PATHS}\n")));
-        assert_eq!(ask("GET /metrics", b"").await, (404, format!("{PATHS}\n")));
+        let long = vec![b'a'; MAX_CONFIG_SIZE + 1];
+        let send = async |request, body| port.send(request, "Bearer secret", body).await;
+        assert_eq!(send("GET /admin/v1/status", b"").await, (200, "{}".to_owned()));
+        assert_eq!(send("PUT /admin/v1/config", b"a=1").await, (200, "a=1".to_owned()));
+        assert_eq!(send("PUT /admin/v1/config", b"bad").await, (400, "bad: not good\n".to_owned()));
+        assert_eq!(send("PUT /admin/v1/config", b"\xff").await.0, 400);
+        assert_eq!(send("PUT /admin/v1/config", &long).await.0, 413);
+        assert_eq!(send("POST /admin/v1/status", b"").await, (405, format!("{PATHS}\n")));
+        assert_eq!(send("GET /admin/v1/config", b"").await, (405, format!("{PATHS}\n")));
+        assert_eq!(send("GET /metrics", b"").await, (404, format!("{PATHS}\n")));
     }
 
     #[tokio::test]
-    async fn nobody_else_is_and_a_new_token_counts_at_once() {
+    async fn wrong_tokens_are_rejected_and_a_new_token_applies_immediately() {
         let port = Port::open("changes").await;
         for token in ["", "secret", "Bearer", "Bearer ", "Bearer secre", "Bearer secreT", "Bearer secret2"] {
             for request in ["GET /admin/v1/status", "PUT /admin/v1/config", "GET /else"] {
-                let (code, why) = port.ask(request, token, b"").await;
-                assert_eq!(code, 401, "{token}: {why}");
-                assert!(why.contains("Bearer TOKEN"), "{why}");
+                let (code, reason) = port.send(request, token, b"").await;
+                assert_eq!(code, 401, "{token}: {reason}");
+                assert!(reason.contains("Bearer TOKEN"), "{reason}");
             }
         }
         std::fs::write(&port.token, "other").unwrap();
-        assert_eq!(port.ask("GET /admin/v1/status", "Bearer secret", b"").await.0, 401);
-        assert_eq!(port.ask("GET /admin/v1/status", "Bearer other", b"").await.0, 200);
-        for (write, why) in [(Some(""), "the file is empty"), (None, "No such file")] {
+        assert_eq!(port.send("GET /admin/v1/status", "Bearer secret", b"").await.0, 401);
+        assert_eq!(port.send("GET /admin/v1/status", "Bearer other", b"").await.0, 200);
+        for (write, reason) in [(Some(""), "the file is empty"), (None, "No such file")] {
             match write {
                 Some(text) => std::fs::write(&port.token, text).unwrap(),
                 None => std::fs::remove_file(&port.token).unwrap(),
             }
-            let (code, words) = port.ask("GET /admin/v1/status", "Bearer ", b"").await;
-            assert!(code == 500 && words.contains("nobody is let in") && words.contains(why), "{words}");
+            let (code, message) = port.send("GET /admin/v1/status", "Bearer ", b"").await;
+            assert!(
+                code == 500 && message.contains("all requests are rejected") && message.contains(reason),
+                "{message}"
+            );
         }
     }
 }

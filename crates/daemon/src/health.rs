@@ -11,13 +11,13 @@ use tokio::time::Instant;
 use crate::signals::Shutdown;
 
 /// Maximum age of the last heartbeat of a started process.
-pub const BEAT_LIMIT: Duration = Duration::from_secs(10);
+pub const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long a recovering process may go without progress.
-pub const PROGRESS_LIMIT: Duration = Duration::from_secs(120);
+pub const PROGRESS_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The interval between the heartbeats of [`Health::run_heartbeat`].
-const BEAT_EVERY: Duration = Duration::from_secs(1);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The health of a process, shared between clones. Initially recovering and not ready.
 #[derive(Clone, Debug)]
@@ -62,8 +62,8 @@ impl Health {
 
     /// Records heartbeats until `shutdown`, which shows that the runtime is responsive. Spawn it only after recovery,
     /// because during recovery only progress counts.
-    pub async fn keep_beating(self, shutdown: Shutdown) {
-        let mut tick = tokio::time::interval(BEAT_EVERY);
+    pub async fn run_heartbeat(self, shutdown: Shutdown) {
+        let mut tick = tokio::time::interval(HEARTBEAT_INTERVAL);
         while !shutdown.is_triggered() {
             tick.tick().await;
             self.beat();
@@ -105,7 +105,7 @@ impl Health {
     pub fn live(&self) -> Result<(), String> {
         self.state.failure.read().clone().map_or(Ok(()), Err)?;
         let started = self.state.started.load(Ordering::Relaxed);
-        let limit = if started { BEAT_LIMIT } else { PROGRESS_LIMIT };
+        let limit = if started { HEARTBEAT_TIMEOUT } else { PROGRESS_TIMEOUT };
         let last = Duration::from_millis(self.state.last_beat_ms.load(Ordering::Relaxed));
         let silent = self.state.created.elapsed().saturating_sub(last);
         match silent < limit {
@@ -129,7 +129,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_long_recovery_lives_as_long_as_it_makes_progress() {
+    async fn long_recovery_stays_live_while_it_makes_progress() {
         let health = Health::new();
         tokio::time::advance(Duration::from_secs(119)).await;
         assert_eq!(health.live(), Ok(()));
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_process_that_waited_for_its_settings_recovers_as_long_as_one_that_did_not() {
+    async fn waiting_for_settings_does_not_shorten_the_recovery_limit() {
         let health = Health::new();
         health.set_started();
         tokio::time::advance(Duration::from_secs(3600)).await;
@@ -165,10 +165,10 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_beating_task_keeps_it_alive_until_the_stop() {
+    async fn heartbeat_task_keeps_the_process_live_until_shutdown() {
         let (health, shutdown) = (Health::new(), Shutdown::new());
         health.set_started();
-        let task = tokio::spawn(health.clone().keep_beating(shutdown.clone()));
+        let task = tokio::spawn(health.clone().run_heartbeat(shutdown.clone()));
         tokio::time::sleep(Duration::from_secs(60)).await;
         assert_eq!(health.live(), Ok(()));
         shutdown.trigger();

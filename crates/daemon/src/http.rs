@@ -35,7 +35,7 @@ pub const MAX_CONNECTIONS: usize = 64;
 pub const MAX_FROM_ONE_ADDRESS: usize = 16;
 
 /// Maximum duration of a connection, from accept to the last byte of the response.
-pub const CONNECTION_LIMIT: Duration = Duration::from_secs(10);
+pub const CONNECTION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long to wait after a failed accept, which nearly always means that the process is out of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
@@ -58,20 +58,20 @@ pub(crate) async fn serve_bounded(
     routes: Router,
 ) -> io::Result<()> {
     let permits = Arc::new(Semaphore::new(MAX_CONNECTIONS));
-    let listener = BoundedListener { listener, acceptor, permits, shares: Arc::default() };
+    let listener = BoundedListener { listener, acceptor, permits, permits_by_address: BTreeMap::new() };
     axum::serve(listener, routes.layer(axum::middleware::map_response(close_after))).await
 }
 
 fn router(health: Health, metrics: Metrics) -> Router {
     Router::new()
-        .route("/startupz", get(async || answer(Ok(()))))
-        .route("/livez", get(async |State(health): State<Health>| answer(health.live())))
-        .route("/readyz", get(async |State(health): State<Health>| answer(health.ready())))
+        .route("/startupz", get(async || probe_response(Ok(()))))
+        .route("/livez", get(async |State(health): State<Health>| probe_response(health.live())))
+        .route("/readyz", get(async |State(health): State<Health>| probe_response(health.ready())))
         .with_state(health)
         .route("/metrics", get(async move || ([(header::CONTENT_TYPE, OPEN_METRICS)], metrics.encode())))
 }
 
-fn answer(state: Result<(), String>) -> Response {
+fn probe_response(state: Result<(), String>) -> Response {
     match state {
         Ok(()) => (StatusCode::OK, "ok\n").into_response(),
         Err(reason) => (StatusCode::SERVICE_UNAVAILABLE, format!("{reason}\n")).into_response(),
@@ -137,7 +137,7 @@ impl axum::serve::Listener for BoundedListener {
                     let deadline = Box::pin(tokio::time::sleep(CONNECTION_LIMIT));
                     let acceptor = self.acceptor.clone();
                     let stream = Stream::Opening(Box::pin(async move { acceptor.accept(stream).await }));
-                    return (BoundedStream { stream, deadline, _share: share, _permit: permit }, peer);
+                    return (BoundedStream { stream, deadline, _slot: slot, _permit: permit }, peer);
                 }
                 Err(error) => {
                     tracing::debug!("accept on the http port: {error}");
@@ -157,13 +157,13 @@ impl axum::serve::Listener for BoundedListener {
 enum Stream {
     Opening(Pin<Box<dyn Future<Output = io::Result<Socket>> + Send>>),
     Open(Socket),
-    Refused,
+    Rejected,
 }
 
 impl Stream {
     fn poll_open(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<&mut Socket>> {
         if let Stream::Opening(opening) = self {
-            *self = ready!(opening.as_mut().poll(cx)).map_or(Stream::Refused, Stream::Open);
+            *self = ready!(opening.as_mut().poll(cx)).map_or(Stream::Rejected, Stream::Open);
         }
         Poll::Ready(match self {
             Stream::Open(socket) => Ok(socket),
@@ -176,14 +176,14 @@ impl Stream {
 struct BoundedStream {
     stream: Stream,
     deadline: Pin<Box<Sleep>>,
-    _share: Share,
+    _slot: OwnedSemaphorePermit,
     _permit: Option<OwnedSemaphorePermit>,
 }
 
 impl BoundedStream {
     // Polls the socket. If it is pending, fails once the deadline has passed, and otherwise registers a wakeup for the
     // deadline.
-    fn poll_in_time<T>(
+    fn poll_with_deadline<T>(
         &mut self,
         cx: &mut Context<'_>,
         poll: impl FnOnce(Pin<&mut Socket>, &mut Context<'_>) -> Poll<io::Result<T>>,
@@ -204,21 +204,21 @@ impl AsyncRead for BoundedStream {
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        self.poll_in_time(cx, |stream, cx| stream.poll_read(cx, buf))
+        self.poll_with_deadline(cx, |stream, cx| stream.poll_read(cx, buf))
     }
 }
 
 impl AsyncWrite for BoundedStream {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
-        self.poll_in_time(cx, |stream, cx| stream.poll_write(cx, buf))
+        self.poll_with_deadline(cx, |stream, cx| stream.poll_write(cx, buf))
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.poll_in_time(cx, |stream, cx| stream.poll_flush(cx))
+        self.poll_with_deadline(cx, |stream, cx| stream.poll_flush(cx))
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.poll_in_time(cx, |stream, cx| stream.poll_shutdown(cx))
+        self.poll_with_deadline(cx, |stream, cx| stream.poll_shutdown(cx))
     }
 }
 
@@ -242,14 +242,14 @@ mod tests {
         let request = format!("GET {path} HTTP/1.1\r\nhost: test\r\n\r\n");
         stream.write_all(request.as_bytes()).await.unwrap();
         // Terminates because the server closes the connection after one response.
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await.unwrap();
-        let (head, body) = answer.split_once("\r\n\r\n").unwrap();
+        let mut response = String::new();
+        stream.read_to_string(&mut response).await.unwrap();
+        let (head, body) = response.split_once("\r\n\r\n").unwrap();
         (head[9..12].parse().unwrap(), body.to_owned())
     }
 
     #[tokio::test]
-    async fn probes_tell_start_life_and_readiness_apart() {
+    async fn probes_distinguish_startup_liveness_and_readiness() {
         let (address, health) = start().await;
         assert_eq!(get(address, "/startupz").await, (200, "ok\n".to_owned()));
         assert_eq!(get(address, "/livez").await, (200, "ok\n".to_owned()));
@@ -276,14 +276,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn one_address_cannot_keep_the_probes_of_another_out() {
+    async fn one_address_cannot_block_probes_from_another() {
         let (address, _) = start().await;
         let mut many = Vec::new();
         for _ in 0..2 * MAX_CONNECTIONS {
             many.push(connect_from(2, address).await);
         }
-        let answer = tokio::time::timeout(CONNECTION_LIMIT / 2, get(address, "/livez")).await;
-        assert_eq!(answer.map(|(code, _)| code), Ok(200));
+        let response = tokio::time::timeout(CONNECTION_TIMEOUT / 2, get(address, "/livez")).await;
+        assert_eq!(response.map(|(code, _)| code), Ok(200));
         // Closing the connections releases their slots.
         drop(many);
         let free = async {
@@ -295,11 +295,11 @@ mod tests {
                 }
             }
         };
-        tokio::time::timeout(CONNECTION_LIMIT / 2, free).await.expect("it is answered again");
+        tokio::time::timeout(CONNECTION_TIMEOUT / 2, free).await.expect("the address is served again");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_connection_that_says_nothing_is_closed_and_frees_its_place() {
+    async fn idle_connection_is_closed_and_releases_its_slot() {
         let (address, _) = start().await;
         let mut silent = Vec::new();
         for number in 0..MAX_CONNECTIONS {

@@ -38,7 +38,7 @@ pub enum LogError {
     Level(String),
     /// Logging was already initialized, which is a bug in the caller.
     #[error("start logging: {0}")]
-    Twice(#[from] TryInitError),
+    AlreadyInitialized(#[from] TryInitError),
     /// The level cannot be changed any more.
     #[error("change the log level: {0}")]
     Change(#[from] reload::Error),
@@ -83,9 +83,9 @@ pub fn is_level(text: &str) -> bool {
 fn parse_level(level: &str) -> Result<Targets, LogError> {
     let mut filter = Targets::new();
     for part in level.split(',').map(str::trim) {
-        let (target, level_of_it) =
+        let (target, level_name) =
             part.split_once('=').map_or((None, part), |(t, l)| (Some(t.trim()), l.trim()));
-        let wanted = level_of_it.parse::<LevelFilter>().map_err(|_| LogError::Level(level.to_owned()))?;
+        let wanted = level_name.parse::<LevelFilter>().map_err(|_| LogError::Level(level.to_owned()))?;
         filter = match target {
             Some(target) => filter.with_target(target, wanted),
             None => filter.with_default(wanted),
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_level_is_answered_with_its_value_and_the_remedy() {
+    fn invalid_level_error_names_the_value_and_the_remedy() {
         // If an unknown word were accepted as a target, it would silence everything except a crate of that name.
         for level in ["store=loud", "loud", "info,loud"] {
             let message = parse_level(level).unwrap_err().to_string();

@@ -116,7 +116,7 @@ mod tests {
     use std::sync::atomic::{AtomicBool, Ordering};
 
     #[test]
-    fn callbacks_are_asked_at_each_scrape() {
+    fn callbacks_are_called_at_each_scrape() {
         let metrics = Metrics::new();
         metrics.gauges("gantry_queue_depth", "Depth of a queue.", |emit| {
             emit(&[("topic", "a"), ("queue", "0")], 3.0);
@@ -132,10 +132,10 @@ mod tests {
     }
 
     #[test]
-    fn what_is_shown_sometimes_leaves_no_trace_at_other_times() {
+    fn conditional_metric_is_omitted_while_its_condition_is_false() {
         let (metrics, on) = (Metrics::new(), Arc::new(AtomicBool::new(false)));
-        let holds = on.clone();
-        metrics.shown_while(move || holds.load(Ordering::Relaxed)).gauge("gantry_lag", "Lag.", || 7.0);
+        let condition = on.clone();
+        metrics.exported_while(move || condition.load(Ordering::Relaxed)).gauge("gantry_lag", "Lag.", || 7.0);
         assert!(!metrics.encode().contains("gantry_lag"));
         on.store(true, Ordering::Relaxed);
         assert!(metrics.encode().contains("# TYPE gantry_lag gauge\ngantry_lag 7.0\n"));

@@ -23,7 +23,7 @@ mod tests {
     #[test]
     fn the_soft_limit_becomes_the_hard_one() {
         let maximum = getrlimit(Resource::Nofile).maximum;
-        let low = maximum.map_or(1024, |most| most.min(1024));
+        let low = maximum.map_or(1024, |hard| hard.min(1024));
         setrlimit(Resource::Nofile, Rlimit { current: Some(low), maximum }).unwrap();
         raise_limit();
         assert_eq!(getrlimit(Resource::Nofile).current, maximum);

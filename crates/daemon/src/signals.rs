@@ -49,7 +49,7 @@ impl Shutdown {
             tracing::info!("stopping on {first}");
             handle.trigger();
             let second = next().await;
-            tracing::warn!("second {second}: leaving without a clean stop");
+            tracing::warn!("second {second}: exiting without a clean shutdown");
             std::process::exit(INTERRUPTED);
         });
         Ok(shutdown)
@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn everyone_hears_the_signal_also_those_who_come_late() {
+    async fn early_and_late_waiters_all_see_the_signal() {
         let shutdown = Shutdown::new();
         let early = tokio::spawn({
             let shutdown = shutdown.clone();
@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_process_that_logs_nothing_still_stops_on_a_signal_and_not_before() {
+    async fn signal_triggers_shutdown_even_with_logging_disabled() {
         let shutdown = Shutdown::on_signals().unwrap();
         // Long enough for the task to reach its wait: it has nothing else to do.
         for _ in 0..100 {

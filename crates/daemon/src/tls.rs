@@ -19,14 +19,14 @@ pub use settings::{Config, is_key};
 
 use crate::config::{self, Reader};
 use crate::metrics::Metrics;
-use certificates::{Certificates, Findings};
+use certificates::{Certificates, ReloadOutcome};
 use settings::Settings;
 
 /// How often the files are read.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Changed settings must be stable for this long. A file that is written in place is briefly empty, which would disable
 /// TLS.
-const SETTLE: Duration = Duration::from_millis(100);
+const DEBOUNCE: Duration = Duration::from_millis(100);
 
 /// The TLS settings are invalid. The server must not start, because it would serve without the intended TLS.
 #[derive(Debug, thiserror::Error)]
@@ -39,27 +39,27 @@ pub struct StartError(String);
 /// # Errors
 /// `tls.config.file` is missing or invalid.
 pub fn start(config: &Config, metrics: &Metrics) -> Result<Tls, StartError> {
-    let watch = Watch::new(config)?;
-    let tls = watch.tls.clone();
-    register(metrics, &tls, &watch.report);
+    let watcher = Watcher::new(config)?;
+    let tls = watcher.tls.clone();
+    register(metrics, &tls, &watcher.report);
     if *config == Config::default() {
         return Ok(tls);
     }
-    let watching = thread::Builder::new().name("tls-files".to_owned()).spawn(|| watch.run());
+    let watching = thread::Builder::new().name("tls-files".to_owned()).spawn(|| watcher.run());
     watching.map(|_| tls).map_err(|e| StartError(format!("start the thread that rereads certificates: {e}")))
 }
 
 /// Returns the startup settings overridden by those in the file, and a warning for each unknown key.
 fn load(config: &Config) -> Result<(Settings, Vec<String>), String> {
-    let in_file = |why: &dyn std::fmt::Display| format!("tls.config.file: {why}");
-    let folder = config.file.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
+    let in_file = |reason: &dyn std::fmt::Display| format!("tls.config.file: {reason}");
+    let dir = config.file.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
     let mut pairs = config.to_properties();
     for (key, mut value) in config::load(config.file.as_deref(), [], &[]).map_err(|e| in_file(&e))? {
-        if config.only_calls && key.starts_with("tls.server.") {
+        if config.client_only && key.starts_with("tls.server.") {
             continue;
         }
         if key.ends_with("Path") && !value.is_empty() {
-            value = folder.join(value).display().to_string();
+            value = dir.join(value).display().to_string();
         }
         pairs.extend(is_key(&key).then_some((key, value)));
     }
@@ -74,11 +74,11 @@ fn load(config: &Config) -> Result<(Settings, Vec<String>), String> {
 #[derive(Default)]
 struct Report {
     revision: u64,
-    ends: Vec<(&'static str, i64)>,
+    expiries: Vec<(&'static str, i64)>,
     problems: Vec<String>,
 }
 
-struct Watch {
+struct Watcher {
     config: Config,
     settings: Settings,
     certificates: Certificates,
@@ -86,56 +86,57 @@ struct Watch {
     report: Arc<Mutex<Report>>,
 }
 
-impl Watch {
-    fn new(config: &Config) -> Result<Watch, StartError> {
+impl Watcher {
+    fn new(config: &Config) -> Result<Watcher, StartError> {
         let (settings, problems) = load(config).map_err(StartError)?;
         let (certificates, tls, report) = Default::default();
-        let mut watch = Watch { config: config.clone(), settings, certificates, tls, report };
-        watch.look_at_certificates(Findings { changed: *config != Config::default(), problems });
-        Ok(watch)
+        let mut watcher = Watcher { config: config.clone(), settings, certificates, tls, report };
+        watcher.reload_certificates(ReloadOutcome { changed: *config != Config::default(), problems });
+        Ok(watcher)
     }
 
     fn run(mut self) {
         while self.tls.is_shared() {
-            thread::sleep(LOOK_EVERY);
-            let found = self.look_at_settings();
-            self.look_at_certificates(found);
+            thread::sleep(POLL_INTERVAL);
+            let outcome = self.reload_settings();
+            self.reload_certificates(outcome);
         }
     }
 
-    fn look_at_settings(&mut self) -> Findings {
+    fn reload_settings(&mut self) -> ReloadOutcome {
         match load(&self.config) {
             Ok((settings, problems)) => {
-                let changed = settings != self.settings && self.have_settled(&settings);
+                let changed = settings != self.settings && self.is_stable(&settings);
                 if changed {
                     self.settings = settings;
                 }
-                Findings { changed, problems }
+                ReloadOutcome { changed, problems }
             }
-            Err(why) => {
-                Findings { changed: false, problems: vec![format!("{why}; the settings stay as they are")] }
-            }
+            Err(reason) => ReloadOutcome {
+                changed: false,
+                problems: vec![format!("{reason}; keeping the current settings")],
+            },
         }
     }
 
-    fn have_settled(&self, settings: &Settings) -> bool {
-        thread::sleep(SETTLE);
+    fn is_stable(&self, settings: &Settings) -> bool {
+        thread::sleep(DEBOUNCE);
         load(&self.config).is_ok_and(|(again, _)| again == *settings)
     }
 
-    fn look_at_certificates(&mut self, mut found: Findings) {
+    fn reload_certificates(&mut self, mut outcome: ReloadOutcome) {
         let now = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs() as i64;
-        self.certificates.look(&self.settings, now, &mut found);
-        let ends = self.certificates.ends();
-        if found.changed {
+        self.certificates.refresh(&self.settings, now, &mut outcome);
+        let expiries = self.certificates.expiries();
+        if outcome.changed {
             self.tls.set(self.certificates.policy(&self.settings));
-            info!(clients = ?self.settings.mode, members = ?self.settings.internal_mode, not_after = ?ends, "TLS settings loaded");
+            info!(clients = ?self.settings.mode, members = ?self.settings.internal_mode, not_after = ?expiries, "TLS settings loaded");
         }
         let last = std::mem::replace(
             &mut *self.report.lock(),
-            Report { revision: self.settings.revision, ends, problems: found.problems.clone() },
+            Report { revision: self.settings.revision, expiries, problems: outcome.problems.clone() },
         );
-        found
+        outcome
             .problems
             .iter()
             .filter(|problem| !last.problems.contains(problem))
@@ -144,12 +145,12 @@ impl Watch {
 }
 
 fn register(metrics: &Metrics, tls: &Tls, report: &Arc<Mutex<Report>>) {
-    let of = report.clone();
+    let source = report.clone();
     metrics.gauges(
         "gantry_certificate_not_after_seconds",
         "When a certificate in use expires, since 1970.",
         move |emit| {
-            of.lock().ends.iter().for_each(|(name, end)| emit(&[("certificate", name)], *end as f64));
+            source.lock().expiries.iter().for_each(|(name, end)| emit(&[("certificate", name)], *end as f64));
         },
     );
     let of = report.clone();
@@ -173,19 +174,19 @@ fn register(metrics: &Metrics, tls: &Tls, report: &Arc<Mutex<Report>>) {
             for encrypted in [false, true] {
                 emit(
                     &[("port", port), ("tls", &encrypted.to_string())],
-                    of.connections(for_members, encrypted) as f64,
+                    source.connections(for_members, encrypted) as f64,
                 );
             }
         }
     });
-    let of = tls.clone();
+    let source = tls.clone();
     metrics.counters(
         "gantry_tls_refused_connections",
-        "Connections refused by a TLS mode or in the handshake.",
+        "Connections rejected by a TLS mode or in the handshake.",
         move |emit| {
             Reason::ALL
                 .iter()
-                .for_each(|(reason, label)| emit(&[("reason", label)], of.refused(*reason) as f64));
+                .for_each(|(reason, label)| emit(&[("reason", label)], source.rejected(*reason) as f64));
         },
     );
 }

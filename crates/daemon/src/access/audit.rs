@@ -3,12 +3,12 @@
 use std::collections::HashMap;
 use std::net::IpAddr;
 
-use access::{Reason, Refused};
+use access::{AccessDenied, Reason};
 use tracing::info;
 
 /// Maximum number of (user, address) pairs tracked per reason between two summaries. Bounded because clients can make
 /// up user names.
-const MAX_NAMED: usize = 200;
+const MAX_TRACKED_CALLERS: usize = 200;
 
 /// The audit record of a change whose result is not known yet.
 #[derive(Debug)]
@@ -33,35 +33,35 @@ impl Audit {
 
 /// Counts of denied requests since the last summary.
 #[derive(Default)]
-pub(super) struct Refusals {
+pub(super) struct Denials {
     /// Number of further denials after the one that was logged.
     repeated: HashMap<Reason, HashMap<(String, IpAddr), u64>>,
-    unnamed: u64,
+    untracked: u64,
 }
 
-impl Refusals {
+impl Denials {
     /// Counts a denial and returns whether it is the first for its user, address and reason.
-    pub fn is_first(&mut self, refused: &Refused, from: IpAddr) -> bool {
-        let (named, key) = (self.repeated.entry(refused.reason).or_default(), (refused.user.clone(), from));
-        if let Some(times) = named.get_mut(&key) {
+    pub fn is_first(&mut self, denial: &AccessDenied, from: IpAddr) -> bool {
+        let (tracked, key) = (self.repeated.entry(denial.reason).or_default(), (denial.user.clone(), from));
+        if let Some(times) = tracked.get_mut(&key) {
             *times += 1;
-        } else if named.len() < MAX_NAMED {
-            return named.insert(key, 0).is_none();
+        } else if tracked.len() < MAX_TRACKED_CALLERS {
+            return tracked.insert(key, 0).is_none();
         } else {
-            self.unnamed += 1;
+            self.untracked += 1;
         }
         false
     }
 
     /// Logs the number of denials that were not logged individually.
     pub fn summarize(self) {
-        for (reason, named) in self.repeated {
-            for ((user, from), times) in named.into_iter().filter(|(_, times)| *times > 0) {
+        for (reason, tracked) in self.repeated {
+            for ((user, from), times) in tracked.into_iter().filter(|(_, times)| *times > 0) {
                 info!(target: "audit", user, %from, reason = reason.label(), times, "more requests without permission");
             }
         }
-        if self.unnamed > 0 {
-            info!(target: "audit", times = self.unnamed, "requests without permission from too many callers to name");
+        if self.untracked > 0 {
+            info!(target: "audit", times = self.untracked, "requests without permission from too many callers to name");
         }
     }
 }
@@ -72,9 +72,12 @@ mod tests {
 
     #[test]
     fn each_caller_is_logged_once_and_a_flood_of_callers_is_only_counted() {
-        let mut refusals = Refusals::default();
+        let mut denials = Denials::default();
         let callers = (0..=255).chain(0..=255).map(|host| IpAddr::from([10, 0, 0, host]));
-        assert_eq!(callers.filter(|from| refusals.is_first(&Refused::unsigned(), *from)).count(), MAX_NAMED);
-        assert_eq!(refusals.unnamed, 2 * 56);
+        assert_eq!(
+            callers.filter(|from| denials.is_first(&AccessDenied::unsigned(), *from)).count(),
+            MAX_TRACKED_CALLERS
+        );
+        assert_eq!(denials.untracked, 2 * 56);
     }
 }

@@ -11,7 +11,7 @@ use protocol::signature::{Credentials, Secret};
 use crate::config::{self, Reader};
 
 /// Maximum size of each file in bytes.
-const MAX_FILE: u64 = 256 << 10;
+const MAX_FILE_SIZE: u64 = 256 << 10;
 
 const MODES: [(&str, Mode); 3] = [("off", Mode::Off), ("report", Mode::Report), ("enforce", Mode::Enforce)];
 const DECISIONS: [(&str, Decision); 2] = [("deny", Decision::Deny), ("allow", Decision::Allow)];
@@ -46,7 +46,7 @@ impl Settings {
     pub fn read(read: &mut Reader<'_>) -> Settings {
         let java = read.boolean("authenticationEnabled", false) | read.boolean("authorizationEnabled", false);
         if read.boolean("aclEnable", false) {
-            read.refuse(
+            read.reject(
                 "aclEnable",
                 "false: convert plain_acl.yml with `gantry access import`, and use aclMode",
             );
@@ -100,7 +100,8 @@ impl Settings {
         users.extend(java_user(JAVA_INNER, self.inner_user.as_ref(), "accessKey", "secretKey")?);
         if users.is_empty() && !policy.inner_users.is_empty() {
             return Err(
-                "innerUserFile is empty or gone; restore it, passwords are sealed with its secret".to_owned()
+                "innerUserFile is empty or missing; restore it, passwords are encrypted with its secret"
+                    .to_owned(),
             );
         }
         policy.inner_users = users;
@@ -115,24 +116,24 @@ impl Settings {
     }
 
     fn load_mode(&self, policy: &mut Policy) -> Result<(), String> {
-        let mut wanted = (policy.mode, policy.default);
+        let mut desired = (policy.mode, policy.default);
         if let Some(path) = &self.file {
-            let problem = |why: &dyn std::fmt::Display| format!("aclFile={}: {why}", path.display());
+            let problem = |reason: &dyn std::fmt::Display| format!("aclFile={}: {reason}", path.display());
             let pairs = config::parse(&read_file(path).map_err(|e| problem(&e))?).map_err(|e| problem(&e))?;
             // A file is briefly empty while it is overwritten, and that must not disable access control.
             if !pairs.is_empty() {
                 let mut read = Reader::new(&pairs);
-                wanted = read_live(&mut read, self.mode, self.default);
+                desired = read_live(&mut read, self.mode, self.default);
                 read.finish().map_err(|e| problem(&e))?;
             }
         }
-        if wanted.0 != Mode::Off && policy.inner_users.is_empty() {
-            let mode = MODES[wanted.0 as usize].0;
+        if desired.0 != Mode::Off && policy.inner_users.is_empty() {
+            let mode = MODES[desired.0 as usize].0;
             return Err(format!(
                 "aclMode={mode} needs an inner user; put a line name:secret into innerUserFile"
             ));
         }
-        (policy.mode, policy.default) = wanted;
+        (policy.mode, policy.default) = desired;
         Ok(())
     }
 }
@@ -171,9 +172,9 @@ fn java_user(
 }
 
 fn read_file(path: &Path) -> io::Result<String> {
-    let text = io::read_to_string(File::open(path)?.take(MAX_FILE + 1))?;
-    if text.len() as u64 > MAX_FILE {
-        return Err(io::Error::other(format!("it has more than {MAX_FILE} bytes")));
+    let text = io::read_to_string(File::open(path)?.take(MAX_FILE_SIZE + 1))?;
+    if text.len() as u64 > MAX_FILE_SIZE {
+        return Err(io::Error::other(format!("it has more than {MAX_FILE_SIZE} bytes")));
     }
     Ok(text)
 }
@@ -183,7 +184,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_that_is_missing_empty_or_wrong_never_switches_rights_off() {
+    fn missing_empty_or_invalid_file_never_disables_access_control() {
         let file = std::env::temp_dir().join(format!("gantry-acl-{}", std::process::id()));
         let inner_user = Some(Secret::new(r#"{"accessKey":"inner","secretKey":"hidden"}"#));
         let settings = Settings { file: Some(file.clone()), inner_user, ..Settings::default() };
@@ -202,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn rights_need_an_inner_user_and_a_bad_one_is_not_repeated() {
+    fn access_control_needs_an_inner_user_and_errors_hide_secrets() {
         let settings = Settings { inner_user: Some(Secret::new("inner:hidden")), ..Settings::default() };
         let problems = settings.load(&mut Policy { mode: Mode::Report, ..Policy::default() }).join("; ");
         assert!(problems.contains("needs an inner user") && !problems.contains("hidden"), "{problems}");

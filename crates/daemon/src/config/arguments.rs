@@ -15,7 +15,7 @@ pub struct ServerArguments {
     #[arg(long, value_name = "FILE")]
     pub live: Option<PathBuf>,
     /// Directory of the store; overrides the one in the settings.
-    #[arg(long, value_name = "FOLDER")]
+    #[arg(long, value_name = "DIR")]
     store: Option<PathBuf>,
     /// One setting; overrides the file and the environment (GANTRY_LISTEN_PORT and so on).
     #[arg(long = "set", value_name = "KEY=VALUE")]

@@ -97,12 +97,13 @@ fn folded(name: &str) -> impl Iterator<Item = u8> {
 fn read_file(path: &Path) -> Result<Vec<(String, String)>, LoadError> {
     let at = || path.to_owned();
     let bytes = std::fs::read(path).map_err(|source| LoadError::Read { path: at(), source })?;
-    let text = text(&bytes).map_err(|(line, encoding)| LoadError::Encoding { path: at(), line, encoding })?;
-    properties::parse(text).map_err(|source| LoadError::Syntax { path: at(), source })
+    let text =
+        decode_utf8(&bytes).map_err(|(line, encoding)| LoadError::Encoding { path: at(), line, encoding })?;
+    settings::parse(text).map_err(|source| LoadError::Syntax { path: at(), source })
 }
 
 /// Decodes a file as UTF-8. On failure, returns the first invalid line and a description of its encoding.
-fn text(bytes: &[u8]) -> Result<&str, (usize, &'static str)> {
+fn decode_utf8(bytes: &[u8]) -> Result<&str, (usize, &'static str)> {
     // Without a byte-order mark, UTF-16 is valid UTF-8 with a zero byte next to every letter.
     if bytes.starts_with(&[0xff, 0xfe]) || bytes.starts_with(&[0xfe, 0xff]) || bytes.contains(&0) {
         return Err((1, "UTF-16"));
@@ -118,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn flags_come_after_the_environment_and_that_after_the_file() {
+    fn flags_override_the_environment_which_overrides_the_file() {
         let file = std::env::temp_dir().join(format!("gantry-sources-{}.properties", std::process::id()));
         std::fs::write(&file, "listenPort=1\n").unwrap();
         let env = [("GANTRY_LISTEN_PORT", "2"), ("PATH", "/bin")].map(|(k, v)| (k.to_owned(), v.to_owned()));
@@ -129,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_file_and_a_bad_flag_are_named() {
+    fn errors_name_the_missing_file_and_the_bad_flag() {
         let missing = load(Some(Path::new("/nowhere/broker.properties")), [], &[]).unwrap_err();
         assert!(missing.to_string().starts_with("read configuration /nowhere/broker.properties: "));
         let flag = load(None, [], &["listenPort".to_owned()]).unwrap_err();
@@ -137,14 +138,14 @@ mod tests {
     }
 
     #[test]
-    fn a_file_in_another_encoding_is_named_with_the_line_and_the_remedy() {
+    fn encoding_error_names_the_line_and_the_remedy() {
         let utf16 = |mark: &[u8]| {
             [mark, &"a=1".encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>()].concat()
         };
-        assert_eq!(text(&utf16(&[0xff, 0xfe])), Err((1, "UTF-16")));
-        assert_eq!(text(&utf16(&[])), Err((1, "UTF-16")));
-        assert_eq!(text(b"a=1\nb=\xe9\n"), Err((2, "not UTF-8")));
-        assert_eq!(text("a=é".as_bytes()), Ok("a=é"));
+        assert_eq!(decode_utf8(&utf16(&[0xff, 0xfe])), Err((1, "UTF-16")));
+        assert_eq!(decode_utf8(&utf16(&[])), Err((1, "UTF-16")));
+        assert_eq!(decode_utf8(b"a=1\nb=\xe9\n"), Err((2, "not UTF-8")));
+        assert_eq!(decode_utf8("a=é".as_bytes()), Ok("a=é"));
         let error = LoadError::Encoding { path: "b.conf".into(), line: 2, encoding: "not UTF-8" };
         let told = "read configuration b.conf: line 2 is not UTF-8; save the file as UTF-8";
         assert_eq!(error.to_string(), told);

@@ -18,7 +18,7 @@ const BOUNDS: [f64; 15] =
     [0.00005, 0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 30.0];
 
 /// Request codes below this value are looked up by array index.
-const DIRECT: usize = 1024;
+const DIRECT_CODES: usize = 1024;
 
 /// Counters of a server by request code and result code; clones share them. Requests without a name
 /// share one slot, so nobody can make the server count more by sending odd codes.
@@ -46,14 +46,14 @@ struct Table {
     prefix: &'static str,
     result_name: fn(i32) -> &'static str,
     slots: Vec<Slot>,
-    direct: Box<[u16; DIRECT]>,
+    direct: Box<[u16; DIRECT_CODES]>,
     large: BTreeMap<i32, u16>,
 }
 
 struct Slot {
     name: &'static str,
     successes: AtomicU64,
-    refusals: Mutex<BTreeMap<i32, u64>>,
+    errors: Mutex<BTreeMap<i32, u64>>,
     bytes_in: AtomicU64,
     bytes_out: AtomicU64,
     nanos: AtomicU64,
@@ -145,7 +145,7 @@ impl Slot {
             0 => {
                 self.successes.fetch_add(count, Ordering::Relaxed);
             }
-            code => *self.refusals.lock().entry(code).or_default() += count,
+            code => *self.errors.lock().entry(code).or_default() += count,
         }
         self.bytes_in.fetch_add(sample.bytes_in as u64, Ordering::Relaxed);
         self.bytes_out.fetch_add(sample.bytes_out as u64, Ordering::Relaxed);
@@ -180,14 +180,14 @@ impl Collector for RequestMetrics {
                 let name = format!("{}_{name}", table.prefix);
                 write(encoder.encode_descriptor(&name, help, None, metric_type)?)
             };
-        family("requests", "Answered requests.", MetricType::Counter, &|to| table.encode_counts(to))?;
+        family("requests", "Completed requests.", MetricType::Counter, &|to| table.encode_counts(to))?;
         family("request_bytes", "Bytes of requests.", MetricType::Counter, &|to| {
             table.encode_sums(to, |slot| &slot.bytes_in)
         })?;
-        family("response_bytes", "Bytes of answers.", MetricType::Counter, &|to| {
+        family("response_bytes", "Bytes of responses.", MetricType::Counter, &|to| {
             table.encode_sums(to, |slot| &slot.bytes_out)
         })?;
-        family("request_duration_seconds", "Time to an answer.", MetricType::Histogram, &|to| {
+        family("request_duration_seconds", "Request latency.", MetricType::Histogram, &|to| {
             table.encode_latencies(to)
         })
     }
@@ -197,8 +197,8 @@ impl Table {
     fn encode_counts(&self, mut to: MetricEncoder<'_>) -> fmt::Result {
         for slot in self.used() {
             let successes = [(0, slot.successes.load(Ordering::Relaxed))];
-            let refusals = slot.refusals.lock().clone();
-            for (code, count) in successes.into_iter().chain(refusals).filter(|(_, count)| *count > 0) {
+            let errors = slot.errors.lock().clone();
+            for (code, count) in successes.into_iter().chain(errors).filter(|(_, count)| *count > 0) {
                 let labels = [("request", slot.name), ("result", (self.result_name)(code))];
                 ConstCounter::new(count).encode(to.encode_family(&labels)?)?;
             }
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_that_never_came_are_not_shown() {
+    fn unused_request_codes_are_not_exported() {
         let requests = RequestMetrics::new("gantry_broker", [(310, "SEND")], result_name);
         let metrics = Metrics::new();
         metrics.collector(requests);

@@ -5,37 +5,37 @@ use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use tls::{Authorities, ClientAuth, ClientSide, Identity, MemberSides, Policy, ServerSide, Trust};
+use tls::{Authorities, ClientAuth, ClientTls, Identity, MemberTls, Policy, ServerTls, Trust};
 
-use super::settings::{Need, Paths, Settings};
+use super::settings::{ClientAuthMode, Paths, Settings};
 
 /// Maximum size of a file in bytes. A bundle of all public CAs is about a quarter of this.
-const MAX_FILE: u64 = 1 << 20;
+const MAX_FILE_SIZE: u64 = 1 << 20;
 
 /// The outcome of one reload of the files.
 #[derive(Default)]
-pub(super) struct Findings {
+pub(super) struct ReloadOutcome {
     pub changed: bool,
     pub problems: Vec<String>,
 }
 
 #[derive(Default)]
 pub(super) struct Certificates {
-    server: Set,
-    internal: Set,
-    client: Set,
+    server: CertificateSet,
+    internal: CertificateSet,
+    client: CertificateSet,
 }
 
 impl Certificates {
     /// Loads the files that have changed and are valid. `now` is in Unix seconds.
-    pub fn look(&mut self, settings: &Settings, now: i64, found: &mut Findings) {
-        self.server.look(&settings.server, now, found);
-        self.internal.look(&settings.internal, now, found);
-        self.client.look(&settings.client, now, found);
+    pub fn refresh(&mut self, settings: &Settings, now: i64, outcome: &mut ReloadOutcome) {
+        self.server.refresh(&settings.server, now, outcome);
+        self.internal.refresh(&settings.internal, now, outcome);
+        self.client.refresh(&settings.client, now, outcome);
     }
 
     /// Returns when each certificate in use expires.
-    pub fn ends(&self) -> Vec<(&'static str, i64)> {
+    pub fn expiries(&self) -> Vec<(&'static str, i64)> {
         let sets = [("server", &self.server), ("internal", &self.internal), ("client", &self.client)];
         sets.into_iter().filter_map(|(name, set)| Some((name, *set.identity()?.validity.end()))).collect()
     }
@@ -44,27 +44,27 @@ impl Certificates {
     /// being served without verification.
     pub fn policy(&self, settings: &Settings) -> Policy {
         let Certificates { server, internal, client } = self;
-        let clients = match (settings.need, server.authorities()) {
-            (Need::Require, trusted) => trusted.map(ClientAuth::Required),
-            (Need::Optional, Some(trusted)) => Some(ClientAuth::Optional(trusted)),
-            (Need::Optional | Need::None, _) => Some(ClientAuth::None),
+        let clients = match (settings.client_auth, server.authorities()) {
+            (ClientAuthMode::Require, trusted) => trusted.map(ClientAuth::Required),
+            (ClientAuthMode::Optional, Some(trusted)) => Some(ClientAuth::Optional(trusted)),
+            (ClientAuthMode::Optional | ClientAuthMode::None, _) => Some(ClientAuth::None),
         };
         let trust = match settings.verifies_servers {
             true => client.authorities().cloned().map(Trust::Only),
-            false => Some(Trust::Anybody),
+            false => Some(Trust::Any),
         };
         Policy {
             mode: settings.mode,
             listener_modes: settings.listener_modes.clone(),
-            server: server.identity().zip(clients).map(|(own, clients)| ServerSide::new(own, clients)),
+            server: server.identity().zip(clients).map(|(own, clients)| ServerTls::new(own, clients)),
             internal: settings.internal_mode,
             members: internal
                 .identity()
                 .zip(internal.authorities())
-                .map(|(own, trusted)| MemberSides::new(own, trusted)),
+                .map(|(own, trusted)| MemberTls::new(own, trusted)),
             encrypts_calls: settings.encrypts_calls,
             client: trust.and_then(|trust| {
-                ClientSide::new(trust, client.identity(), settings.server_name.as_deref()).ok()
+                ClientTls::new(trust, client.identity(), settings.server_name.as_deref()).ok()
             }),
             handshake_timeout: settings.handshake_timeout,
         }
@@ -74,7 +74,7 @@ impl Certificates {
 /// A certificate with its key, and the trusted CAs. They reload independently, so that a broken certificate cannot keep
 /// a removed CA trusted.
 #[derive(Default)]
-struct Set {
+struct CertificateSet {
     identity: Option<Loaded<Identity>>,
     authorities: Option<Loaded<Authorities>>,
 }
@@ -84,7 +84,7 @@ struct Loaded<T> {
     value: T,
 }
 
-impl Set {
+impl CertificateSet {
     fn identity(&self) -> Option<&Identity> {
         self.identity.as_ref().map(|loaded| &loaded.value)
     }
@@ -93,10 +93,10 @@ impl Set {
         self.authorities.as_ref().map(|loaded| &loaded.value)
     }
 
-    fn look(&mut self, paths: &Paths, now: i64, found: &mut Findings) {
+    fn refresh(&mut self, paths: &Paths, now: i64, outcome: &mut ReloadOutcome) {
         const INVALID: &str = "the certificate has expired or is not valid yet";
         let has_one = self.identity.is_some();
-        reload(&mut self.identity, paths.identity.as_ref(), found, |pem| {
+        reload(&mut self.identity, paths.identity.as_ref(), outcome, |pem| {
             match Identity::from_pem(&pem[0], &pem[1]).map_err(|e| e.to_string())? {
                 new if has_one && !new.validity.contains(&now) => Err(INVALID.to_owned()),
                 // If there is no other certificate, as after a restart, use an expired one: clients that do not verify
@@ -107,9 +107,9 @@ impl Set {
         if let Some((own, [path, _])) = self.identity().zip(paths.identity.as_ref())
             && !own.validity.contains(&now)
         {
-            found.problems.push(format!("{}: {INVALID}, and is in use; replace it", path.display()));
+            outcome.problems.push(format!("{}: {INVALID}, and is in use; replace it", path.display()));
         }
-        reload(&mut self.authorities, paths.authorities.as_ref(), found, |pem| {
+        reload(&mut self.authorities, paths.authorities.as_ref(), outcome, |pem| {
             Authorities::from_pem(&pem[0]).map_err(|e| e.to_string())
         });
     }
@@ -118,11 +118,11 @@ impl Set {
 fn reload<T, const N: usize>(
     slot: &mut Option<Loaded<T>>,
     paths: Option<&[PathBuf; N]>,
-    found: &mut Findings,
+    outcome: &mut ReloadOutcome,
     parse: impl FnOnce(&[Vec<u8>]) -> Result<T, String>,
 ) {
     let Some(paths) = paths else {
-        found.changed |= slot.take().is_some();
+        outcome.changed |= slot.take().is_some();
         return;
     };
     let names = || paths.each_ref().map(|path| path.display().to_string()).join(" and ");
@@ -130,23 +130,23 @@ fn reload<T, const N: usize>(
         Ok(contents) if slot.as_ref().is_some_and(|last| last.contents == contents) => return,
         Ok(contents) => parse(&contents)
             .map(|value| Loaded { contents, value })
-            .map_err(|why| format!("{}: {why}", names())),
-        Err(why) => Err(why),
+            .map_err(|reason| format!("{}: {reason}", names())),
+        Err(reason) => Err(reason),
     };
     match loaded {
-        Ok(loaded) => (*slot, found.changed) = (Some(loaded), true),
-        Err(why) if slot.is_some() => {
-            found.problems.push(format!("{why}; what was read before stays in use"))
+        Ok(loaded) => (*slot, outcome.changed) = (Some(loaded), true),
+        Err(reason) if slot.is_some() => {
+            outcome.problems.push(format!("{reason}; keeping the previous version"))
         }
-        Err(why) => found.problems.push(format!("{why}; handshakes that need it fail")),
+        Err(reason) => outcome.problems.push(format!("{reason}; handshakes that need it fail")),
     }
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, String> {
     let mut bytes = Vec::new();
-    match File::open(path).and_then(|file| file.take(MAX_FILE + 1).read_to_end(&mut bytes)) {
-        Ok(length) if length as u64 <= MAX_FILE => Ok(bytes),
-        Ok(_) => Err(format!("read {}: longer than {MAX_FILE} bytes", path.display())),
+    match File::open(path).and_then(|file| file.take(MAX_FILE_SIZE + 1).read_to_end(&mut bytes)) {
+        Ok(length) if length as u64 <= MAX_FILE_SIZE => Ok(bytes),
+        Ok(_) => Err(format!("read {}: longer than {MAX_FILE_SIZE} bytes", path.display())),
         Err(e) => Err(format!("read {}: {e}", path.display())),
     }
 }

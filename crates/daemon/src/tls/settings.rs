@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use tls::{ClientSide, Mode, Trust};
+use tls::{ClientTls, Mode, Trust};
 
 use crate::config::{Reader, Unit};
 
@@ -31,8 +31,11 @@ const IGNORED: [&str; 3] = ["tls.server.authClient", "tls.server.keyPassword", "
 
 const MODES: &[(&str, Mode)] =
     &[("disabled", Mode::Disabled), ("permissive", Mode::Permissive), ("enforcing", Mode::Enforcing)];
-const NEEDS: &[(&str, Need)] =
-    &[("none", Need::None), ("optional", Need::Optional), ("require", Need::Require)];
+const CLIENT_AUTH_MODES: &[(&str, ClientAuthMode)] = &[
+    ("none", ClientAuthMode::None),
+    ("optional", ClientAuthMode::Optional),
+    ("require", ClientAuthMode::Require),
+];
 
 /// Returns whether `key` is a TLS setting.
 pub fn is_key(key: &str) -> bool {
@@ -46,7 +49,7 @@ pub struct Config {
     pub(super) file: Option<PathBuf>,
     given: Vec<(String, String)>,
     /// Whether the file's `tls.server` settings are ignored.
-    pub(super) only_calls: bool,
+    pub(super) client_only: bool,
 }
 
 impl Config {
@@ -60,15 +63,15 @@ impl Config {
         let keys = OTHERS.into_iter().chain(SERVER).chain(INTERNAL).chain(CLIENT);
         Config {
             file,
-            only_calls: false,
+            client_only: false,
             given: keys.filter_map(|key| Some((key.to_owned(), read.optional(key)?))).collect(),
         }
     }
 
     /// Returns the settings of a process that only connects to servers. It shares their settings file but has no access
     /// to their private key.
-    pub fn of_caller(file: PathBuf) -> Config {
-        Config { file: Some(file), only_calls: true, given: Vec::new() }
+    pub fn for_client(file: PathBuf) -> Config {
+        Config { file: Some(file), client_only: true, given: Vec::new() }
     }
 
     /// Returns the TLS settings that were given explicitly.
@@ -78,7 +81,7 @@ impl Config {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Need {
+pub(super) enum ClientAuthMode {
     None,
     Optional,
     Require,
@@ -94,7 +97,7 @@ pub(super) struct Settings {
     /// `tls.server.listenerModes`: `name=mode` separated by `,`, for a name server's `listenerPorts`. Default none.
     pub listener_modes: BTreeMap<String, Mode>,
     /// `tls.server.need.client.auth`: whether clients present a certificate: `none` (default), `optional` or `require`.
-    pub need: Need,
+    pub client_auth: ClientAuthMode,
     /// `tls.internal.mode`: whether members use TLS with each other: `disabled` (default), `permissive` or `enforcing`.
     pub internal_mode: Mode,
     /// `tls.enable`: use TLS on outgoing connections that are not between members. Default false.
@@ -132,26 +135,25 @@ impl Paths {
 impl Settings {
     pub fn read(read: &mut Reader<'_>) -> Settings {
         if read.boolean("tls.test.mode.enable", false) {
-            read.refuse(
+            read.reject(
                 "tls.test.mode.enable",
                 "false, with a certificate in tls.server.certPath and tls.server.keyPath",
             );
         }
         IGNORED.into_iter().chain([FILE]).for_each(|key| _ = read.optional(key));
-        let need = read.choice("tls.server.need.client.auth", Need::None, NEEDS);
+        let client_auth = read.choice("tls.server.need.client.auth", ClientAuthMode::None, CLIENT_AUTH_MODES);
         let internal_mode = read.choice("tls.internal.mode", Mode::Disabled, MODES);
         let is_member = internal_mode != Mode::Disabled;
         let encrypts_calls = read.boolean("tls.enable", false);
         let verifies_servers = read.boolean("tls.client.authServer", true);
         let modes = "name=mode separated by commas; a mode is disabled, permissive or enforcing";
-        let name = |text: &str| {
-            ClientSide::new(Trust::Anybody, None, Some(text)).ok().map(|_| Some(text.to_owned()))
-        };
+        let name =
+            |text: &str| ClientTls::new(Trust::Any, None, Some(text)).ok().map(|_| Some(text.to_owned()));
         Settings {
             revision: read.number("tls.revision", 0, 0..=u64::MAX),
             mode: read.choice("tls.server.mode", Mode::Disabled, MODES),
             listener_modes: read.parsed("tls.server.listenerModes", BTreeMap::new(), modes, listener_modes),
-            need,
+            client_auth,
             internal_mode,
             encrypts_calls,
             verifies_servers,
@@ -163,7 +165,7 @@ impl Settings {
                 100..=600_000,
             ),
             // Loaded in every mode, because `secureListenPort` needs the certificate.
-            server: Paths::read(read, SERVER, true, need != Need::None),
+            server: Paths::read(read, SERVER, true, client_auth != ClientAuthMode::None),
             internal: Paths::read(read, INTERNAL, is_member, is_member),
             client: Paths::read(read, CLIENT, encrypts_calls, encrypts_calls && verifies_servers),
         }
@@ -175,7 +177,7 @@ impl Settings {
         let presents = self.encrypts_calls && CLIENT[..2].iter().any(|key| read.optional(key).is_some());
         for (is_needed, keys, because) in [
             (serves, &SERVER[..2], "clients may use TLS"),
-            (self.need != Need::None, &SERVER[2..], "tls.server.need.client.auth is set"),
+            (self.client_auth != ClientAuthMode::None, &SERVER[2..], "tls.server.need.client.auth is set"),
             (self.internal_mode != Mode::Disabled, &INTERNAL[..], "tls.internal.mode is set"),
             (presents, &CLIENT[..2], "certificate and key go together"),
             (
@@ -186,7 +188,7 @@ impl Settings {
         ] {
             for key in keys {
                 if is_needed && read.optional(key).is_none() {
-                    read.refuse(key, &format!("the path of a PEM file, since {because}"));
+                    read.reject(key, &format!("the path of a PEM file, since {because}"));
                 }
             }
         }
