@@ -26,7 +26,7 @@ use crate::disk::{Create, Disk, File, is_bad_sector};
 
 /// Bytes that one checksum covers.
 pub(crate) const BLOCK: u64 = 4096;
-const ENTRY: usize = 8;
+const ENTRY_LEN: usize = 8;
 /// Read size for processing long ranges.
 pub(crate) const CHUNK: u64 = 256 << 10;
 
@@ -36,42 +36,42 @@ pub(crate) fn dir(sibling: &Path) -> PathBuf {
 }
 
 /// Returns the path of the checksums of a segment, given the directory of the segments.
-pub(crate) fn of_segment(log_dir: &Path, base: u64) -> PathBuf {
+pub(crate) fn segment_path(log_dir: &Path, base: u64) -> PathBuf {
     dir(log_dir).join(format!("{base:020}.log"))
 }
 
 /// Returns the path of the checksums of an index file, given the directory of the index files.
-pub(crate) fn of_index(index_dir: &Path, base: u64) -> PathBuf {
+pub(crate) fn index_path(index_dir: &Path, base: u64) -> PathBuf {
     dir(index_dir).join(format!("{base:020}.idx"))
 }
 
 /// The checksum of the first `len` bytes of a block; unknown if `len` is 0.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Sum {
+pub(crate) struct Checksum {
     crc: u32,
     pub len: u16,
 }
 
-impl Sum {
-    pub fn of(bytes: &[u8]) -> Sum {
-        Sum { crc: crc32c::append(0, bytes), len: bytes.len() as u16 }
+impl Checksum {
+    pub fn of(bytes: &[u8]) -> Checksum {
+        Checksum { crc: crc32c::append(0, bytes), len: bytes.len() as u16 }
     }
 
     pub fn matches(self, block: &[u8]) -> bool {
         block.get(..self.len.into()).is_some_and(|bytes| crc32c::append(0, bytes) == self.crc)
     }
 
-    fn encode(self, seed: u64, number: u64) -> [u8; ENTRY] {
+    fn encode(self, seed: u64, number: u64) -> [u8; ENTRY_LEN] {
         let fields = u64::from(self.crc) << 32 | u64::from(self.len) << 16;
         let words = [seed, number, fields].map(u64::to_be_bytes);
         (fields | u64::from(crc32c::append(0, &words.as_flattened()[..22]) as u16)).to_be_bytes()
     }
 
-    fn decode(entry: [u8; ENTRY], seed: u64, number: u64) -> Sum {
+    fn decode(entry: [u8; ENTRY_LEN], seed: u64, number: u64) -> Checksum {
         let word = u64::from_be_bytes(entry);
-        let sum = Sum { crc: (word >> 32) as u32, len: (word >> 16) as u16 };
+        let sum = Checksum { crc: (word >> 32) as u32, len: (word >> 16) as u16 };
         let is_valid = (1..=BLOCK).contains(&sum.len.into()) && sum.encode(seed, number) == entry;
-        if is_valid { sum } else { Sum::default() }
+        if is_valid { sum } else { Checksum::default() }
     }
 }
 
@@ -92,7 +92,7 @@ pub(crate) struct Checksums {
 #[derive(Clone, Default)]
 struct Recent {
     first: u64,
-    sums: Vec<Sum>,
+    sums: Vec<Checksum>,
 }
 
 /// Result of [`Checksums::read`].
@@ -112,15 +112,15 @@ impl Checksums {
     /// unverified.
     pub fn open(disk: &dyn Disk, path: &Path, seed: u64, create: Create) -> io::Result<Checksums> {
         // The directory is missing in a store of an older release, and cannot be created while the disk is full.
-        let make =
+        let create_file =
             || disk.create_dir_all(path.parent().unwrap_or(path)).and_then(|()| disk.open(path, create));
         let file = match disk.open(path, Create::No) {
             Ok(file) if create != Create::Fresh => Some(file),
             _ if create == Create::No => None,
-            _ if create == Create::Fresh => Some(make()?),
-            _ => make().inspect_err(|e| warn!("create {}: {e}", path.display())).ok(),
+            _ if create == Create::Fresh => Some(create_file()?),
+            _ => create_file().inspect_err(|e| warn!("create {}: {e}", path.display())).ok(),
         };
-        let entries = file.as_ref().map_or(Ok(0), |file| file.len())? / ENTRY as u64;
+        let entries = file.as_ref().map_or(Ok(0), |file| file.len())? / ENTRY_LEN as u64;
         let (recent, writing) = Default::default();
         Ok(Checksums { file, seed, entries: entries.into(), recent, writing })
     }
@@ -150,11 +150,11 @@ impl Checksums {
         if let Some(last) = sums.last_mut() {
             let part;
             (part, bytes) = bytes.split_at(bytes.len().min(BLOCK as usize - usize::from(last.len)));
-            *last = Sum { crc: crc32c::append(last.crc, part), len: last.len + part.len() as u16 };
+            *last = Checksum { crc: crc32c::append(last.crc, part), len: last.len + part.len() as u16 };
         }
         let (blocks, rest) = bytes.as_chunks();
-        crc32c::of_blocks(blocks).for_each(|crc| sums.push(Sum { crc, len: BLOCK as u16 }));
-        sums.extend((!rest.is_empty()).then(|| Sum::of(rest)));
+        crc32c::checksum_blocks(blocks).for_each(|crc| sums.push(Checksum { crc, len: BLOCK as u16 }));
+        sums.extend((!rest.is_empty()).then(|| Checksum::of(rest)));
     }
 
     /// Prepares for appends at the end of `trusted`. Computes missing checksums for that range from `data`.
@@ -175,7 +175,7 @@ impl Checksums {
 
     /// Runs `sync`, which makes the data durable, then writes the checksums of what was appended before it.
     pub fn store_after(&self, sync: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
-        let _one = self.writing.lock();
+        let _guard = self.writing.lock();
         let Recent { first, sums } = self.recent.lock().clone();
         sync()?;
         // After a failed write the checksums stay in memory, and the next sync writes them.
@@ -198,13 +198,13 @@ impl Checksums {
 
     /// Durably removes the checksums from position `to` on. Call before truncating `data`.
     pub fn truncate(&self, data: &dyn File, to: u64) -> io::Result<()> {
-        let _one = self.writing.lock();
+        let _guard = self.writing.lock();
         let number = to / BLOCK;
-        let mut kept = vec![0; (to % BLOCK) as usize];
-        data.read_at(&mut kept, number * BLOCK)?;
+        let mut partial_block = vec![0; (to % BLOCK) as usize];
+        data.read_at(&mut partial_block, number * BLOCK)?;
         if let Some(file) = self.file.as_ref().filter(|_| self.entries.load(Ordering::Acquire) > number) {
             self.entries.store(number, Ordering::Release);
-            file.set_len(number * ENTRY as u64)?;
+            file.set_len(number * ENTRY_LEN as u64)?;
         }
         // Sync even if the file is already short: an earlier attempt may have failed at this point.
         self.sync()?;
@@ -214,13 +214,13 @@ impl Checksums {
         }
         let whole = (number - recent.first) as usize;
         recent.sums.truncate(whole);
-        recent.sums.push(Sum::of(&kept));
+        recent.sums.push(Checksum::of(&partial_block));
         Ok(())
     }
 
     /// Replaces the checksums of durable blocks, starting at block `first`.
-    pub fn replace(&self, first: u64, sums: &[Sum]) -> io::Result<()> {
-        let _one = self.writing.lock();
+    pub fn replace(&self, first: u64, sums: &[Checksum]) -> io::Result<()> {
+        let _guard = self.writing.lock();
         self.write(first, sums)?;
         let mut recent = self.recent.lock();
         for (number, sum) in (first..).zip(sums) {
@@ -233,7 +233,7 @@ impl Checksums {
     }
 
     /// Returns the checksums of a range of blocks.
-    pub fn sums(&self, blocks: Range<u64>, wait: bool) -> io::Result<Vec<Sum>> {
+    pub fn sums(&self, blocks: Range<u64>, wait: bool) -> io::Result<Vec<Checksum>> {
         let (older, newer) = {
             let recent = self.recent.lock();
             let first = if recent.sums.is_empty() { blocks.end } else { recent.first };
@@ -277,7 +277,7 @@ impl Checksums {
         let skip = (range.start - start) as usize;
         let mut span = Span { skip, end: start + read as u64, damaged: Vec::new(), covered: start };
         let whole = sums.iter().take_while(|sum| u64::from(sum.len) == BLOCK).count();
-        let mut crcs = crc32c::of_blocks(&buffer.as_chunks().0[..whole]);
+        let mut crcs = crc32c::checksum_blocks(&buffer.as_chunks().0[..whole]);
         for ((number, sum), block) in blocks.zip(sums).zip(buffer.chunks(BLOCK as usize)) {
             let block_range = number * BLOCK..number * BLOCK + u64::from(sum.len);
             if span.covered == block_range.start {
@@ -298,7 +298,7 @@ impl Checksums {
 
     /// Computes missing or partial checksums for the blocks in `range`. The caller guarantees that `data` is durable
     /// and intact there.
-    pub fn adopt(&self, data: &dyn File, range: Range<u64>) -> io::Result<()> {
+    pub fn backfill(&self, data: &dyn File, range: Range<u64>) -> io::Result<()> {
         let first = range.start.div_ceil(BLOCK);
         let mut sums = self.sums(first..range.end.div_ceil(BLOCK).max(first), true)?;
         let mut changed = false;
@@ -308,34 +308,35 @@ impl Checksums {
                 let mut block = vec![0; len as usize];
                 data.read_at(&mut block, number * BLOCK)?;
                 if sum.matches(&block) {
-                    (*sum, changed) = (Sum::of(&block), true);
+                    (*sum, changed) = (Checksum::of(&block), true);
                 }
             }
         }
         if changed { self.replace(first, &sums) } else { Ok(()) }
     }
 
-    fn stored(&self, blocks: Range<u64>, wait: bool) -> io::Result<Vec<Sum>> {
-        let mut entries = vec![[0; ENTRY]; (blocks.end - blocks.start) as usize];
+    fn stored(&self, blocks: Range<u64>, wait: bool) -> io::Result<Vec<Checksum>> {
+        let mut entries = vec![[0; ENTRY_LEN]; (blocks.end - blocks.start) as usize];
         let present = self.entries.load(Ordering::Acquire).clamp(blocks.start, blocks.end) - blocks.start;
         if let Some(file) = self.file.as_ref().filter(|_| present > 0) {
-            let (buffer, at) = (entries[..present as usize].as_flattened_mut(), blocks.start * ENTRY as u64);
+            let (buffer, at) =
+                (entries[..present as usize].as_flattened_mut(), blocks.start * ENTRY_LEN as u64);
             match if wait { file.read_at(buffer, at) } else { file.try_read_at(buffer, at) } {
                 // The scrub rewrites unreadable entries.
                 Err(e) if is_bad_sector(&e) => buffer.fill(0),
                 read => _ = read?,
             }
         }
-        Ok(blocks.zip(entries).map(|(number, entry)| Sum::decode(entry, self.seed, number)).collect())
+        Ok(blocks.zip(entries).map(|(number, entry)| Checksum::decode(entry, self.seed, number)).collect())
     }
 
-    fn write(&self, first: u64, sums: &[Sum]) -> io::Result<()> {
+    fn write(&self, first: u64, sums: &[Checksum]) -> io::Result<()> {
         let file = self.file.as_ref().ok_or(io::ErrorKind::NotFound)?;
         let entries: Vec<_> =
             (first..).zip(sums).map(|(number, sum)| sum.encode(self.seed, number)).collect();
         // Update the count first: a failed write may leave entries that a truncation must remove.
         self.entries.fetch_max(first + sums.len() as u64, Ordering::AcqRel);
-        file.write_at(entries.as_flattened(), first * ENTRY as u64)
+        file.write_at(entries.as_flattened(), first * ENTRY_LEN as u64)
     }
 }
 
@@ -344,15 +345,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_entry_has_the_bytes_of_the_table_and_any_flipped_bit_makes_it_unknown() {
-        let sum = Sum::of(b"123456789");
+    fn entry_has_the_documented_layout_and_detects_bit_flips() {
+        let sum = Checksum::of(b"123456789");
         let entry = sum.encode(7, 3);
         assert_eq!(entry[..6], [0xE3, 0x06, 0x92, 0x83, 0, 9]);
-        assert_eq!(Sum::decode(entry, 7, 3), sum);
+        assert_eq!(Checksum::decode(entry, 7, 3), sum);
         for bit in 0..64 {
             let flipped = (u64::from_be_bytes(entry) ^ 1 << bit).to_be_bytes();
-            assert_eq!(Sum::decode(flipped, 7, 3), Sum::default(), "bit {bit}");
+            assert_eq!(Checksum::decode(flipped, 7, 3), Checksum::default(), "bit {bit}");
         }
-        assert_eq!([Sum::decode(entry, 8, 3), Sum::decode(entry, 7, 4)], [Sum::default(); 2]);
+        assert_eq!([Checksum::decode(entry, 8, 3), Checksum::decode(entry, 7, 4)], [Checksum::default(); 2]);
     }
 }

@@ -16,7 +16,7 @@ use crate::index::queue::Queue;
 use crate::store::Store;
 
 /// Maximum number of tracked unconfirmed records. Beyond it, a confirmation notifies every queue that has waiters.
-const MOST_LISTED: usize = 1 << 18;
+const MAX_TRACKED_RECORDS: usize = 1 << 18;
 
 /// The confirmed offset, which all queues of a store share.
 pub(crate) struct Confirmed(AtomicU64);
@@ -52,10 +52,13 @@ pub(crate) struct Persisted {
     offset: AtomicU64,
 }
 
-impl Persisted {
-    pub fn load(disk: &dyn Disk, dir: &Path) -> Persisted {
+impl PersistedConfirmOffset {
+    pub fn load(disk: &dyn Disk, dir: &Path) -> PersistedConfirmOffset {
         let (marker, numbers) = Marker::open(disk, &dir.join("confirmed")).ok().unzip();
-        Persisted { marker: Mutex::new(marker), offset: numbers.flatten().unwrap_or_default()[0].into() }
+        PersistedConfirmOffset {
+            marker: Mutex::new(marker),
+            offset: numbers.flatten().unwrap_or_default()[0].into(),
+        }
     }
 
     pub fn get(&self) -> u64 {
@@ -74,40 +77,40 @@ impl Persisted {
 
 /// Records that are written but not confirmed, in log order.
 pub(crate) struct Unconfirmed {
-    records: VecDeque<Listed>,
+    records: VecDeque<TrackedRecord>,
     /// Records that end at or before this offset are not tracked.
     from: u64,
 }
 
-struct Listed {
+struct TrackedRecord {
     end: u64,
     queue: Arc<Queue>,
     tags_code: i64,
 }
 
 impl Unconfirmed {
-    fn behind(end: u64) -> Unconfirmed {
+    fn starting_at(end: u64) -> Unconfirmed {
         Unconfirmed { records: VecDeque::new(), from: end }
     }
 
     /// Tracks a record that ends at the physical offset `end`.
     pub fn push(&mut self, end: u64, queue: &Arc<Queue>, tags_code: i64) {
-        if self.records.len() < MOST_LISTED {
-            self.records.push_back(Listed { end, queue: queue.clone(), tags_code });
+        if self.records.len() < MAX_TRACKED_RECORDS {
+            self.records.push_back(TrackedRecord { end, queue: queue.clone(), tags_code });
         } else {
-            *self = Unconfirmed::behind(end);
+            *self = Unconfirmed::starting_at(end);
         }
     }
 
     /// Drops the records that end after `to`.
-    pub fn cut(mut self, to: u64) -> Unconfirmed {
+    pub fn truncate(mut self, to: u64) -> Unconfirmed {
         while self.records.pop_back_if(|record| record.end > to).is_some() {}
         Unconfirmed { from: self.from.min(to), ..self }
     }
 
-    fn take_up_to(&mut self, end: u64) -> VecDeque<Listed> {
-        let behind = self.records.split_off(self.records.partition_point(|record| record.end <= end));
-        std::mem::replace(&mut self.records, behind)
+    fn take_up_to(&mut self, end: u64) -> VecDeque<TrackedRecord> {
+        let rest = self.records.split_off(self.records.partition_point(|record| record.end <= end));
+        std::mem::replace(&mut self.records, rest)
     }
 }
 
@@ -123,25 +126,25 @@ impl Store {
         let mut tail = self.tail.lock();
         let (to, end) = (to.min(tail.write), tail.write);
         let Some(before) = confirmed.get() else {
-            tail.unconfirmed = Some(Unconfirmed::behind(end));
+            tail.unconfirmed = Some(Unconfirmed::starting_at(end));
             confirmed.0.store(to, Ordering::SeqCst);
             return;
         };
         let Some(unconfirmed) = tail.unconfirmed.as_mut().filter(|_| before < to) else { return };
         confirmed.0.store(to, Ordering::SeqCst);
-        let are_listed = before >= unconfirmed.from;
-        let listed = unconfirmed.take_up_to(to);
+        let all_tracked = before >= unconfirmed.from;
+        let tracked = unconfirmed.take_up_to(to);
         drop(tail);
-        if !are_listed {
+        if !all_tracked {
             let waiting = |queue: &&Arc<Queue>| queue.waiters.load(Ordering::SeqCst) > 0;
             self.queues.sorted().iter().filter(waiting).for_each(|queue| each(queue, None));
         }
-        listed.iter().for_each(|record| each(&record.queue, Some(record.tags_code)));
+        tracked.iter().for_each(|record| each(&record.queue, Some(record.tags_code)));
     }
 
     /// Writes the confirm offset to its file. No sync is needed, because an older value remains valid.
     pub fn persist_confirmed(&self) {
-        let _no_cut = self.flushing.lock();
+        let _no_truncation = self.flushing.lock();
         let offset = self.queues.confirmed.get().unwrap_or(0).min(self.flushed_offset());
         if let Some(marker) = self.persisted.marker.lock().as_ref().filter(|_| offset > self.persisted.get())
         {

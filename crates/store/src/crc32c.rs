@@ -12,7 +12,7 @@ pub(crate) fn append(crc: u32, bytes: &[u8]) -> u32 {
 }
 
 /// Returns the checksum of each block.
-pub(crate) fn of_blocks(blocks: &[[u8; BLOCK as usize]]) -> impl Iterator<Item = u32> {
+pub(crate) fn checksum_blocks(blocks: &[[u8; BLOCK as usize]]) -> impl Iterator<Item = u32> {
     let (groups, rest) = blocks.as_chunks::<LANES>();
     let grouped =
         groups.iter().flat_map(|group| append_each([0; LANES], group.each_ref().map(|block| &block[..])));
@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_length_and_number_of_blocks_gives_the_checksum_of_the_fallback() {
+    fn matches_the_fallback_for_every_length_and_block_count() {
         let bytes = Vec::from_iter((0..8 * BLOCK).map(|at| (at * 7 + at / 251) as u8));
         for len in 0..800 {
             assert_eq!(
@@ -81,7 +81,10 @@ mod tests {
         }
         for count in 0..=8 {
             let blocks = &bytes.as_chunks().0[..count];
-            assert!(of_blocks(blocks).eq(blocks.iter().map(|block| ::crc32c::crc32c(block))), "{count}");
+            assert!(
+                checksum_blocks(blocks).eq(blocks.iter().map(|block| ::crc32c::crc32c(block))),
+                "{count}"
+            );
         }
     }
 }

@@ -12,8 +12,8 @@ use parking_lot::{Condvar, Mutex};
 use tokio::sync::Notify;
 use tracing::warn;
 
-use crate::checksums::{BLOCK, Sum};
-use crate::log::read::ReadError;
+use crate::checksums::{BLOCK, Checksum};
+use crate::log::error::ReadError;
 use crate::segment::Segment;
 use crate::store::Store;
 use crate::torn;
@@ -100,12 +100,12 @@ impl Store {
     /// # Errors
     /// Disk errors.
     pub fn read_verified(&self, range: Range<u64>) -> io::Result<Vec<u8>> {
-        self.again_if_cut(|| {
+        self.retry_if_truncated(|| {
             let Ok(segment) = self.segment_of(range.start) else { return Ok(Vec::new()) };
             let end = range.end.min(segment.end()).min(self.written()).max(range.start);
             let mut bytes = Vec::new();
             let span = segment.read_blocks(range.start..end, true, &mut bytes)?;
-            span.damaged.iter().for_each(|blocks| self.note_damage(blocks));
+            span.damaged.iter().for_each(|blocks| self.record_damage(blocks));
             let intact = span.damaged.first().map_or(end, |blocks| blocks.start).min(span.covered);
             bytes.drain(..span.skip);
             bytes.truncate((intact.clamp(range.start, end) - range.start) as usize);
@@ -120,7 +120,7 @@ impl Store {
     /// # Errors
     /// Disk errors.
     pub fn repair(&self, range: Range<u64>, copy: &[u8]) -> io::Result<()> {
-        let _no_cut = self.upkeep.lock();
+        let _no_truncation = self.maintenance.lock();
         let Ok(segment) = self.segment_of(range.start) else { return Ok(()) };
         let end = range.end.min(segment.end()).min(self.written());
         let (mut intact, mut rewritten, mut sums) = (Vec::new(), 0, Vec::new());
@@ -131,18 +131,18 @@ impl Store {
                 segment.file.write_at(&block.bytes, at - segment.base)?;
                 rewritten += block.bytes.len() as u64;
             }
-            sums.extend(block.is_new_sum.then(|| ((at - segment.base) / BLOCK, Sum::of(&block.bytes))));
+            sums.extend(block.is_new_sum.then(|| ((at - segment.base) / BLOCK, Checksum::of(&block.bytes))));
             intact.push(at..(at + BLOCK).min(segment.end()));
         }
         if rewritten > 0 || !sums.is_empty() {
             if segment.file.len()? < segment.size {
                 torn::reserve(&segment, segment.size)?;
             }
-            let stop = |e: &io::Error| self.stop_for_good(format!("sync segment {:020}: {e}", segment.base));
+            let stop = |e: &io::Error| self.fail(format!("sync segment {:020}: {e}", segment.base));
             segment.file.sync().inspect_err(stop)?;
             sums.into_iter().try_for_each(|(number, sum)| segment.checksums.replace(number, &[sum]))?;
             // Invalidate cached blocks, which may hold bytes that had no checksum.
-            self.cuts.fetch_add(1, Ordering::AcqRel);
+            self.truncations.fetch_add(1, Ordering::AcqRel);
             self.damage.repaired_bytes.fetch_add(rewritten, Ordering::Relaxed);
         }
         let mut state = self.damage.state.lock();
@@ -155,7 +155,7 @@ impl Store {
     }
 
     /// Records that no intact copy of `ranges` was found, so that reads fail immediately instead of waiting.
-    pub fn note_failed_repair(&self, ranges: &[Range<u64>]) {
+    pub fn record_failed_repair(&self, ranges: &[Range<u64>]) {
         let mut state = self.damage.state.lock();
         ranges.iter().for_each(|range| state.failed.insert(range));
         self.damage.changed.notify_all();
@@ -178,7 +178,7 @@ impl Store {
         found
     }
 
-    pub(crate) fn note_damage(&self, range: &Range<u64>) {
+    pub(crate) fn record_damage(&self, range: &Range<u64>) {
         let mut state = self.damage.state.lock();
         if state.damaged.0.len() < MAX_RANGES && !state.damaged.contains(range) {
             warn!(from = range.start, to = range.end, "a range of the commit log is damaged");
@@ -195,14 +195,14 @@ impl Store {
     ) -> Result<T, ReadError> {
         let mut deadline = None;
         loop {
-            let range = match self.again_if_cut(&mut read) {
+            let range = match self.retry_if_truncated(&mut read) {
                 Err(ReadError::Damaged { range }) => range,
                 other => return other,
             };
             if !wait {
                 return Err(ReadError::WouldBlock);
             }
-            self.note_damage(&range);
+            self.record_damage(&range);
             if !self
                 .wait_for_repair(&range, *deadline.get_or_insert_with(|| Instant::now() + MAX_REPAIR_WAIT))
             {

@@ -26,16 +26,15 @@ impl Store {
         // topic would repeat queue offsets of the old one and be lost.
         let mut tail = self.tail.lock();
         self.erase_failed_write(&mut tail)?;
-        self.note_deletion(topic, tail.write)
+        self.record_deletion(topic, tail.write)
     }
 
     /// Durably erases what a failed append left past the log's end. A deletion does not cover those records, so recovery
     /// would put them into the new topic, at queue offsets of the old one.
     fn erase_failed_write(&self, tail: &mut Tail) -> io::Result<()> {
-        tail.repair().map_err(io::Error::other)?;
-        if std::mem::take(&mut tail.is_repair_unsynced) {
-            let stop =
-                |e: &io::Error| self.stop_for_good(format!("sync segment {:020}: {e}", tail.segment.base));
+        tail.erase_dirty().map_err(io::Error::other)?;
+        if std::mem::take(&mut tail.is_erase_unsynced) {
+            let stop = |e: &io::Error| self.fail(format!("sync segment {:020}: {e}", tail.segment.base));
             tail.segment.file.sync().inspect_err(stop)?;
         }
         Ok(())
@@ -48,19 +47,19 @@ impl Store {
     /// # Errors
     /// See [`Store::delete_topic`].
     pub fn drop_topic_at(&self, topic: &str, end: u64) -> io::Result<bool> {
-        let _one = self.upkeep.lock();
-        self.seal_complete();
+        let _guard = self.maintenance.lock();
+        self.seal_pending_locked();
         let tail = self.tail.lock();
-        if end < self.begin() || self.dropped.end_of(topic).is_some_and(|noted| noted >= end) {
+        if end < self.begin() || self.dropped.end_of(topic).is_some_and(|recorded| recorded >= end) {
             return Ok(false);
         }
         if end < tail.write {
-            self.unseal_behind(end)?;
+            self.unseal_after(end)?;
         }
-        self.note_deletion(topic, end)?;
+        self.record_deletion(topic, end)?;
         if end < tail.write {
-            self.index_again(topic, end, &tail).inspect_err(|e| {
-                self.stop_for_good(format!("index topic {topic} behind its deletion at {end}: {e}"));
+            self.reindex_topic(topic, end, &tail).inspect_err(|e| {
+                self.fail(format!("index topic {topic} after its deletion at {end}: {e}"));
             })?;
         }
         Ok(true)
@@ -68,7 +67,7 @@ impl Store {
 
     /// Lowers deletion offsets that lie past the log's end to that end, as a restart would. They then do not cover
     /// records that a slave appends after its promotion. Durable on return.
-    pub fn end_deletions(&self) -> io::Result<()> {
+    pub fn clamp_deletions(&self) -> io::Result<()> {
         self.dropped.end_at(&*self.disk, self.tail.lock().write)
     }
 
@@ -87,7 +86,7 @@ impl Store {
         self.dropped.covers(topic, physical)
     }
 
-    fn note_deletion(&self, topic: &str, end: u64) -> io::Result<()> {
+    fn record_deletion(&self, topic: &str, end: u64) -> io::Result<()> {
         self.dropped.drop_topic(&*self.disk, topic, end, self.begin())?;
         self.sync_dir(&self.config.dir)?;
         self.queues.remove(topic).iter().for_each(|q| q.remove());
@@ -96,16 +95,16 @@ impl Store {
 
     /// Removes the index files that extend past `end`. Complete segments are sealed again later. The caller holds
     /// the `maintenance` lock.
-    fn unseal_behind(&self, end: u64) -> io::Result<()> {
-        let behind: Vec<_> = self.segments.read().iter().filter(|s| s.end() > end).cloned().collect();
-        for segment in behind.into_iter().rev() {
+    fn unseal_after(&self, end: u64) -> io::Result<()> {
+        let affected: Vec<_> = self.segments.read().iter().filter(|s| s.end() > end).cloned().collect();
+        for segment in affected.into_iter().rev() {
             // The last segment's index file dates from the last clean shutdown, usually before the deletion. Keep it in
             // that case: it may be the only source of the next offsets of idle queues.
             let index = IndexFile::open(&*self.disk, &self.index_dir, segment.base);
             if index.is_ok_and(|index| index.is_some_and(|(file, _)| file.covers <= end)) {
                 continue;
             }
-            disk::remove_if_there(&*self.disk, &sealed::path(&self.index_dir, segment.base))?;
+            disk::remove_if_exists(&*self.disk, &sealed::path(&self.index_dir, segment.base))?;
             self.sync_dir(&self.index_dir)?;
             let Some(Keys::Sealed(file)) = self.keys.read().get(&segment.base).cloned() else { continue };
             let keys = Arc::new(ActiveKeys::default());
@@ -113,18 +112,18 @@ impl Store {
             self.keys.write().insert(segment.base, Keys::Active(keys.clone()));
             self.pending_seals.lock().push_front((segment, keys));
         }
-        self.threads.want_seal();
+        self.threads.request_seal();
         Ok(())
     }
 
     /// Reindexes the topic's messages after the deletion offset, which were attributed to the old topic.
-    fn index_again(&self, topic: &str, end: u64, tail: &Tail) -> io::Result<()> {
-        let behind: Vec<_> = self.segments.read().iter().filter(|s| s.end() > end).cloned().collect();
-        for segment in behind {
+    fn reindex_topic(&self, topic: &str, end: u64, tail: &Tail) -> io::Result<()> {
+        let affected: Vec<_> = self.segments.read().iter().filter(|s| s.end() > end).cloned().collect();
+        for segment in affected {
             let Some(Keys::Active(keys)) = self.keys.read().get(&segment.base).cloned() else { continue };
             let found = scan(&segment, segment.base.max(end), |record| {
                 if record.topic == topic
-                    && let Indexed::Repeated(r) =
+                    && let Indexed::DuplicateOffset(r) =
                         index_record(record, &segment, &self.dropped, &self.queues, &keys)
                 {
                     warn!("not indexed: {r}");
@@ -134,7 +133,7 @@ impl Store {
                 // The next start skips or repairs the damage.
                 return Err(io::Error::other(format!("the log is damaged at {}", found.end)));
             }
-            if !found.full && found.end != tail.write {
+            if !found.is_full && found.end != tail.write {
                 warn!(topic, end, "no record begins where the topic was deleted: {}", found.reason);
             }
         }

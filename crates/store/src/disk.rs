@@ -34,7 +34,7 @@ pub trait Disk: Send + Sync {
 }
 
 /// An open file. Reads and writes at different positions may run at once.
-#[expect(clippy::len_without_is_empty, reason = "nobody asks whether a file is empty")]
+#[expect(clippy::len_without_is_empty, reason = "no caller checks whether a file is empty")]
 pub trait File: Send + Sync {
     /// Writes all bytes at a position; visible to reads when it returns, durable only after [`File::sync`]. After
     /// an error any part of the range may have been written.
@@ -91,13 +91,13 @@ impl Space {
 
 /// Atomically replaces a file: after a crash it has either the old or the new content.
 pub fn replace(disk: &dyn Disk, path: &Path, content: &[u8]) -> io::Result<()> {
-    put_in_place(disk, path, content)?;
+    replace_without_dir_sync(disk, path, content)?;
     disk.sync_dir(path.parent().unwrap_or(Path::new(".")))
 }
 
 /// Atomically replaces a file and returns the new one. Unlike with [`replace`], the change is durable only after the
 /// directory is synced.
-pub fn put_in_place(disk: &dyn Disk, path: &Path, content: &[u8]) -> io::Result<Arc<dyn File>> {
+pub fn replace_without_dir_sync(disk: &dyn Disk, path: &Path, content: &[u8]) -> io::Result<Arc<dyn File>> {
     let temp = path.with_extension("tmp");
     // Without a journal, a power loss during a rename can leave the temporary name as a hard link to the file itself.
     if disk.open(&temp, Create::No).is_ok() {
@@ -167,7 +167,7 @@ mod tests {
         file.set_len(12).unwrap();
         file.allocate(30).unwrap();
         assert_eq!(file.read_at(&mut buffer, 10).unwrap(), 20);
-        assert_eq!(&buffer[..6], b"he\0\0\0\0", "what was cut reads as zeros again");
+        assert_eq!(&buffer[..6], b"he\0\0\0\0", "truncated bytes read as zeros");
         disk.rename(&path, &dir.join("a/b/other")).unwrap();
         disk.sync_dir(&dir.join("a/b")).unwrap();
         assert_eq!(disk.list(&dir.join("a/b")).unwrap(), ["other"]);
@@ -177,7 +177,7 @@ mod tests {
         assert!(disk.list(&dir.join("a/b")).unwrap().is_empty());
         assert!(disk.space(&dir).unwrap().total > 0);
         let guard = disk.lock(&dir.join("lock")).unwrap();
-        assert!(disk.lock(&dir.join("lock")).is_err(), "a lock is held once");
+        assert!(disk.lock(&dir.join("lock")).is_err(), "the lock is exclusive");
         drop(guard);
         disk.lock(&dir.join("lock")).unwrap();
         replace(disk, &dir.join("r.json"), b"1").unwrap();

@@ -10,17 +10,17 @@ use std::path::{Path, PathBuf};
 use parking_lot::RwLock;
 
 use crate::disk::{Disk, mirror};
-use crate::noted;
+use crate::meta_file;
 
-pub(crate) struct Dropped {
+pub(crate) struct DeletedTopics {
     path: PathBuf,
     topics: RwLock<BTreeMap<String, u64>>,
 }
 
-impl Dropped {
-    pub fn load(disk: &dyn Disk, dir: &Path) -> io::Result<Dropped> {
+impl DeletedTopics {
+    pub fn load(disk: &dyn Disk, dir: &Path) -> io::Result<DeletedTopics> {
         let path = dir.join("dropped.json");
-        Ok(Dropped { topics: RwLock::new(noted::load(disk, &path)?), path })
+        Ok(DeletedTopics { topics: RwLock::new(meta_file::load(disk, &path)?), path })
     }
 
     /// Returns whether the record at a physical offset belongs to a deleted topic.
@@ -63,10 +63,10 @@ impl Dropped {
     pub fn add_older(
         &self,
         disk: &dyn Disk,
-        theirs: &BTreeMap<String, u64>,
+        replica_deletions: &BTreeMap<String, u64>,
         range: RangeInclusive<u64>,
     ) -> io::Result<()> {
-        let mut next = theirs.clone();
+        let mut next = replica_deletions.clone();
         next.retain(|_, end| range.contains(end));
         next.extend(self.all());
         self.put(disk, next)?;
@@ -86,7 +86,7 @@ impl Dropped {
     }
 
     /// Removes the deletions of a log that is being discarded. Those after `log_end` apply to the log that replaces it.
-    pub fn forget_up_to(&self, disk: &dyn Disk, log_end: u64) -> io::Result<()> {
+    pub fn remove_up_to(&self, disk: &dyn Disk, log_end: u64) -> io::Result<()> {
         let mut next = self.topics.read().clone();
         let before = next.len();
         next.retain(|_, end| *end > log_end);
@@ -98,12 +98,12 @@ impl Dropped {
     }
 
     /// Returns whether any deletion offset is greater than `log_end`.
-    pub fn is_any_behind(&self, log_end: u64) -> bool {
+    pub fn has_any_after(&self, log_end: u64) -> bool {
         self.topics.read().values().any(|end| *end > log_end)
     }
 
     /// Undoes the deletions after `log_end` when the log is truncated there. Durable once the directory is synced.
-    pub fn forget_behind(&self, disk: &dyn Disk, log_end: u64) -> io::Result<()> {
+    pub fn remove_after(&self, disk: &dyn Disk, log_end: u64) -> io::Result<()> {
         let mut next = self.topics.read().clone();
         next.retain(|_, end| *end <= log_end);
         self.put(disk, next)

@@ -15,7 +15,7 @@ pub fn dump(
     disk: &dyn Disk,
     dir: &Path,
     from: u64,
-    mut each: impl FnMut(&Record<'_>) -> bool,
+    mut visit: impl FnMut(&Record<'_>) -> bool,
 ) -> io::Result<Option<(u64, String)>> {
     let log = dir.join("commitlog");
     let mut bases: Vec<u64> = disk.list(&log)?.iter().filter_map(|n| segment::base_of(n)).collect();
@@ -28,16 +28,16 @@ pub fn dump(
             continue;
         }
         // A scan must start at a record boundary, so start at the segment's base.
-        let found = scan(&segment, base, |record| {
+        let scanned = scan(&segment, base, |record| {
             if more && record.physical_offset >= from as i64 {
-                more = each(record);
+                more = visit(record);
             }
         })?;
         if !more {
             return Ok(None);
         }
-        end = (found.end, found.reason.to_owned());
-        if !found.full {
+        end = (scanned.end, scanned.reason.to_owned());
+        if !scanned.is_full {
             break;
         }
     }

@@ -11,7 +11,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use crate::disk::Disk;
-use crate::noted::Noted;
+use crate::meta_file::MetaFile;
 use crate::store::Store;
 
 /// File name within the store directory.
@@ -40,8 +40,8 @@ pub struct Epochs {
 #[derive(Debug, thiserror::Error)]
 pub enum EpochError {
     /// A newer epoch is already promised or recorded.
-    #[error("epoch {epoch} is over: this store has to do with epoch {newest}")]
-    Older {
+    #[error("epoch {epoch} is stale: this store is already at epoch {newest}")]
+    Stale {
         /// The rejected epoch.
         epoch: u64,
         /// The store's newest epoch.
@@ -58,13 +58,13 @@ pub enum EpochError {
         why: String,
     },
     /// The disk failed.
-    #[error("note an epoch: {0}")]
+    #[error("record an epoch: {0}")]
     Io(#[from] io::Error),
 }
 
 impl Epochs {
     /// Adds an epoch to the history of a log that spans `begin..end`. Returns whether the epoch is new.
-    fn note(&mut self, new: Epoch, begin: u64, end: u64) -> Result<bool, EpochError> {
+    fn record(&mut self, new: Epoch, begin: u64, end: u64) -> Result<bool, EpochError> {
         let misplaced = |why| Err(EpochError::Misplaced { epoch: new.epoch, begin: new.begin, why });
         if new.begin > end {
             return misplaced(format!("the log ends at {end}"));
@@ -72,7 +72,7 @@ impl Epochs {
         match self.epochs.last().copied() {
             Some(last) if new == last => return Ok(false),
             Some(last) if new.epoch < last.epoch => {
-                return Err(EpochError::Older { epoch: new.epoch, newest: last.epoch });
+                return Err(EpochError::Stale { epoch: new.epoch, newest: last.epoch });
             }
             Some(last) if new.epoch == last.epoch => {
                 return misplaced(format!("it began at {}", last.begin));
@@ -85,8 +85,8 @@ impl Epochs {
         self.epochs.push(new);
         self.promised = self.promised.max(new.epoch);
         // Prune the epochs whose records have all been deleted.
-        let gone = self.epochs.iter().skip(1).take_while(|next| next.begin <= begin).count();
-        self.epochs.drain(..gone);
+        let expired = self.epochs.iter().skip(1).take_while(|next| next.begin <= begin).count();
+        self.epochs.drain(..expired);
         Ok(true)
     }
 
@@ -100,8 +100,8 @@ impl Epochs {
 
 /// Removes the epochs that start at or after the log's end, because the next record may belong to an older epoch.
 /// Durable on return.
-pub(crate) fn end_at(noted: &Noted<Epochs>, disk: &dyn Disk, dir: &Path, end: u64) -> io::Result<()> {
-    match noted.change(disk, |epochs| Ok::<_, io::Error>(epochs.end_at(end)))? {
+pub(crate) fn end_at(recorded: &MetaFile<Epochs>, disk: &dyn Disk, dir: &Path, end: u64) -> io::Result<()> {
+    match recorded.update(disk, |epochs| Ok::<_, io::Error>(epochs.end_at(end)))? {
         true => disk.sync_dir(dir),
         false => Ok(()),
     }
@@ -110,7 +110,7 @@ pub(crate) fn end_at(noted: &Noted<Epochs>, disk: &dyn Disk, dir: &Path, end: u6
 impl Store {
     /// Returns the promised epoch and the epoch history.
     pub fn epochs(&self) -> Epochs {
-        self.epochs.now()
+        self.epochs.current()
     }
 
     /// Records that the store rejects masters of epochs before `epoch`. Durable on return. Call before the first report
@@ -120,7 +120,7 @@ impl Store {
     /// [`EpochError::Stale`] if a newer epoch is promised, or [`EpochError::Io`].
     pub fn promise_epoch(&self, epoch: u64) -> Result<(), EpochError> {
         self.change_epochs(|epochs| match epochs.promised {
-            newest if epoch < newest => Err(EpochError::Older { epoch, newest }),
+            newest if epoch < newest => Err(EpochError::Stale { epoch, newest }),
             newest => {
                 epochs.promised = epoch;
                 Ok(epoch > newest)
@@ -133,18 +133,19 @@ impl Store {
     ///
     /// # Errors
     /// See [`EpochError`].
-    pub fn note_epoch(&self, new: Epoch) -> Result<(), EpochError> {
+    pub fn record_epoch(&self, new: Epoch) -> Result<(), EpochError> {
         let begin = self.begin();
         // The log must not grow meanwhile.
         let tail = self.tail.lock();
-        self.change_epochs(|epochs| epochs.note(new, begin, tail.write))
+        self.change_epochs(|epochs| epochs.record(new, begin, tail.write))
     }
 
     /// Prepends another replica's epochs that precede the first local epoch. Durable on return.
-    pub(crate) fn add_older_epochs(&self, theirs: &[Epoch]) -> io::Result<()> {
+    pub(crate) fn add_older_epochs(&self, replica_epochs: &[Epoch]) -> io::Result<()> {
         let add = |own: &mut Epochs| {
-            let older = own.epochs.first().and_then(|first| theirs.iter().position(|epoch| epoch == first));
-            own.epochs.splice(..0, theirs[..older.unwrap_or(0)].iter().copied());
+            let older =
+                own.epochs.first().and_then(|first| replica_epochs.iter().position(|epoch| epoch == first));
+            own.epochs.splice(..0, replica_epochs[..older.unwrap_or(0)].iter().copied());
             Ok(older > Some(0))
         };
         self.change_epochs(add).map_err(io::Error::other)
@@ -154,7 +155,7 @@ impl Store {
         &self,
         edit: impl FnOnce(&mut Epochs) -> Result<bool, EpochError>,
     ) -> Result<(), EpochError> {
-        match self.epochs.change(&*self.disk, edit)? {
+        match self.epochs.update(&*self.disk, edit)? {
             true => Ok(self.sync_dir(&self.config.dir)?),
             false => Ok(()),
         }
@@ -170,22 +171,22 @@ mod tests {
     }
 
     #[test]
-    fn epochs_follow_each_other_and_old_ones_go_with_their_records() {
+    fn epochs_must_be_ordered_and_are_pruned_with_their_records() {
         let mut known = Epochs { promised: 9, epochs: epochs(&[(3, 0), (5, 100)]) };
         for (epoch, begin, want) in [
             (5, 100, "Ok(false)"),
-            (4, 100, "epoch 4 is over: this store has to do with epoch 5"),
+            (4, 100, "epoch 4 is stale: this store is already at epoch 5"),
             (5, 200, "epoch 5 cannot begin at 200: it began at 100"),
             (6, 99, "epoch 6 cannot begin at 99: epoch 5 began at 100"),
             (6, 501, "epoch 6 cannot begin at 501: the log ends at 500"),
             (6, 100, "Ok(true)"),
             (8, 500, "Ok(true)"),
         ] {
-            let noted = known.note(Epoch { epoch, begin }, 0, 500);
-            assert_eq!(noted.map_or_else(|e| e.to_string(), |new| format!("Ok({new})")), want);
+            let recorded = known.record(Epoch { epoch, begin }, 0, 500);
+            assert_eq!(recorded.map_or_else(|e| e.to_string(), |new| format!("Ok({new})")), want);
         }
         assert_eq!(known, Epochs { promised: 9, epochs: epochs(&[(3, 0), (5, 100), (6, 100), (8, 500)]) });
-        assert!(known.note(Epoch { epoch: 12, begin: 700 }, 499, 700).unwrap());
+        assert!(known.record(Epoch { epoch: 12, begin: 700 }, 499, 700).unwrap());
         assert_eq!(known, Epochs { promised: 12, epochs: epochs(&[(6, 100), (8, 500), (12, 700)]) });
         assert!(known.end_at(500) && !known.end_at(500));
         assert_eq!(known, Epochs { promised: 12, epochs: epochs(&[(6, 100)]) });

@@ -13,20 +13,20 @@ pub const FORMAT: u32 = 1;
 #[error(
     "this store has format {0}, this version knows up to {FORMAT}; use the version that wrote it, or a later one"
 )]
-pub struct Later(pub u32);
+pub struct UnsupportedFormat(pub u32);
 
 /// Checks the format version in the content of `store.json`. A missing or unparsable version counts as format 1. Other
 /// fields are not validated.
 ///
 /// # Errors
 /// The format is newer. The store must not be opened, not even for reading.
-pub fn check(store_json: &[u8]) -> Result<(), Later> {
+pub fn check(store_json: &[u8]) -> Result<(), UnsupportedFormat> {
     #[derive(Deserialize)]
-    struct Text {
+    struct StoreJson {
         format: Option<u32>,
     }
     match serde_json::from_slice(store_json) {
-        Ok(Text { format: Some(format) }) if format > FORMAT => Err(Later(format)),
+        Ok(StoreJson { format: Some(format) }) if format > FORMAT => Err(UnsupportedFormat(format)),
         _ => Ok(()),
     }
 }
@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_later_format_is_refused() {
+    fn only_a_newer_format_is_rejected() {
         for known in ["{\"storeId\":\"a\"}", "{\"format\":1}", "{", ""] {
             assert_eq!(check(known.as_bytes()), Ok(()), "{known}");
         }

@@ -24,12 +24,12 @@ impl Store {
     ///
     /// # Errors
     /// Disk errors.
-    pub fn settle_holes(&self, has_master: bool) -> io::Result<()> {
+    pub fn resolve_holes(&self, has_master: bool) -> io::Result<()> {
         if self.first_hole().is_some() && (self.repaired_bytes() > 0 || !self.is_damaged()) {
-            self.reindex(&self.upkeep.lock(), |_| Ok(()))?;
+            self.reindex(&self.maintenance.lock(), |_| Ok(()))?;
         }
         let Some(last) = self.holes.lock().last().cloned() else { return Ok(()) };
-        self.raise_doubt()?;
+        self.mark_unclean()?;
         if last.end >= self.written() {
             let to = self.intact_end(last.start)?;
             error!(
@@ -40,7 +40,7 @@ impl Store {
             // In controller mode the data is replicated again, and the controllers report it if no member has it.
             let is_replicated = has_master || self.epochs().promised > 0;
             self.set_aside(to, if is_replicated { Kind::Tail } else { Kind::Lost })?;
-            self.cut(to).map_err(io::Error::other)?;
+            self.truncate(to).map_err(io::Error::other)?;
         }
         Ok(())
     }

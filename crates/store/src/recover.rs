@@ -13,7 +13,7 @@ use tracing::warn;
 use crate::checksums::{self, Checksums};
 use crate::config::StoreConfig;
 use crate::disk::{self, Create, Disk};
-use crate::dropped::Dropped;
+use crate::dropped::DeletedTopics;
 use crate::index::keys::{ActiveKeys, Keys};
 use crate::index::queue::Entry;
 use crate::index::record::{Indexed, index_record};
@@ -23,7 +23,7 @@ use crate::scan::{ScanEnd, scan, skip_damage};
 use crate::segment::{self, Segment};
 use crate::store::OpenError;
 use crate::time::next_store_time;
-use crate::torn::{end_here, reserve};
+use crate::torn::{discard_torn_tail, reserve};
 
 pub(crate) struct Recovered {
     pub segments: Vec<Arc<Segment>>,
@@ -47,7 +47,7 @@ pub(crate) struct Recovered {
 }
 
 /// The directories and other inputs of a recovery.
-pub(crate) struct Folders<'d> {
+pub(crate) struct RecoveryContext<'d> {
     pub disk: &'d dyn Disk,
     pub log: &'d Path,
     pub index: &'d Path,
@@ -59,15 +59,15 @@ pub(crate) struct Folders<'d> {
 
 /// Opens all segments and indexes. Creates the first segment of an empty store.
 pub(crate) fn recover(
-    at: &Folders<'_>,
+    context: &RecoveryContext<'_>,
     config: &StoreConfig,
-    dropped: &Dropped,
+    dropped: &DeletedTopics,
 ) -> Result<Recovered, OpenError> {
-    remove_leftovers(at)?;
+    remove_temp_files(context)?;
     // A killed process may have left unsynced creations and removals. Make them durable before deciding anything based
     // on them.
-    at.disk.sync_dir(at.log)?;
-    at.disk.sync_dir(at.index)?;
+    context.disk.sync_dir(context.log)?;
+    context.disk.sync_dir(context.index)?;
     let mut damaged = Vec::new();
     let mut segments = open_segments(at, config, &mut damaged)?;
     let mut r = Recovered {
@@ -85,23 +85,23 @@ pub(crate) fn recover(
     };
     let begin = load_orphans(at, segments.first().map(|s| s.base), dropped, &r.queues)?;
     if segments.is_empty() {
-        let first = Segment::create(at.disk, at.log, begin, config.segment_bytes)?;
-        at.disk.sync_dir(at.log)?;
+        let first = Segment::create(context.disk, context.log, begin, config.segment_bytes)?;
+        context.disk.sync_dir(context.log)?;
         segments.push(first);
     }
-    let durable = durable_end(at, &segments)?;
+    let durable = durable_end(context, &segments)?;
     for (i, segment) in segments.iter().enumerate() {
-        let scanned = take_segment(at, dropped, segment, durable.min(segment.end()), &mut r)?;
+        let scanned = recover_segment(context, dropped, segment, durable.min(segment.end()), &mut r)?;
         r.segments.push(segment.clone());
-        if let Some(end) = scanned.filter(|s| !s.full) {
-            end_here(at, &segments[i..], &end, r.last_time)?;
+        if let Some(end) = scanned.filter(|s| !s.is_full) {
+            discard_torn_tail(context, &segments[i..], &end, r.last_time)?;
             break;
         }
     }
-    remove_strangers(at, &r.segments)?;
+    remove_stale_files(context, &r.segments)?;
     if r.segments.last().is_some_and(|s| s.end() == r.end) {
-        let next = Segment::create(at.disk, at.log, r.end, config.segment_bytes)?;
-        at.disk.sync_dir(at.log)?;
+        let next = Segment::create(context.disk, context.log, r.end, config.segment_bytes)?;
+        context.disk.sync_dir(context.log)?;
         r.segments.push(next);
         r.active_keys = Arc::default();
         r.keys.push(Keys::Active(r.active_keys.clone()));
@@ -111,10 +111,12 @@ pub(crate) fn recover(
 
 /// Returns the offset up to which the log is known to have been durable. Relies on segments being flushed and sealed in
 /// order.
-fn durable_end(at: &Folders<'_>, segments: &[Arc<Segment>]) -> io::Result<u64> {
+fn durable_end(context: &RecoveryContext<'_>, segments: &[Arc<Segment>]) -> io::Result<u64> {
     for segment in segments.iter().rev() {
         let end = segment.durable_end()?;
-        if end > segment.base || matches!(IndexFile::open(at.disk, at.index, segment.base), Ok(Some(_))) {
+        if end > segment.base
+            || matches!(IndexFile::open(context.disk, context.index, segment.base), Ok(Some(_)))
+        {
             return Ok(end);
         }
     }
@@ -127,40 +129,40 @@ fn durable_end(at: &Folders<'_>, segments: &[Arc<Segment>]) -> io::Result<u64> {
 ///
 /// A crash during a truncation also leaves a short file. An empty file without an index was just being created and is
 /// ignored.
-pub(crate) fn notice_truncation(
-    at: &Folders<'_>,
+pub(crate) fn detect_truncation(
+    context: &RecoveryContext<'_>,
     config: &StoreConfig,
     found: impl FnOnce() -> io::Result<()>,
 ) -> io::Result<()> {
     let mut bases = segment_bases(at)?;
     if let [.., previous, last] = bases[..]
-        && Segment::open(at.disk, at.log, previous, Create::No)?.end() < last
-        && is_spare(at, last)?
+        && Segment::open(context.disk, context.log, previous, Create::No)?.end() < last
+        && is_spare(context, last)?
     {
         // An unused spare after a short segment would look like a gap in the log.
-        at.disk.remove(&segment::path(at.log, last))?;
+        context.disk.remove(&segment::path(context.log, last))?;
         bases.pop();
     }
     let Some(&base) = bases.last() else { return Ok(()) };
-    let last = Segment::open(at.disk, at.log, base, Create::No)?;
+    let last = Segment::open(context.disk, context.log, base, Create::No)?;
     // If checksums cover the missing range, it is repaired instead.
     if last.size >= config.segment_bytes || last.checksums.durable_end()? > last.size {
         return Ok(());
     }
     // An index file that cannot be read is not used either.
-    let index = IndexFile::open(at.disk, at.index, base).ok().flatten();
+    let index = IndexFile::open(context.disk, context.index, base).ok().flatten();
     let covered = index.map(|(file, _)| file.covers).filter(|covers| *covers > last.end());
     if last.size > 0 || covered.is_some() {
         found()?;
     }
     let Some(covered) = covered else { return Ok(()) };
     warn!(base, "the last segment was truncated: it ends at {}, and had records up to {covered}", last.end());
-    at.disk.remove(&sealed::path(at.index, base))
+    context.disk.remove(&sealed::path(context.index, base))
 }
 
 /// Returns whether a segment was preallocated and never written.
-fn is_spare(at: &Folders<'_>, base: u64) -> io::Result<bool> {
-    let (segment, mut head) = (Segment::open(at.disk, at.log, base, Create::No)?, [0; 8]);
+fn is_spare(context: &RecoveryContext<'_>, base: u64) -> io::Result<bool> {
+    let (segment, mut head) = (Segment::open(context.disk, context.log, base, Create::No)?, [0; 8]);
     Ok(segment.durable_end()? == base && segment.file.read_at(&mut head, 0).is_ok() && head == [0; 8])
 }
 
@@ -214,7 +216,7 @@ fn remove_leftovers(at: &Folders<'_>) -> Result<(), OpenError> {
 /// Opens the segments and checks that they are contiguous. A missing or short segment whose checksums show its former
 /// length is padded with zeros, and that range is added to `damaged`.
 fn open_segments(
-    at: &Folders<'_>,
+    context: &RecoveryContext<'_>,
     config: &StoreConfig,
     damaged: &mut Vec<Range<u64>>,
 ) -> Result<Vec<Arc<Segment>>, OpenError> {
@@ -223,19 +225,19 @@ fn open_segments(
     bases.sort_unstable();
     let mut segments = Vec::new();
     for (i, base) in bases.iter().enumerate() {
-        (at.progress)();
-        let found = Segment::open(at.disk, at.log, *base, Create::IfMissing)?;
-        let held = found.checksums.durable_end()?;
+        (context.progress)();
+        let found = Segment::open(context.disk, context.log, *base, Create::IfMissing)?;
+        let durable_len = found.checksums.durable_end()?;
         let size = match bases.get(i + 1) {
-            Some(next) if next - base <= found.size.max(held) => next - base,
+            Some(next) if next - base <= found.size.max(durable_len) => next - base,
             // A power loss may have truncated the checksum file too.
-            Some(next) if held > found.size && next - base <= config.segment_bytes => next - base,
+            Some(next) if durable_len > found.size && next - base <= config.segment_bytes => next - base,
             Some(next) => return Err(OpenError::Gap { end: base + found.size, next: *next }),
-            None => found.size.max(held).max(config.segment_bytes),
+            None => found.size.max(durable_len).max(config.segment_bytes),
         };
-        if held > found.size {
-            warn!(base, "a segment is missing or truncated: it has {} of {held} bytes", found.size);
-            damaged.push(Segment::resized(&found, size).blocks_of(base + found.size..base + held));
+        if durable_len > found.size {
+            warn!(base, "a segment is missing or truncated: it has {} of {durable_len} bytes", found.size);
+            damaged.push(Segment::resized(&found, size).blocks_of(base + found.size..base + durable_len));
         }
         if size > found.size {
             // This also covers a crash between truncating and extending the last segment.
@@ -249,23 +251,24 @@ fn open_segments(
 /// Creates empty files for segments of which only the checksums remain, and returns their bases. Segments before the
 /// first one are recreated only if a replica can supply them: the log is valid without them, and administrators delete
 /// them to free space.
-fn lost_segments(at: &Folders<'_>, present: &[u64]) -> io::Result<Vec<u64>> {
+fn lost_segments(context: &RecoveryContext<'_>, present: &[u64]) -> io::Result<Vec<u64>> {
     let first = present.iter().min().copied().unwrap_or(0);
-    let (indexed, mut lost) = (index_bases(at)?, Vec::new());
-    let names = disk::list_if_there(at.disk, &checksums::dir(at.log))?;
+    let (indexed, mut lost) = (index_bases(context)?, Vec::new());
+    let names = disk::list_if_exists(context.disk, &checksums::dir(context.log))?;
     let checksummed =
-        Vec::from_iter(names.iter().filter_map(|name| segment::base_of(name.strip_suffix(".log")?)));
+        Vec::from_iter(names.iter().filter_map(|name| segment::parse_base(name.strip_suffix(".log")?)));
     for &base in &checksummed {
-        let checksums = || Checksums::open(at.disk, &checksums::of_segment(at.log, base), base, Create::No);
+        let checksums =
+            || Checksums::open(context.disk, &checksums::segment_path(context.log, base), base, Create::No);
         // The retention of an older release keeps one index file before the first segment, and leaves all checksums.
         let was_retained = || {
             indexed.contains(&base)
                 && checksummed.iter().all(|older| *older >= base || indexed.contains(older))
         };
-        let is_wanted = base >= first || (at.is_replicated && was_retained());
+        let is_wanted = base >= first || (context.is_replicated && was_retained());
         if !present.contains(&base) && is_wanted && checksums()?.durable_end()? > 0 {
-            at.disk.open(&segment::path(at.log, base), Create::IfMissing)?;
-            at.disk.sync_dir(at.log)?;
+            context.disk.open(&segment::path(context.log, base), Create::IfMissing)?;
+            context.disk.sync_dir(context.log)?;
             lost.push(base);
         }
     }
@@ -276,16 +279,16 @@ fn lost_segments(at: &Folders<'_>, present: &[u64]) -> io::Result<Vec<u64>> {
 /// files are ignored: a power loss may have restored them, and they may list topics that were deleted since. Returns
 /// the offset at which an empty log starts.
 fn load_orphans(
-    at: &Folders<'_>,
+    context: &RecoveryContext<'_>,
     first: Option<u64>,
-    dropped: &Dropped,
+    dropped: &DeletedTopics,
     queues: &QueueTable,
 ) -> Result<u64, OpenError> {
-    for base in index_bases(at)?.into_iter().rev().filter(|b| first.is_none_or(|f| *b < f)) {
-        match IndexFile::open(at.disk, at.index, base) {
+    for base in index_bases(context)?.into_iter().rev().filter(|b| first.is_none_or(|f| *b < f)) {
+        match IndexFile::open(context.disk, context.index, base) {
             Ok(Some((file, _))) if first.is_some_and(|first| file.covers != first) => {}
             Ok(Some((file, rows))) => {
-                for row in rows.iter().filter(|r| is_possible(r) && !is_dropped(r, &file, dropped)) {
+                for row in rows.iter().filter(|r| has_valid_queue_id(r) && !is_dropped(r, &file, dropped)) {
                     queues
                         .get_or_create(&row.topic, row.queue)
                         .begin_at(row.row.first + row.row.count as u64);
@@ -300,43 +303,39 @@ fn load_orphans(
 }
 
 /// Returns whether a row belongs to a deleted topic, which means that its file covers only data before the deletion.
-fn is_dropped(row: &DirectoryRow, file: &IndexFile, dropped: &Dropped) -> bool {
+fn is_dropped(row: &DirectoryRow, file: &IndexFile, dropped: &DeletedTopics) -> bool {
     dropped.covers(&row.topic, file.covers.saturating_sub(1))
 }
 
 /// Returns whether the segment must be scanned instead: a truncation emptied the index file, or it omits a topic whose
 /// deletion was undone.
-fn is_outdated(file: &IndexFile, dropped: &Dropped) -> bool {
-    file.covers == file.base || file.left_out.iter().any(|topic| !dropped.covers(topic, file.base))
+fn is_outdated(file: &IndexFile, dropped: &DeletedTopics) -> bool {
+    file.covers == file.base || file.omitted_topics.iter().any(|topic| !dropped.covers(topic, file.base))
 }
 
-fn is_possible(row: &DirectoryRow) -> bool {
+fn has_valid_queue_id(row: &DirectoryRow) -> bool {
     if row.queue >= MAX_QUEUES {
-        warn!(
-            topic = row.topic,
-            queue = row.queue,
-            "queue number in an index file is not possible; left out"
-        );
+        warn!(topic = row.topic, queue = row.queue, "skipping an index file row with an invalid queue id");
     }
     row.queue < MAX_QUEUES
 }
 
 /// Recovers one segment that was durable up to the physical offset `durable`. Returns where its scan ended, if it was
 /// scanned.
-fn take_segment(
-    at: &Folders<'_>,
-    dropped: &Dropped,
+fn recover_segment(
+    context: &RecoveryContext<'_>,
+    dropped: &DeletedTopics,
     segment: &Arc<Segment>,
     durable: u64,
     r: &mut Recovered,
 ) -> Result<Option<ScanEnd>, OpenError> {
-    (at.progress)();
-    let mut index = usable_index(at, segment);
+    (context.progress)();
+    let mut index = usable_index(context, segment);
     let outdated = index.take_if(|(file, _)| is_outdated(file, dropped));
     if let Some((file, rows)) = &index
         && file.covers == segment.end()
     {
-        for row in rows.iter().filter(|r| is_possible(r) && !is_dropped(r, file, dropped)) {
+        for row in rows.iter().filter(|r| has_valid_queue_id(r) && !is_dropped(r, file, dropped)) {
             r.queues.get_or_create(&row.topic, row.queue).load(segment.base, &row.row, file, None);
         }
         segment.set_last_store_time(file.last_store_time);
@@ -357,11 +356,11 @@ fn take_segment(
             Err(e) => warn!(base = segment.base, "index file is not usable, scanning its segment: {e}"),
         }
     }
-    let scan = index_records(at, dropped, segment, from..durable, &active, r)?;
+    let scan = index_records(context, dropped, segment, from..durable, &active, r)?;
 
     if let Some((file, rows)) = &outdated {
         // Older releases kept no index file of an expired segment, so only this one may know the next offset of an idle queue.
-        for row in rows.iter().filter(|row| is_possible(row) && !is_dropped(row, file, dropped)) {
+        for row in rows.iter().filter(|row| has_valid_queue_id(row) && !is_dropped(row, file, dropped)) {
             if r.queues.get(&row.topic, row.queue).is_none() {
                 r.queues.get_or_create(&row.topic, row.queue).begin_at(row.row.first);
             }
@@ -369,7 +368,7 @@ fn take_segment(
     }
     r.scanned += scan.end - from;
     r.keys.push(Keys::Active(active.clone()));
-    if scan.full {
+    if scan.is_full {
         r.unsealed.push((segment.clone(), active));
         r.end = segment.end();
     } else {
@@ -382,8 +381,8 @@ fn take_segment(
 /// Indexes the records from `durable.start` on and computes their missing checksums. Damage within `durable` is skipped
 /// as a hole.
 fn index_records(
-    at: &Folders<'_>,
-    dropped: &Dropped,
+    context: &RecoveryContext<'_>,
+    dropped: &DeletedTopics,
     segment: &Segment,
     durable: Range<u64>,
     keys: &ActiveKeys,
@@ -393,17 +392,19 @@ fn index_records(
     r.unverified = None;
     let end = loop {
         let end = scan(segment, from, |record| {
-            (at.progress)();
-            if let Indexed::Repeated(repeated) = index_record(record, segment, dropped, &r.queues, keys) {
+            (context.progress)();
+            if let Indexed::DuplicateOffset(repeated) =
+                index_record(record, segment, dropped, &r.queues, keys)
+            {
                 warn!("not indexed: {repeated}");
             }
             if record.physical_offset as u64 + record.total_size as u64 > covered {
                 r.unverified.get_or_insert(record.physical_offset as u64);
             }
             r.last_time = next_store_time(r.last_time, record.store_timestamp);
-            segment.note_store_time(record.store_timestamp);
+            segment.record_store_time(record.store_timestamp);
         })?;
-        if end.full || end.end >= durable.end {
+        if end.is_full || end.end >= durable.end {
             break end;
         }
         let (next, damaged) = skip_damage(segment, end.end, durable.end)?;
@@ -412,16 +413,16 @@ fn index_records(
         r.holes.push(end.end..from);
         r.damaged.extend(damaged);
         if from == segment.end() {
-            break ScanEnd { end: from, full: true, ..end };
+            break ScanEnd { end: from, is_full: true, ..end };
         }
     };
-    let trusted = from - segment.base..if end.full { segment.size } else { end.end - segment.base };
+    let trusted = from - segment.base..if end.is_full { segment.size } else { end.end - segment.base };
     segment.checksums.resume(&*segment.file, trusted)?;
     Ok(end)
 }
 
-fn usable_index(at: &Folders<'_>, segment: &Segment) -> Option<sealed::Opened> {
-    match IndexFile::open(at.disk, at.index, segment.base) {
+fn usable_index(context: &RecoveryContext<'_>, segment: &Segment) -> Option<sealed::Opened> {
+    match IndexFile::open(context.disk, context.index, segment.base) {
         Ok(index) => index.filter(|(file, _)| file.covers <= segment.end()),
         Err(e) => {
             warn!(base = segment.base, "index file is not usable, scanning its segment: {e}");
@@ -435,12 +436,12 @@ fn load_partial(
     file: &Arc<IndexFile>,
     rows: &[DirectoryRow],
     segment: &Segment,
-    dropped: &Dropped,
+    dropped: &DeletedTopics,
     queues: &QueueTable,
     active: &ActiveKeys,
 ) -> io::Result<()> {
     let mut loaded = Vec::new();
-    for row in rows.iter().filter(|r| is_possible(r) && !is_dropped(r, file, dropped)) {
+    for row in rows.iter().filter(|r| has_valid_queue_id(r) && !is_dropped(r, file, dropped)) {
         let mut entries = Vec::new();
         file.entries(row.row.at, row.row.first, row.row.count as usize, true, &mut entries)?;
         let inside = |e: &Entry| {

@@ -15,7 +15,7 @@ use crate::disk::{self, Create};
 use crate::epochs::Epoch;
 use crate::index::keys::Keys;
 use crate::index::sealed;
-use crate::recover::{self, Folders};
+use crate::recover::{self, RecoveryContext};
 use crate::scan::scan;
 use crate::segment::{self, Segment};
 use crate::store::Store;
@@ -39,10 +39,10 @@ impl Store {
     /// # Errors
     /// The file is not a whole segment that ends where the log begins, or the disk failed.
     pub fn prepend(&self, base: u64, dropped: &BTreeMap<String, u64>, epochs: &[Epoch]) -> io::Result<()> {
-        let upkeep = self.upkeep.lock();
+        let maintenance = self.maintenance.lock();
         let (path, begin) = (self.temporary_path(), self.begin());
-        disk::remove_if_there(&*self.disk, &checksums::of_segment(&self.log_dir, base))?;
-        let older = Segment::of_file(
+        disk::remove_if_exists(&*self.disk, &checksums::segment_path(&self.log_dir, base))?;
+        let older = Segment::from_file(
             &*self.disk,
             &self.log_dir,
             base,
@@ -50,21 +50,21 @@ impl Store {
             Create::No,
         )?;
         let end = scan(&older, base, |_| ())?;
-        if older.end() != begin || !end.full {
+        if older.end() != begin || !end.is_full {
             let (at, why) = (end.end, end.reason);
             return Err(io::Error::other(format!("segment {base:020} ends at {at} ({why}), not at {begin}")));
         }
         older.file.sync()?;
         self.dropped.add_older(&*self.disk, dropped, base..=begin)?;
         self.add_older_epochs(epochs)?;
-        self.reindex(&upkeep, |_| self.disk.rename(&path, &segment::path(&self.log_dir, base)))?;
+        self.reindex(&maintenance, |_| self.disk.rename(&path, &segment::path(&self.log_dir, base)))?;
         info!(base, "an older segment was copied from another replica");
         Ok(())
     }
 
     /// Restores the files that were removed while the store has them open, and rebuilds damaged index files.
     pub(crate) fn restore_files(&self) -> io::Result<()> {
-        let upkeep = self.upkeep.lock();
+        let maintenance = self.maintenance.lock();
         let segments: Vec<_> = self.segments.read().iter().cloned().collect();
         let exists = |path: PathBuf| {
             !self.disk.open(&path, Create::No).is_err_and(|e| e.kind() == io::ErrorKind::NotFound)
@@ -78,7 +78,7 @@ impl Store {
                 indexes.push(segment.clone());
             }
             missing.extend((!exists(segment::path(&self.log_dir, segment.base))).then(|| segment.clone()));
-            let checksums = checksums::of_segment(&self.log_dir, segment.base);
+            let checksums = checksums::segment_path(&self.log_dir, segment.base);
             lacks_checksums |= segment.checksums.has_file() && !exists(checksums);
         }
         if missing.is_empty() && indexes.is_empty() && !lacks_checksums {
@@ -91,17 +91,17 @@ impl Store {
         if self.is_damaged() {
             return Ok(());
         }
-        self.reindex(&upkeep, |end| {
+        self.reindex(&maintenance, |end| {
             for segment in &missing {
                 warn!(
                     base = segment.base,
                     "a segment was removed while in use; restoring it from the open file"
                 );
-                self.write_again(segment, end)?;
+                self.rewrite_segment(segment, end)?;
             }
             indexes.iter().try_for_each(|segment| {
                 warn!(base = segment.base, "an index file is damaged or missing; rebuilding it");
-                disk::remove_if_there(&*self.disk, &sealed::path(&self.index_dir, segment.base))
+                disk::remove_if_exists(&*self.disk, &sealed::path(&self.index_dir, segment.base))
             })
         })
     }
@@ -109,35 +109,36 @@ impl Store {
     /// Blocks appends, calls `change` with the log's end to modify the files, then reruns recovery.
     pub(crate) fn reindex(
         &self,
-        _upkeep: &MutexGuard<'_, ()>,
+        _maintenance: &MutexGuard<'_, ()>,
         change: impl FnOnce(u64) -> io::Result<()>,
     ) -> io::Result<()> {
         let mut tail = self.tail.lock();
         self.check_alive(&tail).map_err(io::Error::other)?;
         // Recovery must find all checksums and no leftovers of a failed write.
-        tail.repair().map_err(io::Error::other)?;
+        tail.erase_dirty().map_err(io::Error::other)?;
         self.flush_now();
         let mut spare = self.spare.lock();
         let no_flush = self.flushing.lock();
         change(tail.write)?;
         *spare = None;
-        let folders = self.folders();
-        let recovered = recover::recover(&folders, &self.config, &self.dropped).map_err(io::Error::other);
+        let recovery_context = self.recovery_context();
+        let recovered =
+            recover::recover(&recovery_context, &self.config, &self.dropped).map_err(io::Error::other);
         let done = recovered.and_then(|found| match found.end == tail.write {
-            true => self.go_on_with(found, &mut tail),
+            true => self.install_recovered(found, &mut tail),
             false => Err(io::Error::other(format!("its files end at {}, not at {}", found.end, tail.write))),
         });
-        done.inspect_err(|e| self.stop_for_good(format!("index the log again: {e}")))?;
-        self.cuts.fetch_add(1, Ordering::AcqRel);
+        done.inspect_err(|e| self.fail(format!("index the log again: {e}")))?;
+        self.truncations.fetch_add(1, Ordering::AcqRel);
         drop((no_flush, spare, tail));
         self.apply_starts();
-        self.threads.want_seal();
+        self.threads.request_seal();
         Ok(())
     }
 
-    pub(crate) fn folders(&self) -> Folders<'_> {
+    pub(crate) fn recovery_context(&self) -> RecoveryContext<'_> {
         let is_replicated = self.epochs().promised > 0;
-        Folders {
+        RecoveryContext {
             disk: &*self.disk,
             log: &self.log_dir,
             index: &self.index_dir,
@@ -152,7 +153,7 @@ impl Store {
         segments
     }
 
-    fn write_again(&self, segment: &Segment, log_end: u64) -> io::Result<()> {
+    fn rewrite_segment(&self, segment: &Segment, log_end: u64) -> io::Result<()> {
         let temporary = segment::path(&self.log_dir, segment.base).with_extension("tmp");
         let write = || {
             let file = self.disk.open(&temporary, Create::Fresh)?;

@@ -30,23 +30,23 @@ impl Store {
     /// # Errors
     /// Either nothing has changed, or the store has stopped and holds a prefix of the old log, or nothing, when
     /// reopened.
-    pub fn start_over(&self, begin: u64) -> io::Result<()> {
-        let _one = self.upkeep.lock();
+    pub fn reset(&self, begin: u64) -> io::Result<()> {
+        let _guard = self.maintenance.lock();
         let mut tail = self.tail.lock();
         let mut spare = self.spare.lock();
         let no_flush = self.flushing.lock();
         if begin.checked_add(self.config.segment_bytes).is_none_or(|end| end > i64::MAX as u64) {
-            let why = format!("start over at {begin}: no segment fits behind that offset");
+            let why = format!("reset the log to {begin}: no segment fits after that offset");
             return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
         }
         self.check_alive(&tail).map_err(io::Error::other)?;
-        info!(from = self.begin(), to = tail.write, begin, "giving up the log, it starts over");
+        info!(from = self.begin(), to = tail.write, begin, "discarding the log and starting an empty one");
         let segment = self.replace_files(begin, tail.write)?;
         *spare = None;
-        self.begin_with(segment, &mut tail);
+        self.reset_state(segment, &mut tail);
         drop((no_flush, spare, tail));
-        self.tell_appended();
-        self.look_at_use();
+        self.notify_appended();
+        self.refresh_usage();
         Ok(())
     }
 
@@ -62,7 +62,7 @@ impl Store {
         }
         // Any later failure leaves a partly removed log, so it stops the store.
         self.replace_rest(&files, begin, old_end)
-            .inspect_err(|e| self.stop_for_good(format!("start over at {begin}: {e}")))
+            .inspect_err(|e| self.fail(format!("reset the log to {begin}: {e}")))
     }
 
     fn files_in_order_of_removal(&self) -> io::Result<Vec<PathBuf>> {
@@ -86,7 +86,7 @@ impl Store {
             // Sync after each removal, or a power loss could reorder them.
             self.sync_dir(file.parent().unwrap_or(&self.log_dir))?;
         }
-        self.dropped.forget_up_to(&*self.disk, old_end)?;
+        self.dropped.remove_up_to(&*self.disk, old_end)?;
         epochs::end_at(&self.epochs, &*self.disk, &self.config.dir, 0)?;
         let first = Segment::create(&*self.disk, &self.log_dir, begin, self.config.segment_bytes)?;
         self.sync_dir(&self.log_dir)?;
@@ -94,7 +94,7 @@ impl Store {
     }
 
     /// Resets the in-memory state to a log that consists of one empty segment.
-    fn begin_with(&self, segment: Arc<Segment>, tail: &mut Tail) {
+    fn reset_state(&self, segment: Arc<Segment>, tail: &mut Tail) {
         let begin = segment.base;
         // Mark the queues first, so that a reader whose data has disappeared sees that its queue was removed.
         self.queues.clear().iter().for_each(|q| q.remove());
@@ -104,14 +104,14 @@ impl Store {
         self.holes.lock().clear();
         self.sealed.notify_all();
         self.cache.write().clear();
-        tail.go_on_at(Tail::new(segment.clone(), begin, 0, keys));
+        tail.reposition(Tail::new(segment.clone(), begin, 0, keys));
         self.queues.confirmed.end_at(begin);
         let mut segments = self.segments.write();
         *segments = [segment].into();
         // Update under the lock, so that no reader pairs the new segment with the old end.
         self.written.store(begin, Ordering::Release);
         drop(segments);
-        self.cuts.fetch_add(1, Ordering::AcqRel);
+        self.truncations.fetch_add(1, Ordering::AcqRel);
         self.flushed.send_replace(begin);
     }
 }

@@ -14,7 +14,7 @@ pub struct RetentionPolicy {
     /// Disk usage at which any segment but the last is deleted, oldest first (`diskSpaceCleanForciblyRatio`).
     pub force_percent: u8,
     /// Disk usage at which writes are rejected (`diskSpaceWarningLevelRatio`).
-    pub refuse_percent: u8,
+    pub reject_percent: u8,
 }
 
 impl Default for RetentionPolicy {
@@ -24,7 +24,7 @@ impl Default for RetentionPolicy {
             delete_hours: vec![4],
             max_used_percent: 75,
             force_percent: 85,
-            refuse_percent: 90,
+            reject_percent: 90,
         }
     }
 }
@@ -44,11 +44,11 @@ pub enum Keep {
 }
 
 /// Maximum segments deleted per pass, as in Java RocketMQ. Passes are 10 s apart.
-pub const BATCH: usize = 10;
+pub const MAX_REMOVALS: usize = 10;
 
 /// The properties of a sealed segment that retention depends on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct SegmentFacts {
+pub struct SegmentInfo {
     /// Physical offset of its first byte.
     pub base: u64,
     /// Physical offset after its last byte.
@@ -57,7 +57,7 @@ pub struct SegmentFacts {
     pub last_store_time: i64,
 }
 
-impl SegmentFacts {
+impl SegmentInfo {
     /// Returns whether the segment's retention time has passed.
     pub fn is_expired(&self, now_ms: i64, policy: &RetentionPolicy) -> bool {
         now_ms - self.last_store_time > policy.reserved_ms
@@ -66,7 +66,7 @@ impl SegmentFacts {
 
 /// Gives each segment with a store time in the future the time of the next segment, which was written after it. Otherwise
 /// it would never expire, and neither would any later one.
-pub fn correct_future_times(sealed: &mut [SegmentFacts], now_ms: i64) {
+pub fn correct_future_times(sealed: &mut [SegmentInfo], now_ms: i64) {
     for at in (1..sealed.len()).rev() {
         if crate::time::is_future(sealed[at - 1].last_store_time, now_ms) {
             sealed[at - 1].last_store_time = sealed[at].last_store_time;
@@ -77,7 +77,7 @@ pub fn correct_future_times(sealed: &mut [SegmentFacts], now_ms: i64) {
 /// Returns the bases of the segments to delete now, oldest first. `sealed` must exclude the active segment. Data from
 /// the offset `hold` on is retained at any age and disk usage, because it holds scheduled messages.
 pub fn decide_removal(
-    sealed: &[SegmentFacts],
+    sealed: &[SegmentInfo],
     (hold, keep): (u64, Keep),
     now_ms: i64,
     used_percent: u8,
@@ -99,7 +99,7 @@ pub fn decide_removal(
         .iter()
         .take_while(|s| s.end <= hold)
         .take_while(|s| forced || s.is_expired(now_ms, policy))
-        .take(if forced { 1 } else { BATCH })
+        .take(if forced { 1 } else { MAX_REMOVALS })
         .map(|s| s.base)
         .collect()
 }
@@ -108,7 +108,7 @@ pub fn decide_removal(
 /// copied. This covers segments in the last eighth of their retention time, and the oldest sixteenth of all segments
 /// when disk usage is high.
 pub fn decide_expiring(
-    sealed: &[SegmentFacts],
+    sealed: &[SegmentInfo],
     now_ms: i64,
     used_percent: u8,
     policy: &RetentionPolicy,
@@ -120,14 +120,14 @@ pub fn decide_expiring(
 }
 
 /// Returns whether disk usage is too high for writes.
-pub fn decide_refusal(used_percent: u8, policy: &RetentionPolicy) -> bool {
-    used_percent >= policy.refuse_percent
+pub fn rejects_writes(used_percent: u8, policy: &RetentionPolicy) -> bool {
+    used_percent >= policy.reject_percent
 }
 
 /// Returns whether disk usage is too high even for writes that free old segments. These may use half of the space above
 /// the normal limit.
-pub fn decide_last_refusal(used_percent: u8, policy: &RetentionPolicy) -> bool {
-    used_percent >= policy.refuse_percent + (100 - policy.refuse_percent.min(100)).div_ceil(2)
+pub fn rejects_all_writes(used_percent: u8, policy: &RetentionPolicy) -> bool {
+    used_percent >= policy.reject_percent + (100 - policy.reject_percent.min(100)).div_ceil(2)
 }
 
 #[cfg(test)]
@@ -135,21 +135,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn segments_go_by_age_hour_and_disk_use() {
+    fn removal_depends_on_age_hour_and_disk_usage() {
         const HOUR: i64 = 3_600_000;
         let day = 20_000 * 24 * HOUR;
         let policy = RetentionPolicy::default();
         let sealed: Vec<_> = [80, 75, 60, 1]
             .iter()
             .zip(0..)
-            .map(|(h, base)| SegmentFacts { base, end: base + 1, last_store_time: day - h * HOUR })
+            .map(|(h, base)| SegmentInfo { base, end: base + 1, last_store_time: day - h * HOUR })
             .collect();
         let cases: [(&str, i64, u8, &[u64]); 6] = [
             ("not the hour", day, 50, &[]),
             ("the hour", day + 4 * HOUR, 50, &[0, 1]),
             ("a full disk does not wait for the hour", day, 75, &[0, 1]),
             ("a very full disk takes the oldest, one at a time", day, 85, &[0]),
-            ("the first that is young keeps all behind it", day - 9 * HOUR, 75, &[]),
+            ("an unexpired segment protects all later ones", day - 9 * HOUR, 75, &[]),
             ("the hour, later", day + 28 * HOUR, 10, &[0, 1, 2]),
         ];
         for (what, now, used, want) in cases {
@@ -160,10 +160,10 @@ mod tests {
             );
         }
         let held = |hold, used| decide_removal(&sealed, (hold, Keep::Nothing), day + 4 * HOUR, used, &policy);
-        assert_eq!(held(1, 50), [0], "what waits for its time is not old");
-        assert_eq!(held(0, 99), [] as [u64; 0], "nor does a full disk take it");
-        assert!(!decide_refusal(89, &policy));
-        assert!(decide_refusal(90, &policy));
-        assert_eq!([94, 95].map(|used| decide_last_refusal(used, &policy)), [false, true]);
+        assert_eq!(held(1, 50), [0], "held segments do not expire");
+        assert_eq!(held(0, 99), [] as [u64; 0], "held segments survive a full disk");
+        assert!(!rejects_writes(89, &policy));
+        assert!(rejects_writes(90, &policy));
+        assert_eq!([94, 95].map(|used| rejects_all_writes(used, &policy)), [false, true]);
     }
 }

@@ -6,7 +6,7 @@ use std::ops::Range;
 use protocol::message::{self, MAGIC_V1, MAGIC_V2, Record};
 
 use crate::checksums::{BLOCK, CHUNK};
-use crate::item::{Item, item};
+use crate::item::{Item, parse_item};
 use crate::segment::Segment;
 
 /// Where a scan ended.
@@ -15,14 +15,14 @@ pub(crate) struct ScanEnd {
     /// Physical offset after the last intact record.
     pub end: u64,
     /// Whether the segment is complete, so that the log continues in the next one.
-    pub full: bool,
+    pub is_full: bool,
     /// Why the scan stopped.
     pub reason: &'static str,
     /// The blocks with a checksum mismatch, if they stopped the scan.
     pub damaged: Option<Range<u64>>,
 }
 
-const EVICTED_AT_ONCE: u64 = 8 << 20;
+const EVICTION_BYTES: u64 = 8 << 20;
 
 /// Visits the intact records of a segment from a physical offset on. Accepts any record size that fits the segment,
 /// because the configured limit may have been higher when the record was stored.
@@ -37,16 +37,16 @@ pub(crate) fn scan_until(
     until: u64,
     mut each: impl FnMut(&Record<'_>),
 ) -> io::Result<ScanEnd> {
-    let ended = |end, full, reason| Ok(ScanEnd { end, full, reason, damaged: None });
+    let ended = |end, is_full, reason| Ok(ScanEnd { end, is_full, reason, damaged: None });
     let (mut at, mut wanted, mut window) = (from, 0, Vec::new());
     // Evict data that had to be read from disk, so that the next reads reuse its pages. Allocating new pages can cost
     // more than the scan itself.
     let is_cold = segment.is_cold(from);
     let mut evicted = from - segment.base;
     loop {
-        if is_cold && at - segment.base >= evicted + 2 * EVICTED_AT_ONCE {
-            segment.file.evict(evicted, EVICTED_AT_ONCE);
-            evicted += EVICTED_AT_ONCE;
+        if is_cold && at - segment.base >= evicted + 2 * EVICTION_BYTES {
+            segment.file.evict(evicted, EVICTION_BYTES);
+            evicted += EVICTION_BYTES;
         }
         let end = (at + CHUNK.min(until - at).max(BLOCK).max(wanted)).min(segment.end());
         window.clear();
@@ -62,19 +62,19 @@ pub(crate) fn scan_until(
             if segment.end() - at < message::BLANK_HEAD as u64 {
                 return ended(at, true, "end of segment");
             }
-            match item(rest, at, segment.size as usize) {
+            match parse_item(rest, at, segment.size as usize) {
                 Item::Record(r) => {
                     each(&r);
                     (at, rest) = (at + r.total_size as u64, &rest[r.total_size..]);
                 }
                 Item::Blank(size) if at + size as u64 == segment.end() => return ended(at, true, "blank"),
                 Item::Blank(_) => return ended(at, false, "blank of a wrong size"),
-                Item::Broken(why) => return ended(at, false, why),
+                Item::Invalid(why) => return ended(at, false, why),
                 Item::NeedMore(wanted) if wanted as u64 > segment.end() - at => {
                     return ended(at, false, "record beyond the segment");
                 }
                 Item::NeedMore(_) if damaged.is_some() => {
-                    return Ok(ScanEnd { end: at, full: false, reason: "block checksum", damaged });
+                    return Ok(ScanEnd { end: at, is_full: false, reason: "block checksum", damaged });
                 }
                 Item::NeedMore(_) if usable < end => return ended(at, false, "end of the file"),
                 Item::NeedMore(wanted) => break wanted as u64,

@@ -29,7 +29,7 @@ pub struct Scrub {
     intact_from: u64,
     /// Position in the segment's index file.
     index_at: u64,
-    cuts: u64,
+    truncations: u64,
     log_eviction: Eviction,
     index_eviction: Eviction,
 }
@@ -46,17 +46,17 @@ impl Store {
             self.restore_files()?;
         }
         // A truncation could change the bytes between reading them and writing their checksums.
-        let _no_cut = self.upkeep.lock();
+        let _no_truncation = self.maintenance.lock();
         let found = self.segments.read().iter().rev().find(|s| Some(s.base) <= pass.base).cloned();
         let Some(segment) = found else { return Ok(None) };
-        if Some(segment.base) != pass.base || pass.cuts != self.cuts.load(Ordering::Acquire) {
+        if Some(segment.base) != pass.base || pass.truncations != self.truncations.load(Ordering::Acquire) {
             pass.begin(segment.base, self);
         }
         let (from, end) = (pass.next, segment.end().min(self.flushed_offset()));
         let bytes = if from < end {
             pass.log_eviction.before_read(&*segment.file, from - segment.base, end - segment.base);
             self.scrub_records(&segment, pass, end).inspect_err(|_| {
-                self.note_damage(&segment.blocks_of(from..end.min(from + STEP)));
+                self.record_damage(&segment.blocks_of(from..end.min(from + SCRUB_STEP)));
                 pass.next = u64::MAX;
             })?;
             pass.log_eviction.after_read(&*segment.file, pass.next - segment.base);
@@ -97,16 +97,16 @@ impl Store {
         for at in range.clone().step_by(CHUNK as usize) {
             bytes.clear();
             let span = segment.read_blocks(at..range.end.min(at + CHUNK), true, &mut bytes)?;
-            span.damaged.iter().for_each(|blocks| self.note_damage(blocks));
+            span.damaged.iter().for_each(|blocks| self.record_damage(blocks));
         }
         Ok(())
     }
 
     fn scrub_records(&self, segment: &Arc<Segment>, pass: &mut Scrub, end: u64) -> io::Result<()> {
-        let until = end.min(pass.next + STEP);
+        let until = end.min(pass.next + SCRUB_STEP);
         let reached = scan_until(segment, pass.next, until, |_| ())?;
-        pass.next = if reached.full { end } else { reached.end.min(end) };
-        if reached.full {
+        pass.next = if reached.is_full { end } else { reached.end.min(end) };
+        if reached.is_full {
             self.verify(segment, reached.end.min(end)..end)?;
         }
         // Only whole blocks: appends maintain the checksum of the log's last block.
@@ -117,14 +117,14 @@ impl Store {
         };
         // A failure, such as on a full disk, does not mean that the log is damaged. The next pass retries.
         if segment.checksums.has_file()
-            && let Err(e) = segment.checksums.adopt(&*segment.file, pass.intact_from - segment.base..whole)
+            && let Err(e) = segment.checksums.backfill(&*segment.file, pass.intact_from - segment.base..whole)
         {
             debug!(base = segment.base, "write missing checksums: {e}");
         }
         pass.intact_from = pass.intact_from.max(segment.base + whole);
         if pass.next < until {
             let (next, damaged) = skip_damage(segment, pass.next, end)?;
-            damaged.iter().for_each(|blocks| self.note_damage(blocks));
+            damaged.iter().for_each(|blocks| self.record_damage(blocks));
             pass.next = next.unwrap_or(end);
             pass.intact_from = pass.next;
         }
@@ -134,7 +134,7 @@ impl Store {
 
 impl Scrub {
     fn begin(&mut self, base: u64, store: &Store) {
-        let cuts = store.cuts.load(Ordering::Acquire);
-        *self = Scrub { base: Some(base), next: base, intact_from: base, cuts, ..Scrub::default() };
+        let truncations = store.truncations.load(Ordering::Acquire);
+        *self = Scrub { base: Some(base), next: base, intact_from: base, truncations, ..Scrub::default() };
     }
 }

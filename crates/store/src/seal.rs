@@ -19,17 +19,17 @@ const MAX_SEAL_WAIT: Duration = Duration::from_secs(1);
 impl Store {
     /// Writes the index files of segments that are complete.
     pub(crate) fn seal_pending(&self) {
-        let _one = self.upkeep.lock();
-        self.seal_complete();
+        let _guard = self.maintenance.lock();
+        self.seal_pending_locked();
     }
 
     /// Writes the index files of complete segments. The caller holds the `maintenance` lock.
-    pub(crate) fn seal_complete(&self) {
+    pub(crate) fn seal_pending_locked(&self) {
         while !self.is_stopped() {
             let first = self.pending_seals.lock().front().cloned();
             let Some((segment, keys)) = first else { return };
             if let Err(e) = segment.sync_to(segment.end()) {
-                return self.stop_for_good(format!("sync segment {:020}: {e}", segment.base));
+                return self.fail(format!("sync segment {:020}: {e}", segment.base));
             }
             if let Err(e) = self.seal(&segment, &keys, segment.end()) {
                 return warn!("index of segment {:020} not written, trying again later: {e}", segment.base);
@@ -65,10 +65,16 @@ impl Store {
         }
         // Read the deletions after the queues. A deletion is recorded before its queues are removed, so no topic is
         // missing from both.
-        let left_out = self.dropped.topics_at(segment.base);
+        let omitted_topics = self.dropped.topics_at(segment.base);
         let last_store_time = segment.last_store_time();
-        let mut content =
-            Content { base: segment.base, covers, last_store_time, rows, left_out, keys: keys.sorted() };
+        let mut content = Content {
+            base: segment.base,
+            covers,
+            last_store_time,
+            rows,
+            omitted_topics,
+            keys: keys.sorted(),
+        };
         let file = sealed::write(&*self.disk, &self.index_dir, &mut content, |i, from, n, out| {
             queues[i].entries(from, n, true, out)
         })?;
@@ -76,7 +82,7 @@ impl Store {
         if covers == segment.end() {
             for (queue, row) in queues.iter().zip(&content.rows) {
                 if row.row.count > 0 {
-                    queue.sealed(segment.base, &row.row, &file);
+                    queue.on_sealed(segment.base, &row.row, &file);
                 }
             }
             if let Some(keys) = self.keys.write().get_mut(&segment.base) {

@@ -32,8 +32,8 @@ impl Segment {
     pub fn create(disk: &dyn Disk, dir: &Path, base: u64, size: u64) -> io::Result<Arc<Segment>> {
         let path = path(dir, base);
         let file = disk.open(&path, Create::Fresh)?;
-        let made = file.allocate(size).and_then(|()| file.sync());
-        made.and_then(|()| Segment::of_file(disk, dir, base, file, Create::Fresh)).inspect_err(|_| {
+        let allocated = file.allocate(size).and_then(|()| file.sync());
+        allocated.and_then(|()| Segment::from_file(disk, dir, base, file, Create::Fresh)).inspect_err(|_| {
             // Free the space of the partial file. A retry starts with an empty file anyway.
             let _ = disk.remove(&path);
         })
@@ -41,18 +41,18 @@ impl Segment {
 
     /// Opens a segment file. `checksums` controls whether its checksum file is created.
     pub fn open(disk: &dyn Disk, dir: &Path, base: u64, checksums: Create) -> io::Result<Arc<Segment>> {
-        Segment::of_file(disk, dir, base, disk.open(&path(dir, base), Create::No)?, checksums)
+        Segment::from_file(disk, dir, base, disk.open(&path(dir, base), Create::No)?, checksums)
     }
 
     /// Builds a segment from an open file. `checksums` controls whether its checksum file is created.
-    pub fn of_file(
+    pub fn from_file(
         disk: &dyn Disk,
         dir: &Path,
         base: u64,
         file: Arc<dyn File>,
         checksums: Create,
     ) -> io::Result<Arc<Segment>> {
-        let checksums = Checksums::open(disk, &checksums::of_segment(dir, base), base, checksums)?;
+        let checksums = Checksums::open(disk, &checksums::segment_path(dir, base), base, checksums)?;
         Ok(Segment::new(base, file.len()?, file, Arc::new(checksums)))
     }
 
@@ -101,7 +101,7 @@ impl Segment {
 
     /// Records a store time, keeping the maximum, so that a record from a slow clock does not make its neighbours
     /// expire early. The caller holds the tail lock.
-    pub fn note_store_time(&self, ms: i64) {
+    pub fn record_store_time(&self, ms: i64) {
         self.set_last_store_time(ms.max(self.last_store_time()));
     }
 
@@ -110,7 +110,7 @@ impl Segment {
     }
 
     /// Resets the synced position after a truncation, because new data may replace synced bytes.
-    pub fn forget_synced(&self) {
+    pub fn reset_synced(&self) {
         self.synced.store(0, Ordering::Release);
     }
 

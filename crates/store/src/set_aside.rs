@@ -85,7 +85,7 @@ pub(crate) fn copy(
 
 /// Returns the names of the copies of a kind, oldest first.
 fn names(disk: &dyn Disk, dir: &Path, kind: Kind) -> io::Result<Vec<String>> {
-    let mut names = disk::list_if_there(disk, dir)?;
+    let mut names = disk::list_if_exists(disk, dir)?;
     names.retain(|name| name.starts_with(kind.prefix()));
     names.sort_unstable();
     Ok(names)

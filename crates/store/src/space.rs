@@ -8,14 +8,14 @@ use tracing::{info, warn};
 
 use crate::checksums;
 use crate::disk::{self, Create, Space};
-use crate::retention::{self, Keep, RetentionPolicy, SegmentFacts};
+use crate::retention::{self, Keep, RetentionPolicy, SegmentInfo};
 use crate::segment::{self, Segment};
 use crate::set_aside;
 use crate::store::Store;
 
 impl Store {
     /// Deletes the segments that the retention policy allows, and updates whether writes are rejected.
-    pub fn look_after_space(&self, now_ms: i64) {
+    pub fn enforce_retention(&self, now_ms: i64) {
         // Flushes do not sync the checksums. Syncing them here bounds how many a power loss can discard.
         let active = self.segment_of(self.flushed_offset().saturating_sub(1));
         if let Ok(Err(e)) = active.map(|segment| segment.checksums.sync()) {
@@ -33,16 +33,16 @@ impl Store {
     }
 
     fn remove_by(&self, now_ms: i64, keep: Keep, policy: impl Fn() -> RetentionPolicy) {
-        let _one = self.upkeep.lock();
-        self.seal_complete();
-        let is_filling = self.look_at_use().is_some_and(|used| used >= policy().max_used_percent);
+        let _guard = self.maintenance.lock();
+        self.seal_pending_locked();
+        let is_filling = self.refresh_usage().is_some_and(|used| used >= policy().max_used_percent);
         if let Err(e) = self.expire_set_aside(now_ms - policy().reserved_ms, is_filling) {
             warn!("remove expired files of set-aside: {e}");
         }
-        for _ in 0..retention::BATCH {
-            let Some(used) = self.look_at_use() else { return };
+        for _ in 0..retention::MAX_REMOVALS {
+            let Some(used) = self.refresh_usage() else { return };
             let (hold, policy) = (self.hold.load(Ordering::Relaxed), policy());
-            let sealed = self.sealed_facts(now_ms);
+            let sealed = self.sealed_segments(now_ms);
             let removable = retention::decide_removal(&sealed, (hold, keep), now_ms, used, &policy);
             if removable.is_empty() {
                 return;
@@ -58,7 +58,7 @@ impl Store {
                 info!(base, used_percent = used, early, "segment removed");
             }
         }
-        self.look_at_use();
+        self.refresh_usage();
     }
 
     /// Returns when an unexpired segment was last deleted for lack of space, in ms since the Unix epoch. `None` if that
@@ -83,32 +83,32 @@ impl Store {
         let less = |space: Space| Space { free: space.free.saturating_sub(bytes), ..space }.used_percent();
         let used = if bytes == 0 { self.used_percent() } else { self.space().map_or(100, less) };
         let policy = self.retention.lock();
-        used < policy.max_used_percent.min(policy.force_percent).min(policy.refuse_percent)
+        used < policy.max_used_percent.min(policy.force_percent).min(policy.reject_percent)
     }
 
     /// Returns the physical offset up to which segments will soon be deleted; see [`retention::decide_expiring`].
     pub fn expiring_end(&self, now_ms: i64) -> u64 {
-        let sealed = self.sealed_facts(now_ms);
+        let sealed = self.sealed_segments(now_ms);
         retention::decide_expiring(&sealed, now_ms, self.used_percent(), &self.retention.lock())
     }
 
     /// Returns whether [`Store::hold_from`] protects the oldest segment.
-    pub(crate) fn holds_oldest(&self) -> bool {
+    pub(crate) fn is_oldest_pinned(&self) -> bool {
         let hold = self.hold.load(Ordering::Relaxed);
         self.segments.read().front().is_some_and(|oldest| oldest.end() > hold)
     }
 
     /// Measures disk usage and updates whether writes are rejected. Returns `None` if the usage cannot be read.
-    pub(crate) fn look_at_use(&self) -> Option<u8> {
+    pub(crate) fn refresh_usage(&self) -> Option<u8> {
         // Wait for any preallocation: a failing one briefly fills the disk, which would cause old segments to be
         // deleted.
         let _no_reservation = self.spare.lock();
-        let space = self.space().inspect_err(|e| warn!("disk use is not known: {e}")).ok()?;
+        let space = self.space().inspect_err(|e| warn!("cannot measure disk usage: {e}")).ok()?;
         let used = space.used_percent();
         self.used_percent.store(used, Ordering::Relaxed);
-        let refused = retention::decide_refusal(used, &self.retention.lock());
+        let refused = retention::rejects_writes(used, &self.retention.lock());
         if self.full.swap(refused, Ordering::Relaxed) != refused {
-            warn!(used_percent = used, refused, "disk use: writes");
+            warn!(used_percent = used, refused, "disk usage crossed the limit for writes");
         }
         Some(used)
     }
@@ -117,30 +117,31 @@ impl Store {
     pub fn space(&self) -> io::Result<Space> {
         let all = self.disk.space(&self.log_dir)?;
         let Some(total) = self.config.space_bytes else { return Ok(all) };
-        let mut taken = 0;
+        let mut used_bytes = 0;
         let (checksums, set_aside) = (checksums::dir(&self.log_dir), set_aside::dir(&self.log_dir));
         for dir in [&self.log_dir, &self.index_dir, &self.timers_dir(), &checksums, &set_aside] {
-            for name in disk::list_if_there(&*self.disk, dir)? {
-                // One that was removed meanwhile takes nothing.
-                taken += self.disk.open(&dir.join(name), Create::No).and_then(|file| file.len()).unwrap_or(0);
+            for name in disk::list_if_exists(&*self.disk, dir)? {
+                // A file that was removed meanwhile counts as empty.
+                used_bytes +=
+                    self.disk.open(&dir.join(name), Create::No).and_then(|file| file.len()).unwrap_or(0);
             }
         }
-        let own = Space { total, free: total.saturating_sub(taken) };
+        let own = Space { total, free: total.saturating_sub(used_bytes) };
         Ok(if own.used_percent() > all.used_percent() { own } else { all })
     }
 
-    fn sealed_facts(&self, now_ms: i64) -> Vec<SegmentFacts> {
+    fn sealed_segments(&self, now_ms: i64) -> Vec<SegmentInfo> {
         // Read the segments first: any that is complete by then is either sealed or in `pending_seals`.
         let mut segments: Vec<_> = self.segments.read().iter().cloned().collect();
         segments.pop();
         let first_unsealed = self.pending_seals.lock().front().map_or(u64::MAX, |(s, _)| s.base);
         let sealed = segments.iter().take_while(|s| s.base < first_unsealed);
-        let facts = |s: &Arc<Segment>| SegmentFacts {
+        let info_of = |s: &Arc<Segment>| SegmentInfo {
             base: s.base,
             end: s.end(),
             last_store_time: s.last_store_time(),
         };
-        let mut sealed: Vec<_> = sealed.map(facts).collect();
+        let mut sealed: Vec<_> = sealed.map(info_of).collect();
         retention::correct_future_times(&mut sealed, now_ms);
         sealed
     }
@@ -148,17 +149,17 @@ impl Store {
     fn remove_segment(&self, base: u64) -> io::Result<()> {
         self.remove_checksums(|older| older <= base)?;
         // An administrator may have removed the file.
-        disk::remove_if_there(&*self.disk, &segment::path(&self.log_dir, base))?;
+        disk::remove_if_exists(&*self.disk, &segment::path(&self.log_dir, base))?;
         // Sync each removal. If a power loss restored this segment but not the next one, the log would have a gap.
         self.sync_dir(&self.log_dir)?;
         self.segments.write().retain(|s| s.base != base);
         self.keys.write().remove(&base);
         let begin = self.begin();
-        self.queues.sorted().iter().for_each(|q| q.forget_before(begin));
+        self.queues.sorted().iter().for_each(|q| q.remove_before(begin));
         // Retain this segment's index file for the next offsets of idle queues. Newer index files have them too, but a
         // failover may rewrite those.
         for name in self.disk.list(&self.index_dir)? {
-            if name.strip_suffix(".idx").and_then(segment::base_of).is_some_and(|older| older < base) {
+            if name.strip_suffix(".idx").and_then(segment::parse_base).is_some_and(|older| older < base) {
                 self.disk.remove(&self.index_dir.join(name))?;
             }
         }

@@ -16,7 +16,7 @@ use crate::store::Store;
 
 /// The first offsets of queues that do not begin at 0.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Starts {
+pub struct QueueStarts {
     /// Physical offset of the log's start.
     pub physical: u64,
     /// Topic, queue id and first queue offset.
@@ -25,24 +25,24 @@ pub struct Starts {
 
 impl Store {
     /// Returns the first offsets of this store's queues.
-    pub fn starts(&self) -> Starts {
+    pub fn starts(&self) -> QueueStarts {
         let physical = self.begin();
         let queues = self.queues.sorted().into_iter().map(|q| (q.topic.to_string(), q.id, q.bounds().0));
-        Starts { physical, queues: queues.filter(|(_, _, first)| *first > 0).collect() }
+        QueueStarts { physical, queues: queues.filter(|(_, _, first)| *first > 0).collect() }
     }
 
     /// Makes queues that never had a message in this store start at the master's first offsets. Durable on return.
     ///
     /// # Errors
     /// Disk errors. Nothing has changed.
-    pub fn note_starts(&self, starts: Starts) -> io::Result<()> {
+    pub fn record_starts(&self, starts: QueueStarts) -> io::Result<()> {
         let is_unused = |topic, id| self.queue(topic, id).is_none_or(|queue| queue.next() == 0);
         if !starts.queues.iter().any(|(topic, id, _)| is_unused(topic, *id)) {
             return Ok(());
         }
-        self.starts.change(&*self.disk, |noted| {
+        self.starts.update(&*self.disk, |recorded| {
             // This log may start later than the master's. A queue that is idle there is idle here too.
-            *noted = Starts { physical: starts.physical.max(self.begin()), ..starts };
+            *recorded = QueueStarts { physical: starts.physical.max(self.begin()), ..starts };
             io::Result::Ok(true)
         })?;
         self.sync_dir(&self.config.dir)?;
@@ -51,7 +51,7 @@ impl Store {
     }
 
     pub(crate) fn apply_starts(&self) {
-        let Starts { physical, queues } = self.starts.now();
+        let QueueStarts { physical, queues } = self.starts.current();
         if physical < self.begin() {
             return;
         }

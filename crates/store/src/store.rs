@@ -29,7 +29,7 @@ use tracing::{error, info, warn};
 
 use crate::checksums;
 use crate::config::StoreConfig;
-use crate::confirmed::Persisted;
+use crate::confirmed::PersistedConfirmOffset;
 use crate::damage::Damage;
 use crate::disk::Disk;
 use crate::doubt::Doubt;
@@ -43,11 +43,11 @@ use crate::log::cache::TailCache;
 use crate::log::page_cache::PageUse;
 use crate::log::prewrite::AwaitedFlushes;
 use crate::log::tail::{AppendError, Tail};
-use crate::noted::Noted;
-use crate::recover::{self, Folders, Recovered};
+use crate::meta_file::MetaFile;
+use crate::recover::{self, Recovered, RecoveryContext};
 use crate::retention::{self, Keep, RetentionPolicy};
 use crate::segment::Segment;
-use crate::starts::Starts;
+use crate::starts::QueueStarts;
 use crate::threads::Threads;
 
 /// Why a store cannot be opened.
@@ -58,7 +58,7 @@ pub enum OpenError {
     Locked(PathBuf),
     /// A segment is missing in the middle of the log.
     #[error(
-        "commit log is not complete: a segment ends at {end}, the next begins at {next}; restore the file {end:020}, or move all older segments away to give them up"
+        "commit log is not complete: a segment ends at {end}, the next begins at {next}; restore the file {end:020}, or move all older segments away to discard them"
     )]
     Gap {
         /// End of the segment before the gap.
@@ -74,7 +74,7 @@ pub enum OpenError {
 
 /// Summary of the recovery at open, for logging and tests.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Opened {
+pub struct RecoverySummary {
     /// Number of segments.
     pub segments: usize,
     /// Bytes of the log that had to be scanned.
@@ -93,11 +93,11 @@ pub struct Store {
     pub(crate) index_dir: PathBuf,
     pub(crate) tail: Mutex<Tail>,
     /// The current role generation. Changes only under the tail lock.
-    pub(crate) term: AtomicU64,
+    pub(crate) role_generation: AtomicU64,
     pub(crate) written: AtomicU64,
     /// Incremented when existing log data changes (truncation, reset, repair, reindexing), so that readers retry and
     /// cached blocks are invalidated.
-    pub(crate) cuts: AtomicU64,
+    pub(crate) truncations: AtomicU64,
     appended: Notify,
     /// Whether `appended` has ever been requested. Set under the tail lock.
     watched: AtomicBool,
@@ -117,14 +117,14 @@ pub struct Store {
     /// The preallocated file for the next segment.
     pub(crate) spare: Mutex<Option<Arc<Segment>>>,
     /// Serializes sealing, deletion, truncation and repair.
-    pub(crate) upkeep: Mutex<()>,
+    pub(crate) maintenance: Mutex<()>,
     /// Serializes flushes.
     pub(crate) flushing: Mutex<()>,
-    pub(crate) starts: Noted<Starts>,
-    pub(crate) dropped: Dropped,
-    pub(crate) epochs: Noted<Epochs>,
-    pub(crate) doubt: Doubt,
-    pub(crate) persisted: Persisted,
+    pub(crate) starts: MetaFile<QueueStarts>,
+    pub(crate) dropped: DeletedTopics,
+    pub(crate) epochs: MetaFile<Epochs>,
+    pub(crate) unclean_shutdown: UncleanShutdown,
+    pub(crate) persisted: PersistedConfirmOffset,
     pub(crate) damage: Damage,
     pub(crate) holes: Mutex<Vec<Range<u64>>>,
     pub(crate) scrubbed_bytes: AtomicU64,
@@ -139,21 +139,21 @@ pub struct Store {
     pub(crate) removed_early_ms: Mutex<Option<i64>>,
     stopped: watch::Sender<Option<String>>,
     pub(crate) threads: Arc<Threads>,
-    opened: Opened,
+    opened: RecoverySummary,
     _lock: Box<dyn Send + Sync>,
 }
 
 impl Store {
     /// Locks the store directory and recovers its content. Starts no threads; see [`Store::start`].
     pub fn open(config: StoreConfig, disk: Arc<dyn Disk>) -> Result<Arc<Store>, OpenError> {
-        let store = Store::open_watched(config, disk, &|| ())?;
-        store.settle_holes(false)?;
+        let store = Store::open_with_progress(config, disk, &|| ())?;
+        store.resolve_holes(false)?;
         Ok(store)
     }
 
     /// Opens a store like [`Store::open`], calling `progress` for every record read and every file opened. The caller
     /// may [repair](Store::repair) damage, and must then call [`Store::resolve_holes`].
-    pub fn open_watched(
+    pub fn open_with_progress(
         config: StoreConfig,
         disk: Arc<dyn Disk>,
         progress: &dyn Fn(),
@@ -176,23 +176,24 @@ impl Store {
             _ => e.into(),
         })?;
         disk.sync_dir(&config.dir)?;
-        let dropped = Dropped::load(&*disk, &config.dir)?;
-        let epochs = Noted::<Epochs>::load(&*disk, &config.dir, epochs::FILE)?;
-        let is_replicated = epochs.now().promised > 0;
-        let doubt = Doubt::load(&*disk, &config.dir, is_replicated)?;
-        let folders = Folders { disk: &*disk, log: &log_dir, index: &index_dir, is_replicated, progress };
-        recover::notice_truncation(&folders, &config, || doubt.raise(&*disk, &config.dir))?;
-        let found = recover::recover(&folders, &config, &dropped)?;
-        let persisted = Persisted::load(&*disk, &config.dir);
+        let dropped = DeletedTopics::load(&*disk, &config.dir)?;
+        let epochs = MetaFile::<Epochs>::load(&*disk, &config.dir, epochs::FILE)?;
+        let is_replicated = epochs.current().promised > 0;
+        let unclean_shutdown = UncleanShutdown::load(&*disk, &config.dir, is_replicated)?;
+        let context =
+            RecoveryContext { disk: &*disk, log: &log_dir, index: &index_dir, is_replicated, progress };
+        recover::detect_truncation(&context, &config, || unclean_shutdown.mark(&*disk, &config.dir))?;
+        let found = recover::recover(&context, &config, &dropped)?;
+        let persisted = PersistedConfirmOffset::load(&*disk, &config.dir);
         if found.end < persisted.get() {
             warn!(end = found.end, confirmed = persisted.get(), "the log ends before what was confirmed");
-            doubt.raise(&*disk, &config.dir)?;
+            unclean_shutdown.mark(&*disk, &config.dir)?;
             persisted.end_at(found.end)?;
         }
         dropped.end_at(&*disk, found.end)?;
         epochs::end_at(&epochs, &*disk, &config.dir, found.end)?;
         let Recovered { scanned, end, unverified, .. } = found;
-        let opened = Opened { segments: found.segments.len(), scanned, end, unverified };
+        let opened = RecoverySummary { segments: found.segments.len(), scanned, end, unverified };
         info!(segments = opened.segments, scanned = opened.scanned, end = opened.end, "store opened");
         let active =
             found.segments.last().cloned().ok_or_else(|| io::Error::from(io::ErrorKind::NotFound))?;
@@ -201,9 +202,9 @@ impl Store {
         let keys = found.segments.iter().map(|s| s.base).zip(found.keys).collect();
         let store = Arc::new(Store {
             tail: Mutex::new(Tail::new(active, found.end, found.last_time, found.active_keys)),
-            term: AtomicU64::new(0),
+            role_generation: AtomicU64::new(0),
             written: AtomicU64::new(found.end),
-            cuts: AtomicU64::new(0),
+            truncations: AtomicU64::new(0),
             appended: Notify::new(),
             watched: AtomicBool::new(false),
             flushed: watch::Sender::new(durable),
@@ -217,12 +218,12 @@ impl Store {
             pending_seals: Mutex::new(found.unsealed.into()),
             sealed: Condvar::new(),
             spare: Mutex::new(None),
-            upkeep: Mutex::new(()),
+            maintenance: Mutex::new(()),
             flushing: Mutex::new(()),
-            starts: Noted::load(&*disk, &config.dir, "starts.json")?,
+            starts: MetaFile::load(&*disk, &config.dir, "starts.json")?,
             dropped,
             epochs,
-            doubt,
+            unclean_shutdown,
             persisted,
             damage: Damage::default(),
             holes: Mutex::new(found.holes),
@@ -243,13 +244,13 @@ impl Store {
             log_dir,
             index_dir,
         });
-        found.damaged.iter().for_each(|blocks| store.note_damage(blocks));
+        found.damaged.iter().for_each(|blocks| store.record_damage(blocks));
         store.apply_starts();
         store.flush_now();
         progress();
         store.seal_pending();
         progress();
-        store.look_at_use();
+        store.refresh_usage();
         Ok(store)
     }
 
@@ -274,12 +275,12 @@ impl Store {
         if self.is_stopped() || self.flushed_offset() < end {
             return;
         }
-        let _one = self.upkeep.lock();
+        let _guard = self.maintenance.lock();
         if let Err(e) = self.seal(&segment, &keys, end) {
             warn!("index of the last segment not written, the next start scans it: {e}");
         }
-        if let Err(e) = self.note_close() {
-            warn!("the clean end is not noted, the log's end may be doubted: {e}");
+        if let Err(e) = self.record_clean_shutdown() {
+            warn!("clean shutdown not recorded, the next start may treat it as unclean: {e}");
         }
     }
 
@@ -296,11 +297,11 @@ impl Store {
     /// Replaces the retention policy and triggers an immediate retention check.
     pub fn set_retention(&self, policy: RetentionPolicy) {
         *self.retention.lock() = policy;
-        self.threads.want_look();
+        self.threads.request_retention();
     }
 
     /// Returns the summary of the recovery at open.
-    pub fn opened(&self) -> &Opened {
+    pub fn opened(&self) -> &RecoverySummary {
         &self.opened
     }
 
@@ -377,7 +378,7 @@ impl Store {
     }
 
     /// Wakes the tasks that wait for appends. Costs only an atomic load if [`Store::appended`] was never called.
-    pub(crate) fn tell_appended(&self) {
+    pub(crate) fn notify_appended(&self) {
         if self.watched.load(Ordering::Relaxed) {
             self.appended.notify_waiters();
         }
@@ -417,8 +418,8 @@ impl Store {
 
     /// Stops the store permanently after a failure, such as of a sync, that leaves the disk state unknown. Takes no
     /// lock.
-    pub(crate) fn stop_for_good(&self, why: String) {
-        error!("store stops: {why}");
+    pub(crate) fn fail(&self, why: String) {
+        error!("stopping the store: {why}");
         self.stopped.send_if_modified(|s| {
             let first = s.is_none();
             s.get_or_insert(why);
@@ -428,9 +429,7 @@ impl Store {
 
     /// Syncs a directory. A failure stops the store.
     pub(crate) fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        self.disk
-            .sync_dir(dir)
-            .inspect_err(|e| self.stop_for_good(format!("sync folder {}: {e}", dir.display())))
+        self.disk.sync_dir(dir).inspect_err(|e| self.fail(format!("sync directory {}: {e}", dir.display())))
     }
 
     pub(crate) fn check_writable(
@@ -439,7 +438,7 @@ impl Store {
         frees_space: impl FnOnce() -> bool,
     ) -> Result<(), AppendError> {
         self.check_alive(tail)?;
-        let has_reserve = || !retention::decide_last_refusal(self.used_percent(), &self.retention.lock());
+        let has_reserve = || !retention::rejects_all_writes(self.used_percent(), &self.retention.lock());
         if self.full.load(Ordering::Relaxed) && !(frees_space() && has_reserve()) {
             return Err(AppendError::Full(format!("{} percent used", self.used_percent())));
         }
@@ -466,6 +465,6 @@ impl Store {
 impl Drop for Store {
     fn drop(&mut self) {
         // If `close` was not called, wake the threads so that they exit now instead of at their next timeout.
-        self.threads.leave();
+        self.threads.signal_stop();
     }
 }

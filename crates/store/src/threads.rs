@@ -13,11 +13,11 @@ use crate::scrub::Scrub;
 use crate::store::Store;
 
 /// Interval between checks of disk usage and segment age.
-const LOOK: Duration = Duration::from_secs(10);
+const RETENTION_INTERVAL: Duration = Duration::from_secs(10);
 /// Interval for persisting the confirm offset and checking for damaged index files.
 const TICK: Duration = Duration::from_millis(500);
 /// The pause between scrub passes is this multiple of a pass's duration, and at least [`RETENTION_INTERVAL`].
-const SCRUB_PAUSE: u32 = 4;
+const SCRUB_PAUSE_FACTOR: u32 = 4;
 
 pub(crate) struct Threads {
     flush: Mutex<FlushWork>,
@@ -27,7 +27,7 @@ pub(crate) struct Threads {
     scrub: Mutex<ScrubWork>,
     scrub_wake: Condvar,
     /// Suppresses repeated requests for a spare until the next roll or retention check.
-    spare_asked: AtomicBool,
+    spare_requested: AtomicBool,
     handles: Mutex<Vec<JoinHandle<()>>>,
 }
 
@@ -41,7 +41,7 @@ struct FlushWork {
 
 #[derive(Clone, Copy, Default)]
 struct FileWork {
-    look: bool,
+    retention: bool,
     spare: bool,
     seal: bool,
     stop: bool,
@@ -94,22 +94,22 @@ impl Threads {
         !self.handles.lock().is_empty()
     }
 
-    pub fn want_spare(&self) {
-        if !self.spare_asked.swap(true, Ordering::Relaxed) {
+    pub fn request_spare(&self) {
+        if !self.spare_requested.swap(true, Ordering::Relaxed) {
             self.files.lock().spare = true;
             self.files_wake.notify_one();
         }
     }
 
     /// Triggers an immediate check of disk usage and segment age.
-    pub fn want_look(&self) {
-        self.files.lock().look = true;
+    pub fn request_retention(&self) {
+        self.files.lock().retention = true;
         self.files_wake.notify_one();
     }
 
-    pub fn want_seal(&self) {
+    pub fn request_seal(&self) {
         // The spare was consumed. Allow a new request when the new segment fills.
-        self.spare_asked.store(false, Ordering::Relaxed);
+        self.spare_requested.store(false, Ordering::Relaxed);
         self.files.lock().seal = true;
         self.files_wake.notify_one();
     }
@@ -128,7 +128,7 @@ impl Threads {
     }
 
     /// Signals the threads to exit, without waiting.
-    pub fn leave(&self) {
+    pub fn signal_stop(&self) {
         self.flush.lock().stop = true;
         self.files.lock().stop = true;
         self.scrub.lock().stop = true;
@@ -139,7 +139,7 @@ impl Threads {
 
     /// Signals the threads to exit and joins them.
     pub fn stop(&self) {
-        self.leave();
+        self.signal_stop();
         // Not in the `for` expression, which would hold the lock while joining.
         let handles = std::mem::take(&mut *self.handles.lock());
         for handle in handles {
@@ -165,11 +165,11 @@ impl Threads {
     /// Waits for a file maintenance request, or until the deadline `until`.
     fn file_work(&self, until: Instant) -> FileWork {
         let mut work = self.files.lock();
-        if !work.stop && !work.seal && !work.spare && !work.look {
+        if !work.stop && !work.seal && !work.spare && !work.retention {
             self.files_wake.wait_until(&mut work, until);
         }
         let taken = *work;
-        (work.seal, work.spare, work.look) = (false, false, false);
+        (work.seal, work.spare, work.retention) = (false, false, false);
         taken
     }
 
@@ -198,7 +198,7 @@ fn run_scrub(threads: &Threads, store: &Weak<Store>) {
                 && let Err(e) = store.restore_files()
             {
                 tracing::warn!("rebuild a damaged index file: {e}");
-                tick_at = now + LOOK;
+                tick_at = now + RETENTION_INTERVAL;
             }
         }
         if work.bytes_per_second == 0 {
@@ -209,7 +209,7 @@ fn run_scrub(threads: &Threads, store: &Weak<Store>) {
                 + match store.scrub(scrub) {
                     Ok(Some(bytes)) => Duration::from_secs_f64(bytes as f64 / work.bytes_per_second as f64),
                     Ok(None) => {
-                        let pause = LOOK.max((now - *began) * SCRUB_PAUSE);
+                        let pause = RETENTION_INTERVAL.max((now - *began) * SCRUB_PAUSE_FACTOR);
                         pass = None;
                         pause
                     }
@@ -223,7 +223,7 @@ fn run_scrub(threads: &Threads, store: &Weak<Store>) {
 }
 
 fn run_flush(threads: &Threads, store: &Weak<Store>) {
-    let (mut flushed, mut told, mut last) = (0, 0, Instant::now());
+    let (mut flushed, mut writeback_end, mut last) = (0, 0, Instant::now());
     let mut recycler = Recycler::new(last, store.upgrade().map_or(0, |store| store.written()));
     loop {
         let work = threads.flush_work(flushed, last);
@@ -236,7 +236,7 @@ fn run_flush(threads: &Threads, store: &Weak<Store>) {
             store.flush_now();
             last = Instant::now();
         } else if work.writeback {
-            told = store.start_writeback(told);
+            writeback_end = store.start_writeback(writeback_end);
         }
         if work.writeback {
             store.recycle_pages(&mut recycler, Instant::now());
@@ -249,21 +249,21 @@ fn run_flush(threads: &Threads, store: &Weak<Store>) {
 }
 
 fn run_files(threads: &Threads, store: &Weak<Store>) {
-    let mut look_at = Instant::now();
+    let mut retention_at = Instant::now();
     loop {
-        let work = threads.file_work(look_at);
+        let work = threads.file_work(retention_at);
         let Some(store) = store.upgrade() else { return };
         if work.stop || store.is_stopped() {
             return;
         }
         if work.spare {
-            store.make_spare();
+            store.create_spare();
         }
         store.seal_pending();
-        if work.look || Instant::now() >= look_at {
-            look_at = Instant::now() + LOOK;
-            store.look_after_space(store.now_ms());
-            threads.spare_asked.store(false, Ordering::Relaxed);
+        if work.retention || Instant::now() >= retention_at {
+            retention_at = Instant::now() + RETENTION_INTERVAL;
+            store.enforce_retention(store.now_ms());
+            threads.spare_requested.store(false, Ordering::Relaxed);
         }
     }
 }

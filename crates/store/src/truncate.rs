@@ -18,7 +18,7 @@ use crate::epochs;
 use crate::index::queue::{Queue, Row};
 use crate::index::sealed::{self, Content, DirectoryRow, IndexError, IndexFile};
 use crate::log::tail::Tail;
-use crate::recover::{self, Folders, Recovered, index_bases};
+use crate::recover::{self, Recovered, RecoveryContext, index_bases};
 use crate::scan::scan;
 use crate::segment::{self, Segment};
 use crate::store::Store;
@@ -26,9 +26,9 @@ use crate::torn;
 
 /// Why a truncation failed.
 #[derive(Debug, thiserror::Error)]
-pub enum CutError {
+pub enum TruncateError {
     /// The offset is outside the log.
-    #[error("cut the log back to {to}: it holds {begin} to {end}")]
+    #[error("truncate the log to {to}: it holds {begin} to {end}")]
     Outside {
         /// The requested end.
         to: u64,
@@ -38,7 +38,7 @@ pub enum CutError {
         end: u64,
     },
     /// The offset is not at a record boundary.
-    #[error("cut the log back to {to}: no record ends there, the last one before it ends at {before}")]
+    #[error("truncate the log to {to}: no record ends there, the last one before it ends at {before}")]
     InRecord {
         /// The requested end.
         to: u64,
@@ -46,12 +46,12 @@ pub enum CutError {
         before: u64,
     },
     /// The disk failed, or the store is stopped.
-    #[error("cut the log back: {0}")]
+    #[error("truncate the log: {0}")]
     Io(#[from] io::Error),
 }
 
 /// The new end of the log and its segment.
-struct Place {
+struct TruncationPoint {
     to: u64,
     segment: Arc<Segment>,
     /// Store time of the last record before `to`.
@@ -69,43 +69,43 @@ impl Store {
     /// # Errors
     /// See [`TruncateError`]. Either nothing has changed, or the store has stopped and its log ends at or after `to` when
     /// reopened.
-    pub fn cut(&self, to: u64) -> Result<Vec<Arc<Queue>>, CutError> {
-        self.cut_undoing(to, u64::MAX)
+    pub fn truncate(&self, to: u64) -> Result<Vec<Arc<Queue>>, TruncateError> {
+        self.truncate_undoing(to, u64::MAX)
     }
 
     /// Truncates like [`Store::truncate`], and also undoes the topic deletions at or after `undone_from`.
     ///
     /// # Errors
     /// See [`Store::truncate`].
-    pub fn cut_undoing(&self, to: u64, undone_from: u64) -> Result<Vec<Arc<Queue>>, CutError> {
-        let kept = to.min(undone_from.saturating_sub(1));
-        let _one = self.upkeep.lock();
+    pub fn truncate_undoing(&self, to: u64, undone_from: u64) -> Result<Vec<Arc<Queue>>, TruncateError> {
+        let retained = to.min(undone_from.saturating_sub(1));
+        let _guard = self.maintenance.lock();
         let mut tail = self.tail.lock();
         let mut spare = self.spare.lock();
         let no_flush = self.flushing.lock();
         self.check_alive(&tail).map_err(io::Error::other)?;
-        let place = self.find_place(to, &tail)?;
-        let undone = self.dropped.is_any_behind(kept);
-        let stop = |e: &io::Error| self.stop_for_good(format!("cut the log back to {to}: {e}"));
-        let mut moved = Vec::new();
+        let point = self.find_truncation_point(to, &tail)?;
+        let undone = self.dropped.has_any_after(retained);
+        let stop = |e: &io::Error| self.fail(format!("truncate the log to {to}: {e}"));
+        let mut changed = Vec::new();
         if to < tail.write || undone {
-            info!(from = tail.write, to, "cutting the log back");
-            self.shorten_index_file(&place)?;
+            info!(from = tail.write, to, "truncating the log");
+            self.shorten_index_file(&point)?;
             // Do this first, or the next start would consider the shorter log damaged.
-            self.persisted.end_at(to).and_then(|()| self.cut_checksums(&place)).inspect_err(stop)?;
+            self.persisted.end_at(to).and_then(|()| self.truncate_checksums(&point)).inspect_err(stop)?;
             if undone {
-                self.dropped.forget_behind(&*self.disk, kept).inspect_err(stop)?;
+                self.dropped.remove_after(&*self.disk, retained).inspect_err(stop)?;
                 self.sync_dir(&self.config.dir)?;
             }
             // Point of no return: hide the removed range from new readers, and make current readers retry.
-            self.end_with(|segments| segments.retain(|s| s.base <= place.segment.base), to);
-            self.cuts.fetch_add(1, Ordering::AcqRel);
+            self.set_end(|segments| segments.retain(|s| s.base <= point.segment.base), to);
+            self.truncations.fetch_add(1, Ordering::AcqRel);
             *spare = None;
             self.holes.lock().retain(|hole| hole.start < to);
-            moved = if place.segment.base == tail.segment.base && !undone {
-                self.cut_last(&place, &mut tail).inspect_err(stop)?
+            changed = if point.segment.base == tail.segment.base && !undone {
+                self.truncate_active(&point, &mut tail).inspect_err(stop)?
             } else {
-                self.cut_through(&place, &mut tail).inspect_err(stop)?
+                self.truncate_and_recover(&point, &mut tail).inspect_err(stop)?
             };
             // Writes the checksum of the last block, which the next flush would do only after an append.
             // Earlier segments go first: a checksum claims that the whole log before it is durable.
@@ -121,10 +121,10 @@ impl Store {
         });
         drop((no_flush, spare, tail));
         self.apply_starts();
-        self.tell_appended();
-        self.threads.want_seal();
-        self.look_at_use();
-        Ok(moved)
+        self.notify_appended();
+        self.threads.request_seal();
+        self.refresh_usage();
+        Ok(changed)
     }
 
     /// Returns the highest offset up to `to` at which the log can be truncated: a record boundary in an intact block.
@@ -134,15 +134,15 @@ impl Store {
     pub fn intact_end(&self, mut to: u64) -> io::Result<u64> {
         let tail = self.tail.lock();
         loop {
-            match self.find_place(to, &tail) {
-                Err(CutError::InRecord { before, .. }) => to = before,
-                found => return found.map(|place| place.to).map_err(io::Error::other),
+            match self.find_truncation_point(to, &tail) {
+                Err(TruncateError::InRecord { before, .. }) => to = before,
+                found => return found.map(|point| point.to).map_err(io::Error::other),
             }
         }
     }
 
-    fn cut_checksums(&self, place: &Place) -> io::Result<()> {
-        let Place { to, segment, .. } = place;
+    fn truncate_checksums(&self, point: &TruncationPoint) -> io::Result<()> {
+        let TruncationPoint { to, segment, .. } = point;
         self.remove_checksums(|base| base > segment.base)?;
         segment.checksums.truncate(&*segment.file, to - segment.base)
     }
@@ -150,49 +150,49 @@ impl Store {
     /// Removes the checksums of some segments and of their index files. Durable on return.
     pub(crate) fn remove_checksums(&self, is_removed: impl Fn(u64) -> bool) -> io::Result<()> {
         let dir = checksums::dir(&self.log_dir);
-        let mut names = disk::list_if_there(&*self.disk, &dir)?;
-        names.retain(|name| name.split('.').next().and_then(segment::base_of).is_some_and(&is_removed));
+        let mut names = disk::list_if_exists(&*self.disk, &dir)?;
+        names.retain(|name| name.split('.').next().and_then(segment::parse_base).is_some_and(&is_removed));
         names.iter().try_for_each(|name| self.disk.remove(&dir.join(name)))?;
         if names.is_empty() { Ok(()) } else { self.sync_dir(&dir) }
     }
 
-    fn find_place(&self, to: u64, tail: &Tail) -> Result<Place, CutError> {
+    fn find_truncation_point(&self, to: u64, tail: &Tail) -> Result<TruncationPoint, TruncateError> {
         let segments: Vec<_> = self.segments.read().iter().cloned().collect();
         let holds = segments.partition_point(|s| s.base <= to).checked_sub(1).filter(|_| to <= tail.write);
         let Some(i) = holds else {
-            return Err(CutError::Outside { to, begin: self.begin(), end: tail.write });
+            return Err(TruncateError::Outside { to, begin: self.begin(), end: tail.write });
         };
         let segment = segments[i].clone();
         if to == tail.write {
-            return Ok(Place { to, segment, last_time: tail.last_time });
+            return Ok(TruncationPoint { to, segment, last_time: tail.last_time });
         }
         let mut last_time = segments[..i].last().map_or(0, |s| s.last_store_time());
         if to > segment.base {
             // Scan from a nearby known record, to avoid reading the whole segment.
             let near = self.queues.sorted().iter().filter_map(|q| q.last_before(segment.base, to)).max();
-            let kept = Segment::resized(&segment, to - segment.base);
-            let found = scan(&kept, near.unwrap_or(segment.base), |record| {
+            let retained = Segment::resized(&segment, to - segment.base);
+            let found = scan(&retained, near.unwrap_or(segment.base), |record| {
                 last_time = last_time.max(record.store_timestamp);
             })?;
             if found.end != to {
-                return Err(CutError::InRecord { to, before: found.end });
+                return Err(TruncateError::InRecord { to, before: found.end });
             }
         }
-        Ok(Place { to, segment, last_time })
+        Ok(TruncationPoint { to, segment, last_time })
     }
 
     /// Empties the index file of the truncated segment if it covers data past the new end, so that the next start scans
     /// the segment. The file is not removed, because it may be the only source of the next offsets of idle queues.
-    fn shorten_index_file(&self, place: &Place) -> io::Result<()> {
-        let base = place.segment.base;
+    fn shorten_index_file(&self, point: &TruncationPoint) -> io::Result<()> {
+        let base = point.segment.base;
         let rows = match IndexFile::open(&*self.disk, &self.index_dir, base) {
             Ok(None) => return Ok(()),
-            Ok(Some((file, _))) if file.covers <= place.to => return Ok(()),
+            Ok(Some((file, _))) if file.covers <= point.to => return Ok(()),
             Ok(Some((_, rows))) => rows,
             Err(IndexError::Io(e)) => return Err(e),
             Err(e @ IndexError::Damaged(_)) => {
                 warn!(base, "removing an index file that is not usable: {e}");
-                disk::remove_if_there(&*self.disk, &sealed::path(&self.index_dir, base))?;
+                disk::remove_if_exists(&*self.disk, &sealed::path(&self.index_dir, base))?;
                 return self.sync_dir(&self.index_dir);
             }
         };
@@ -204,42 +204,42 @@ impl Store {
     }
 
     /// Truncates within the active segment.
-    fn cut_last(&self, place: &Place, tail: &mut Tail) -> io::Result<Vec<Arc<Queue>>> {
-        let Place { to, segment, last_time } = place;
-        let mut moved = self.queues.sorted();
-        moved.retain(|queue| queue.cut(segment.base, *to, *last_time));
-        tail.keys.cut((to - segment.base) as u32);
-        tail.go_on_at(Tail::new(segment.clone(), *to, *last_time, tail.keys.clone()));
+    fn truncate_active(&self, point: &TruncationPoint, tail: &mut Tail) -> io::Result<Vec<Arc<Queue>>> {
+        let TruncationPoint { to, segment, last_time } = point;
+        let mut changed = self.queues.sorted();
+        changed.retain(|queue| queue.truncate(segment.base, *to, *last_time));
+        tail.keys.truncate((to - segment.base) as u32);
+        tail.reposition(Tail::new(segment.clone(), *to, *last_time, tail.keys.clone()));
         segment.set_last_store_time(*last_time);
-        segment.forget_synced();
+        segment.reset_synced();
         // The file is briefly short during truncation. With the spare after it, recovery would find a gap.
-        self.remove_segments_behind(segment.base)?;
-        torn::cut(segment, *to)?;
-        Ok(moved)
+        self.remove_segments_after(segment.base)?;
+        torn::truncate(segment, *to)?;
+        Ok(changed)
     }
 
     /// Removes the later segments, truncates the one that holds the new end, and reruns recovery.
-    fn cut_through(&self, place: &Place, tail: &mut Tail) -> io::Result<Vec<Arc<Queue>>> {
-        let folders = self.folders();
-        self.remove_behind(place.segment.base, &folders)?;
+    fn truncate_and_recover(&self, point: &TruncationPoint, tail: &mut Tail) -> io::Result<Vec<Arc<Queue>>> {
+        let context = self.recovery_context();
+        self.remove_files_after(point.segment.base, &context)?;
         // A crash in an earlier attempt and a smaller segment size since then can leave no room for a blank, and a segment
         // without that room counts as complete.
-        let size = place.segment.size.max(place.to - place.segment.base + BLANK_HEAD as u64);
-        torn::cut(&Segment::resized(&place.segment, size), place.to)?;
-        let found = recover::recover(&folders, &self.config, &self.dropped).map_err(io::Error::other)?;
-        if found.end != place.to {
-            return Err(io::Error::other(format!("what is left ends at {}", found.end)));
+        let size = point.segment.size.max(point.to - point.segment.base + BLANK_HEAD as u64);
+        torn::truncate(&Segment::resized(&point.segment, size), point.to)?;
+        let found = recover::recover(&context, &self.config, &self.dropped).map_err(io::Error::other)?;
+        if found.end != point.to {
+            return Err(io::Error::other(format!("the truncated log ends at {}", found.end)));
         }
-        self.go_on_with(found, tail)
+        self.install_recovered(found, tail)
     }
 
-    fn remove_behind(&self, base: u64, at: &Folders<'_>) -> io::Result<()> {
+    fn remove_files_after(&self, base: u64, context: &RecoveryContext<'_>) -> io::Result<()> {
         // An index file proves that the log before it was complete, so remove it before that stops being true.
-        for later in index_bases(at)?.into_iter().rev().take_while(|b| *b > base) {
+        for later in index_bases(context)?.into_iter().rev().take_while(|b| *b > base) {
             self.disk.remove(&sealed::path(&self.index_dir, later))?;
         }
         self.sync_dir(&self.index_dir)?;
-        self.remove_segments_behind(base)
+        self.remove_segments_after(base)
     }
 
     fn remove_segments_behind(&self, base: u64) -> io::Result<()> {
@@ -256,26 +256,26 @@ impl Store {
 
     /// Installs the result of a recovery. Existing `Queue` objects are updated in place, because other components hold
     /// references to them.
-    pub(crate) fn go_on_with(&self, found: Recovered, tail: &mut Tail) -> io::Result<Vec<Arc<Queue>>> {
+    pub(crate) fn install_recovered(&self, found: Recovered, tail: &mut Tail) -> io::Result<Vec<Arc<Queue>>> {
         let last = found.segments.last().cloned().ok_or_else(|| io::Error::from(io::ErrorKind::NotFound))?;
-        let moved = self.queues.take_over(&found.queues);
+        let changed = self.queues.replace_with(&found.queues);
         *self.keys.write() = found.segments.iter().map(|s| s.base).zip(found.keys).collect();
         *self.holes.lock() = found.holes;
-        found.damaged.iter().for_each(|blocks| self.note_damage(blocks));
+        found.damaged.iter().for_each(|blocks| self.record_damage(blocks));
         *self.pending_seals.lock() = found.unsealed.into();
         self.sealed.notify_all();
-        tail.go_on_at(Tail::new(last, found.end, found.last_time, found.active_keys));
-        self.end_with(|segments| *segments = found.segments.into(), found.end);
-        Ok(moved)
+        tail.reposition(Tail::new(last, found.end, found.last_time, found.active_keys));
+        self.set_end(|segments| *segments = found.segments.into(), found.end);
+        Ok(changed)
     }
 
     /// Changes the segment list and the log's end under one lock, so that readers see them consistently.
-    fn end_with(&self, change: impl FnOnce(&mut VecDeque<Arc<Segment>>), to: u64) {
+    fn set_end(&self, change: impl FnOnce(&mut VecDeque<Arc<Segment>>), to: u64) {
         let mut segments = self.segments.write();
         change(&mut segments);
         self.written.store(to, Ordering::Release);
         drop(segments);
         self.queues.confirmed.end_at(to);
-        self.cache.write().cut(to);
+        self.cache.write().truncate(to);
     }
 }

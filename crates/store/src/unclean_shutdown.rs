@@ -20,7 +20,7 @@ use crate::store::Store;
 /// The persisted state of the store's latest run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Use {
+struct RunState {
     /// The kernel's boot id during that run.
     boot_id: String,
     /// A power loss cannot lose acknowledged data: every acknowledgement waits for the flush, or the store was closed.
@@ -28,52 +28,62 @@ struct Use {
     doubtful: bool,
 }
 
-impl Use {
-    fn next(last: Option<&Use>, boot_id: &str, safe: bool) -> Use {
-        let doubtful = last.is_some_and(|last| last.doubtful || (!last.safe && last.boot_id != boot_id));
-        Use { boot_id: boot_id.to_owned(), safe, doubtful }
+impl RunState {
+    fn next(last: Option<&RunState>, boot_id: &str, safe: bool) -> RunState {
+        let unclean = last.is_some_and(|last| last.unclean || (!last.safe && last.boot_id != boot_id));
+        RunState { boot_id: boot_id.to_owned(), safe, unclean }
     }
 }
 
 /// Tracks whether the log may have lost its end. The file needs no mirror, because a damaged or missing file counts as
 /// an unclean shutdown.
-pub(crate) struct Doubt {
+pub(crate) struct UncleanShutdown {
     path: PathBuf,
-    last: Mutex<Option<Use>>,
+    last: Mutex<Option<RunState>>,
     /// Held during a write. Readers do not take it, because heartbeats must continue while the disk is stalled.
-    changing: Mutex<()>,
+    write_lock: Mutex<()>,
     /// Whether `last` was recorded by this process.
     is_own: AtomicBool,
 }
 
-impl Doubt {
+impl UncleanShutdown {
     /// Loads the state. Set `has_epochs` if the store has run in controller mode, in which case the file must exist.
-    pub fn load(disk: &dyn Disk, dir: &Path, has_epochs: bool) -> io::Result<Doubt> {
+    pub fn load(disk: &dyn Disk, dir: &Path, has_epochs: bool) -> io::Result<UncleanShutdown> {
         let path = dir.join("doubt.json");
         let last = match disk::read_all(disk, &path)?.map(|text| serde_json::from_slice(&text)) {
             Some(Ok(last)) => Some(last),
             None if !has_epochs => None,
             _ => {
                 warn!(path = %path.display(), "the file is damaged or missing; the log may have lost its end");
-                Some(Use { boot_id: String::new(), safe: false, doubtful: true })
+                Some(RunState { boot_id: String::new(), safe: false, unclean: true })
             }
         };
-        Ok(Doubt { path, last: Mutex::new(last), changing: Mutex::default(), is_own: AtomicBool::new(false) })
+        Ok(UncleanShutdown {
+            path,
+            last: Mutex::new(last),
+            write_lock: Mutex::default(),
+            is_own: AtomicBool::new(false),
+        })
     }
 
-    /// Notes that the store has lost something, if anybody has said how it is used. Durable on return.
-    pub fn raise(&self, disk: &dyn Disk, dir: &Path) -> io::Result<()> {
-        let changed = self.change(disk, |last| last.map(|last| Use { doubtful: true, ..last.clone() }))?;
+    /// Records that the store may have lost data. Has no effect if no run was ever recorded. Durable on return.
+    pub fn mark(&self, disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+        let changed =
+            self.change(disk, |last| last.map(|last| RunState { unclean: true, ..last.clone() }))?;
         if changed { disk.sync_dir(dir) } else { Ok(()) }
     }
 
-    /// Says whether anything has changed. Durable once the directory is synced.
-    fn change(&self, disk: &dyn Disk, next: impl FnOnce(Option<&Use>) -> Option<Use>) -> io::Result<bool> {
-        let _one = self.changing.lock();
+    /// Replaces the state and returns whether it changed. Durable once the directory is synced.
+    fn change(
+        &self,
+        disk: &dyn Disk,
+        next: impl FnOnce(Option<&RunState>) -> Option<RunState>,
+    ) -> io::Result<bool> {
+        let _guard = self.write_lock.lock();
         let last = self.last.lock().clone();
         let next = next(last.as_ref());
         if next != last {
-            disk::put_in_place(disk, &self.path, &serde_json::to_vec(&next)?)?;
+            disk::replace_without_dir_sync(disk, &self.path, &serde_json::to_vec(&next)?)?;
             self.last.lock().clone_from(&next);
         }
         Ok(next != last)
@@ -87,47 +97,47 @@ impl Store {
     ///
     /// # Errors
     /// Disk errors. The previous state is retained.
-    pub fn note_use(&self, boot_id: &str, flushes: bool) -> io::Result<bool> {
+    pub fn record_run(&self, boot_id: &str, flushes: bool) -> io::Result<bool> {
         if flushes {
             // Earlier acknowledgements may not have waited for a flush.
             self.flush_now();
         }
-        self.change_doubt(|last| Some(Use::next(last, boot_id, flushes)))?;
-        self.doubt.is_own.store(true, Ordering::Relaxed);
-        Ok(self.is_doubtful())
+        self.update_run_state(|last| Some(RunState::next(last, boot_id, flushes)))?;
+        self.unclean_shutdown.is_own.store(true, Ordering::Relaxed);
+        Ok(self.is_unclean())
     }
 
     /// Returns whether the log may have lost its end. False if no run was ever recorded.
-    pub fn is_doubtful(&self) -> bool {
-        self.doubt.last.lock().as_ref().is_some_and(|last| last.doubtful)
+    pub fn is_unclean(&self) -> bool {
+        self.unclean_shutdown.last.lock().as_ref().is_some_and(|last| last.unclean)
     }
 
     /// Records an unclean shutdown, because data was found to be lost. Durable on return.
     ///
     /// # Errors
     /// Disk errors.
-    pub fn raise_doubt(&self) -> io::Result<()> {
-        self.doubt.raise(&*self.disk, &self.config.dir)
+    pub fn mark_unclean(&self) -> io::Result<()> {
+        self.unclean_shutdown.mark(&*self.disk, &self.config.dir)
     }
 
     /// Clears the unclean shutdown state once the log has regained all data that it may have lost. Durable on return.
     ///
     /// # Errors
     /// Disk errors. The state is unchanged.
-    pub fn clear_doubt(&self) -> io::Result<()> {
-        self.change_doubt(|last| last.map(|last| Use { doubtful: false, ..last.clone() }))
+    pub fn clear_unclean(&self) -> io::Result<()> {
+        self.update_run_state(|last| last.map(|last| RunState { unclean: false, ..last.clone() }))
     }
 
     /// Records a clean shutdown. The whole log must be durable.
-    pub(crate) fn note_close(&self) -> io::Result<()> {
-        match self.doubt.is_own.load(Ordering::Relaxed) {
-            true => self.change_doubt(|last| last.map(|last| Use { safe: true, ..last.clone() })),
+    pub(crate) fn record_clean_shutdown(&self) -> io::Result<()> {
+        match self.unclean_shutdown.is_own.load(Ordering::Relaxed) {
+            true => self.update_run_state(|last| last.map(|last| RunState { safe: true, ..last.clone() })),
             false => Ok(()),
         }
     }
 
-    fn change_doubt(&self, next: impl FnOnce(Option<&Use>) -> Option<Use>) -> io::Result<()> {
-        let changed = self.doubt.change(&*self.disk, next)?;
+    fn update_run_state(&self, next: impl FnOnce(Option<&RunState>) -> Option<RunState>) -> io::Result<()> {
+        let changed = self.unclean_shutdown.change(&*self.disk, next)?;
         if changed { self.sync_dir(&self.config.dir) } else { Ok(()) }
     }
 }
@@ -137,16 +147,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_machine_that_went_down_under_unflushed_answers_leaves_a_doubt() {
-        for (boot_id, safe, was_doubtful, want) in [
+    fn only_a_reboot_with_unflushed_acks_is_unclean() {
+        for (boot_id, safe, was_unclean, want) in [
             ("a", false, false, false),
             ("b", true, false, false),
             ("b", false, false, true),
             ("a", true, true, true),
         ] {
-            let last = Use { boot_id: boot_id.to_owned(), safe, doubtful: was_doubtful };
-            assert_eq!(Use::next(Some(&last), "a", false).doubtful, want, "{last:?}");
+            let last = RunState { boot_id: boot_id.to_owned(), safe, unclean: was_unclean };
+            assert_eq!(RunState::next(Some(&last), "a", false).unclean, want, "{last:?}");
         }
-        assert!(!Use::next(None, "a", false).doubtful);
+        assert!(!RunState::next(None, "a", false).unclean);
     }
 }

@@ -31,11 +31,11 @@ pub enum Fault {
 #[derive(Clone)]
 pub struct FaultyDisk {
     inner: Arc<dyn Disk>,
-    trouble: Arc<Mutex<Trouble>>,
+    state: Arc<Mutex<FaultState>>,
 }
 
 #[derive(Default)]
-struct Trouble {
+struct FaultState {
     faults: Vec<Fault>,
     /// Mutating operations left before the simulated crash.
     changes_left: Option<u64>,
@@ -66,22 +66,22 @@ fn dead() -> io::Error {
 impl FaultyDisk {
     /// Wraps a disk; it has no faults yet.
     pub fn new(inner: Arc<dyn Disk>) -> FaultyDisk {
-        FaultyDisk { inner, trouble: Arc::default() }
+        FaultyDisk { inner, state: Arc::default() }
     }
 
     /// Enables a fault.
     pub fn begin(&self, fault: Fault) {
-        self.trouble.lock().faults.push(fault);
+        self.state.lock().faults.push(fault);
     }
 
     /// Disables a fault.
     pub fn end(&self, fault: Fault) {
-        self.trouble.lock().faults.retain(|f| *f != fault);
+        self.state.lock().faults.retain(|f| *f != fault);
     }
 
     /// Disables all faults, including the simulated crash.
     pub fn heal(&self) {
-        *self.trouble.lock() = Trouble::default();
+        *self.state.lock() = FaultState::default();
     }
 
     /// Simulates a process kill after `changes` more mutating operations. If the last one is a write, only half of it

@@ -27,7 +27,7 @@ struct MemoryFile(Mutex<Content>);
 
 #[derive(Default)]
 struct Content {
-    now: Vec<u8>,
+    current: Vec<u8>,
     durable: Vec<u8>,
     /// The position of a byte that cannot be read until it is written.
     unreadable: Option<usize>,
@@ -61,36 +61,36 @@ impl MemoryDisk {
         state.locks.clear();
         let names: BTreeSet<PathBuf> =
             state.names.keys().chain(state.durable_names.keys()).cloned().collect();
-        let mut kept = BTreeMap::new();
+        let mut surviving = BTreeMap::new();
         for name in names {
-            let (now, durable) = (state.names.get(&name), state.durable_names.get(&name));
-            let same = matches!((now, durable), (Some(a), Some(b)) if Arc::ptr_eq(a, b));
-            let file = if same || random(&mut seed) { now } else { durable };
+            let (current, durable) = (state.names.get(&name), state.durable_names.get(&name));
+            let same = matches!((current, durable), (Some(a), Some(b)) if Arc::ptr_eq(a, b));
+            let file = if same || random(&mut seed) { current } else { durable };
             if let Some(file) = file {
-                kept.insert(name, file.clone());
+                surviving.insert(name, file.clone());
             }
         }
-        kept.values().for_each(|file| file.lose_power(&mut seed));
-        state.durable_names.clone_from(&kept);
-        state.names = kept;
+        surviving.values().for_each(|file| file.lose_power(&mut seed));
+        state.durable_names.clone_from(&surviving);
+        state.names = surviving;
     }
 }
 
 impl MemoryFile {
     fn lose_power(&self, seed: &mut u64) {
         let mut content = self.0.lock();
-        let mut kept = content.durable.clone();
-        if content.now.len() != kept.len() && random(seed) {
-            kept.resize(content.now.len(), 0);
+        let mut surviving = content.durable.clone();
+        if content.current.len() != surviving.len() && random(seed) {
+            surviving.resize(content.current.len(), 0);
         }
-        for at in (0..content.now.len().min(kept.len())).step_by(PAGE) {
-            let end = (at + PAGE).min(content.now.len()).min(kept.len());
-            if kept[at..end] != content.now[at..end] && random(seed) {
-                kept[at..end].copy_from_slice(&content.now[at..end]);
+        for at in (0..content.current.len().min(surviving.len())).step_by(PAGE) {
+            let end = (at + PAGE).min(content.current.len()).min(surviving.len());
+            if surviving[at..end] != content.current[at..end] && random(seed) {
+                surviving[at..end].copy_from_slice(&content.current[at..end]);
             }
         }
-        content.now.clone_from(&kept);
-        content.durable = kept;
+        content.current.clone_from(&surviving);
+        content.durable = surviving;
     }
 }
 
@@ -101,7 +101,7 @@ fn random(seed: &mut u64) -> bool {
 
 impl State {
     fn used(&self) -> u64 {
-        self.names.values().map(|f| f.0.lock().now.len() as u64).sum()
+        self.names.values().map(|f| f.0.lock().current.len() as u64).sum()
     }
 }
 
@@ -122,7 +122,7 @@ impl Disk for MemoryDisk {
             }
         };
         if create == Create::Fresh {
-            file.0.lock().now.clear();
+            file.0.lock().current.clear();
         }
         Ok(Arc::new(Handle { disk: self.clone(), file }))
     }
@@ -186,13 +186,13 @@ struct Handle {
 impl Handle {
     fn extend(&self, len: usize) -> io::Result<()> {
         let state = self.disk.0.lock();
-        let missing = len.saturating_sub(self.file.0.lock().now.len()) as u64;
+        let missing = len.saturating_sub(self.file.0.lock().current.len()) as u64;
         if missing > 0 && state.used() + missing > state.capacity {
             return Err(io::ErrorKind::StorageFull.into());
         }
         let mut content = self.file.0.lock();
-        if content.now.len() < len {
-            content.now.resize(len, 0);
+        if content.current.len() < len {
+            content.current.resize(len, 0);
         }
         Ok(())
     }
@@ -203,14 +203,14 @@ impl File for Handle {
         let at = at as usize;
         self.extend(at + bytes.len())?;
         let mut content = self.file.0.lock();
-        content.now[at..at + bytes.len()].copy_from_slice(bytes);
+        content.current[at..at + bytes.len()].copy_from_slice(bytes);
         content.unreadable.take_if(|byte| (at..at + bytes.len()).contains(byte));
         Ok(())
     }
 
     fn read_at(&self, buffer: &mut [u8], at: u64) -> io::Result<usize> {
         let content = self.file.0.lock();
-        let from = content.now.get(at as usize..).unwrap_or_default();
+        let from = content.current.get(at as usize..).unwrap_or_default();
         let n = from.len().min(buffer.len());
         if content.unreadable.is_some_and(|byte| (at as usize..at as usize + n).contains(&byte)) {
             return Err(rustix::io::Errno::IO.into());
@@ -225,8 +225,8 @@ impl File for Handle {
 
     fn sync(&self) -> io::Result<()> {
         let mut content = self.file.0.lock();
-        let now = content.now.clone();
-        content.durable = now;
+        let current = content.current.clone();
+        content.durable = current;
         Ok(())
     }
 
@@ -235,12 +235,12 @@ impl File for Handle {
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.file.0.lock().now.truncate(len as usize);
+        self.file.0.lock().current.truncate(len as usize);
         self.extend(len as usize)
     }
 
     fn len(&self) -> io::Result<u64> {
-        Ok(self.file.0.lock().now.len() as u64)
+        Ok(self.file.0.lock().current.len() as u64)
     }
 }
 
@@ -249,7 +249,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn power_loss_keeps_what_was_synced_and_anything_of_the_rest() {
+    fn power_loss_keeps_synced_data_and_may_drop_the_rest() {
         let disk = MemoryDisk::new(1 << 20);
         let dir = Path::new("/d");
         let file = disk.open(&dir.join("kept"), Create::IfMissing).unwrap();

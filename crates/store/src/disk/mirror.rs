@@ -9,19 +9,19 @@ use std::path::{Path, PathBuf};
 
 use tracing::warn;
 
-use super::{Disk, put_in_place, read_all, remove_if_there};
+use super::{Disk, read_all, remove_if_exists, replace_without_dir_sync};
 
 /// Replaces the file and its copy. Durable once the directory is synced.
 pub fn write(disk: &dyn Disk, path: &Path, json: &[u8]) -> io::Result<()> {
     let content = [json, b"\n"].concat();
-    put_in_place(disk, path, &content)?;
+    replace_without_dir_sync(disk, path, &content)?;
     // Write the copy last: until it is replaced, readers get the old content.
     let crc = format!("{:08x}", crc32fast::hash(&content));
-    put_in_place(disk, &copy_path(path), &[crc.as_bytes(), &content].concat()).map(drop)
+    replace_without_dir_sync(disk, &copy_path(path), &[crc.as_bytes(), &content].concat()).map(drop)
 }
 
 /// Returns the authoritative content, and whether both files have it. Writes nothing.
-pub fn find(disk: &dyn Disk, path: &Path) -> io::Result<Option<(Vec<u8>, bool)>> {
+pub fn read(disk: &dyn Disk, path: &Path) -> io::Result<Option<(Vec<u8>, bool)>> {
     let copy = read_all(disk, &copy_path(path))?.and_then(|copy| {
         let (crc, content) = copy.split_at_checked(8)?;
         (format!("{:08x}", crc32fast::hash(content)).as_bytes() == crc).then(|| content.to_vec())
@@ -47,7 +47,7 @@ pub fn restore(disk: &dyn Disk, path: &Path, content: &[u8]) {
 /// Removes the copy if the primary file is missing. For files that an administrator may delete on purpose.
 pub fn accept_removal(disk: &dyn Disk, path: &Path) -> io::Result<()> {
     match read_all(disk, path)? {
-        None => remove_if_there(disk, &copy_path(path)),
+        None => remove_if_exists(disk, &copy_path(path)),
         Some(_) => Ok(()),
     }
 }

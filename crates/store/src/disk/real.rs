@@ -89,8 +89,8 @@ pub fn boot_id() -> io::Result<String> {
 
 /// Computes the space without the blocks reserved for root, like `df` and Java's `getDiskPartitionSpaceUsedPercent`.
 fn usable(blocks: u64, free: u64, available: u64, size: u64) -> Space {
-    let taken = blocks.saturating_sub(free);
-    Space { total: (taken + available) * size, free: available * size }
+    let used = blocks.saturating_sub(free);
+    Space { total: (used + available) * size, free: available * size }
 }
 
 /// Writes all slices, continuing after short writes.
@@ -187,20 +187,24 @@ mod tests {
 
     #[test]
     fn a_short_write_is_continued_where_it_ended() {
-        for most in 0..=10 {
+        for max_write in 0..=10 {
             let mut file = [b'.'; 12];
             let mut slices = [&b"record"[..], b"000"].map(io::IoSlice::new);
             let written = write_all_slices(&mut slices, 2, |slices, at| {
                 let at = at as usize;
-                io::Write::write_vectored(&mut &mut file[at..(at + most).min(12)], slices)
+                io::Write::write_vectored(&mut &mut file[at..(at + max_write).min(12)], slices)
             });
-            let expected = if most > 0 { Ok(b"..record000.") } else { Err(io::ErrorKind::WriteZero) };
-            assert_eq!(written.map(|()| &file).map_err(|e| e.kind()), expected, "{most} bytes at a time");
+            let expected = if max_write > 0 { Ok(b"..record000.") } else { Err(io::ErrorKind::WriteZero) };
+            assert_eq!(
+                written.map(|()| &file).map_err(|e| e.kind()),
+                expected,
+                "{max_write} bytes at a time"
+            );
         }
     }
 
     #[test]
-    fn blocks_kept_for_root_do_not_make_a_disk_look_full() {
+    fn blocks_reserved_for_root_do_not_count_as_used() {
         let space = usable(1_000, 780, 140, 4_096);
         assert_eq!(space, Space { total: 360 * 4_096, free: 140 * 4_096 });
         assert_eq!(space.used_percent(), 61);

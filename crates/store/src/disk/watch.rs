@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 /// How long the disk is reported as failing after a failed write.
-const FAILURE_LASTS: Duration = Duration::from_secs(10);
+const FAILURE_WINDOW: Duration = Duration::from_secs(10);
 
 /// Counts in-flight operations in two generations. The [`Observer`] starts a new generation only when the previous one
 /// has drained, so a stalled operation is detected even while later ones complete.
@@ -46,7 +46,7 @@ impl Activity {
 
 /// The health of a disk.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Condition {
+pub struct DiskHealth {
     /// The oldest operation in progress has lasted at least this long.
     pub stalled: Duration,
     /// Whether a write failed recently.
@@ -69,7 +69,7 @@ impl Observer {
     }
 
     /// Samples `activity` and returns the disk's current health.
-    pub fn look(&mut self, activity: &Activity, now: Instant) -> Condition {
+    pub fn poll(&mut self, activity: &Activity, now: Instant) -> DiskHealth {
         let previous = activity.generation.load(Relaxed) + 1;
         if activity.in_progress[previous % 2].load(Relaxed) == 0 {
             activity.generation.store(previous, Relaxed);
@@ -79,9 +79,9 @@ impl Observer {
         if std::mem::replace(&mut self.failures, failures) != failures {
             self.failed_at = Some(now);
         }
-        Condition {
+        DiskHealth {
             stalled: now.saturating_duration_since(self.generation_began),
-            failing: self.failed_at.is_some_and(|at| now < at + FAILURE_LASTS),
+            failing: self.failed_at.is_some_and(|at| now < at + FAILURE_WINDOW),
         }
     }
 }
@@ -91,11 +91,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_operation_that_hangs_is_seen_while_others_overtake_it() {
+    fn stalled_operation_is_detected_while_later_ones_complete() {
         let (activity, start) = (Activity::new(), Instant::now());
         let mut observer = Observer::new(start);
         let mut stalled =
-            |seconds| observer.look(&activity, start + Duration::from_secs(seconds)).stalled.as_secs();
+            |seconds| observer.poll(&activity, start + Duration::from_secs(seconds)).stalled.as_secs();
         assert_eq!(stalled(5), 0);
         activity.run(|| {
             let seen = [6, 7, 9].map(|seconds| activity.run(|| stalled(seconds)));
@@ -108,7 +108,7 @@ mod tests {
     fn a_failed_write_counts_for_ten_seconds_and_a_full_disk_not_at_all() {
         let (activity, start) = (Activity::new(), Instant::now());
         let mut observer = Observer::new(start);
-        let mut failing = |seconds| observer.look(&activity, start + Duration::from_secs(seconds)).failing;
+        let mut failing = |seconds| observer.poll(&activity, start + Duration::from_secs(seconds)).failing;
         activity.write::<()>(|| Err(io::ErrorKind::StorageFull.into())).unwrap_err();
         assert!(!failing(1));
         activity.write::<()>(|| Err(io::Error::other("EIO"))).unwrap_err();

@@ -3,54 +3,54 @@
 
 use super::queue::Entry;
 
-const PIECE: usize = 1024;
+const CHUNK_LEN: usize = 1024;
 
 /// Entries in the order of their queue offsets.
 #[derive(Default)]
-pub(super) struct Active {
-    full: Vec<Vec<Compact>>,
+pub(super) struct ActiveEntries {
+    full: Vec<Vec<CompactEntry>>,
     /// Separate from `full`, to save a pointer dereference per append.
-    last: Vec<Compact>,
+    last: Vec<CompactEntry>,
 }
 
 /// A 16-byte entry that omits the queue offset and segment base, which its part holds.
 #[derive(Clone, Copy)]
-pub(super) struct Compact {
+pub(super) struct CompactEntry {
     pub relative: u32,
     pub size: u32,
     tags_code: i64,
 }
 
-impl Active {
+impl ActiveEntries {
     #[inline]
     pub fn push(&mut self, relative: u32, size: u32, tags_code: i64) {
         // The first chunk starts small, because most queues have few messages per segment.
-        if self.last.len() == PIECE {
-            self.full.push(std::mem::replace(&mut self.last, Vec::with_capacity(PIECE)));
+        if self.last.len() == CHUNK_LEN {
+            self.full.push(std::mem::replace(&mut self.last, Vec::with_capacity(CHUNK_LEN)));
         }
-        self.last.push(Compact { relative, size, tags_code });
+        self.last.push(CompactEntry { relative, size, tags_code });
     }
 
-    fn piece(&self, number: usize) -> &[Compact] {
+    fn chunk(&self, number: usize) -> &[CompactEntry] {
         self.full.get(number).unwrap_or(&self.last)
     }
 
-    pub fn get(&self, i: usize) -> Compact {
-        self.piece(i / PIECE)[i % PIECE]
+    pub fn get(&self, i: usize) -> CompactEntry {
+        self.chunk(i / CHUNK_LEN)[i % CHUNK_LEN]
     }
 
     /// Returns the number of leading entries that match `predicate`. The matching entries must form a prefix.
-    pub fn count_while(&self, is_so: impl Fn(&Compact) -> bool) -> usize {
-        let whole = self.full.partition_point(|piece| is_so(&piece[PIECE - 1]));
-        whole * PIECE + self.piece(whole).partition_point(is_so)
+    pub fn count_while(&self, predicate: impl Fn(&CompactEntry) -> bool) -> usize {
+        let whole = self.full.partition_point(|chunk| predicate(&chunk[CHUNK_LEN - 1]));
+        whole * CHUNK_LEN + self.chunk(whole).partition_point(predicate)
     }
 
     pub fn truncate(&mut self, n: usize) {
-        let whole = (n / PIECE).min(self.full.len());
-        if let Some(piece) = self.full.drain(whole..).next() {
-            self.last = piece;
+        let whole = (n / CHUNK_LEN).min(self.full.len());
+        if let Some(chunk) = self.full.drain(whole..).next() {
+            self.last = chunk;
         }
-        self.last.truncate(n - whole * PIECE);
+        self.last.truncate(n - whole * CHUNK_LEN);
     }
 
     /// Appends `n` entries, starting at queue offset `from`, to `out`. `first` is the queue offset of entry 0.

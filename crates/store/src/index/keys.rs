@@ -56,7 +56,7 @@ pub fn of_record<'p>(uniq_key: Option<&'p str>, keys: Option<&'p str>) -> impl I
     std::iter::from_fn(next).filter(|key| !key.is_empty())
 }
 
-const PIECE: usize = 4096;
+const CHUNK_LEN: usize = 4096;
 
 /// Keys of the segment being written.
 #[derive(Default)]
@@ -64,26 +64,26 @@ pub(crate) struct ActiveKeys(RwLock<Vec<Vec<KeyEntry>>>);
 
 impl ActiveKeys {
     pub fn push_all(&self, mut keys: &[KeyEntry]) {
-        let mut pieces = self.0.write();
+        let mut chunks = self.0.write();
         while !keys.is_empty() {
-            match pieces.last_mut() {
-                Some(piece) if piece.len() < PIECE => {
-                    let (fitting, rest) = keys.split_at(keys.len().min(PIECE - piece.len()));
-                    piece.extend_from_slice(fitting);
+            match chunks.last_mut() {
+                Some(chunk) if chunk.len() < CHUNK_LEN => {
+                    let (fitting, rest) = keys.split_at(keys.len().min(CHUNK_LEN - chunk.len()));
+                    chunk.extend_from_slice(fitting);
                     keys = rest;
                 }
                 last => {
-                    let piece = Vec::with_capacity(if last.is_none() { 64 } else { PIECE });
-                    pieces.push(piece);
+                    let chunk = Vec::with_capacity(if last.is_none() { 64 } else { CHUNK_LEN });
+                    chunks.push(chunk);
                 }
             }
         }
     }
 
     /// Removes the keys of records at or after a relative position.
-    pub fn cut(&self, relative: u32) {
+    pub fn truncate(&self, relative: u32) {
         // Check every key: those loaded from an index file are sorted by hash, not by position.
-        self.0.write().iter_mut().for_each(|piece| piece.retain(|key| key.relative < relative));
+        self.0.write().iter_mut().for_each(|chunk| chunk.retain(|key| key.relative < relative));
     }
 
     /// Returns all keys, sorted by hash and then by position.
@@ -96,8 +96,8 @@ impl ActiveKeys {
         let mut found = Vec::new();
         let mut at = 0;
         // Lock once per chunk, because the lock blocks appends.
-        while let Some(piece) = self.0.read().get(at) {
-            found.extend(piece.iter().filter(|k| k.hash == hash).map(|k| k.relative));
+        while let Some(chunk) = self.0.read().get(at) {
+            found.extend(chunk.iter().filter(|k| k.hash == hash).map(|k| k.relative));
             at += 1;
         }
         found
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn hashes_are_the_ones_on_disk_and_differ() {
+    fn hashes_are_stable_and_distinct() {
         assert_eq!(
             [hash("T", "k"), hash("", ""), hash("BenchmarkTest", "0123456789ABCDEF0123456789ABCDEF")],
             HASHES
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn the_rest_of_any_length_counts_as_if_padded_with_zeros() {
+    fn remainder_is_hashed_as_if_zero_padded() {
         let step = |h: u64, word: u64| (h ^ word).wrapping_mul(FACTOR).rotate_left(29);
         for len in 0..=24 {
             let mut padded: Vec<u8> = (0..len as u8).map(|i| 0xF1 - i).collect();

@@ -18,7 +18,7 @@ pub(super) struct Part {
 }
 
 pub(super) enum Body {
-    Active(Active),
+    Active(ActiveEntries),
     Sealed { file: Arc<IndexFile>, at: u64 },
 }
 
@@ -29,7 +29,7 @@ impl Part {
         match &self.body {
             _ if at <= self.segment => 0,
             Body::Active(active) => {
-                let end = |entry: &Compact| self.segment + entry.relative as u64 + entry.size as u64;
+                let end = |entry: &CompactEntry| self.segment + entry.relative as u64 + entry.size as u64;
                 active.count_while(|entry| end(entry) <= at) as u64
             }
             Body::Sealed { file, .. } if file.covers <= at => self.count as u64,
@@ -79,10 +79,10 @@ impl Parts {
     }
 
     /// Returns the number of leading parts that match `predicate`. The matching parts must form a prefix.
-    pub fn partition_point(&self, is_so: impl Fn(&Part) -> bool) -> usize {
+    pub fn partition_point(&self, predicate: impl Fn(&Part) -> bool) -> usize {
         match &self.newest {
-            Some(newest) if is_so(newest) => self.older.len() + 1,
-            _ => self.older.partition_point(is_so),
+            Some(newest) if predicate(newest) => self.older.len() + 1,
+            _ => self.older.partition_point(predicate),
         }
     }
 
@@ -98,8 +98,8 @@ impl Parts {
         self.older.extend(self.newest.replace(part));
     }
 
-    pub fn pop_back_if(&mut self, is_so: impl FnOnce(&mut Part) -> bool) -> Option<Part> {
-        let part = self.newest.take_if(is_so)?;
+    pub fn pop_back_if(&mut self, predicate: impl FnOnce(&mut Part) -> bool) -> Option<Part> {
+        let part = self.newest.take_if(predicate)?;
         self.newest = self.older.pop_back();
         Some(part)
     }

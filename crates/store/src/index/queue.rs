@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use parking_lot::RwLock;
 use tracing::warn;
 
-use super::active::Active;
+use super::active::ActiveEntries;
 use super::parts::{Body, Part, Parts};
 use super::sealed::{ENTRY, IndexFile};
 use crate::confirmed::Confirmed;
@@ -140,7 +140,7 @@ impl Queue {
                         (n, None)
                     }
                     Body::Sealed { file, at } => {
-                        (n, Some((file.clone(), at + (from - part.first) * ENTRY as u64)))
+                        (n, Some((file.clone(), at + (from - part.first) * ENTRY_LEN as u64)))
                     }
                 }
             };
@@ -155,17 +155,13 @@ impl Queue {
 
     /// Returns the queue offsets of the records that overlap a range of the log. May block on disk I/O.
     pub(crate) fn offsets_in(&self, range: &Range<u64>) -> Range<u64> {
-        let (first, behind) = {
+        let (first, end) = {
             let inner = self.inner.read();
             (inner.end_at(range.start), inner.end_at(range.end))
         };
         let mut next = Vec::new();
-        let is_read = self.entries(behind, 1, true, &mut next).is_ok();
-        first
-            ..next
-                .first()
-                .filter(|e| is_read && e.physical < range.end)
-                .map_or(behind, |e| e.queue_offset + 1)
+        let is_read = self.entries(end, 1, true, &mut next).is_ok();
+        first..next.first().filter(|e| is_read && e.physical < range.end).map_or(end, |e| e.queue_offset + 1)
     }
 
     /// Returns the offsets that are missing between its first and its last record.
@@ -212,7 +208,7 @@ impl Queue {
             part.max_time = part.max_time.max(time);
             return false;
         }
-        let mut active = Active::default();
+        let mut active = ActiveEntries::default();
         active.push(relative, entry.size, entry.tags_code);
         let first = entry.queue_offset;
         inner.parts.push_back(Part {
@@ -243,11 +239,13 @@ impl Queue {
 
     /// Removes the entries at or after `to` in the active segment. `last_time` is the store time of the preceding
     /// record. Returns whether any were removed.
-    pub(crate) fn cut(&self, segment: u64, to: u64, last_time: i64) -> bool {
+    pub(crate) fn truncate(&self, segment: u64, to: u64, last_time: i64) -> bool {
         let mut inner = self.inner.write();
         let before = inner.next;
         while let Some(mut part) = inner.parts.pop_back_if(|part| part.segment == segment) {
-            let Body::Active(active) = &mut part.body else { unreachable!("its segment is written to") };
+            let Body::Active(active) = &mut part.body else {
+                unreachable!("the active segment is indexed in memory")
+            };
             let kept = active.count_while(|entry| segment + (entry.relative as u64) < to);
             active.truncate(kept);
             part.count = kept as u32;
@@ -265,7 +263,7 @@ impl Queue {
 
     /// Moves the entries of `found` into this queue, or empties this queue for `None`. Returns whether the next offset
     /// changed.
-    pub(crate) fn take_over(&self, found: Option<&Queue>) -> bool {
+    pub(crate) fn replace_with(&self, found: Option<&Queue>) -> bool {
         let found = found.map(|queue| std::mem::take(&mut *queue.inner.write())).unwrap_or_default();
         let before = std::mem::replace(&mut *self.inner.write(), found).next;
         self.assigned.store(self.next(), Ordering::Relaxed);
@@ -295,7 +293,7 @@ impl Queue {
         let body = match active {
             None => Body::Sealed { file: file.clone(), at: row.at },
             Some(entries) => {
-                let mut active = Active::default();
+                let mut active = ActiveEntries::default();
                 for e in entries {
                     active.push((e.physical - segment) as u32, e.size, e.tags_code);
                 }
@@ -347,7 +345,7 @@ impl Queue {
     }
 
     /// Replaces a segment's in-memory entries with a reference to its index file.
-    pub(crate) fn sealed(&self, segment: u64, row: &Row, file: &Arc<IndexFile>) {
+    pub(crate) fn on_sealed(&self, segment: u64, row: &Row, file: &Arc<IndexFile>) {
         let mut inner = self.inner.write();
         let parts = inner.parts.of_segment(segment);
         if parts.is_empty() {
@@ -359,7 +357,7 @@ impl Queue {
     }
 
     /// Removes the parts of segments that start before `base`.
-    pub(crate) fn forget_before(&self, base: u64) {
+    pub(crate) fn remove_before(&self, base: u64) {
         let mut inner = self.inner.write();
         while inner.parts.front().is_some_and(|p| p.segment < base) {
             inner.parts.pop_front();
@@ -392,7 +390,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_come_back_in_order_across_pieces() {
+    fn entries_are_ordered_across_chunks() {
         let q = queue(2500);
         let mut out = Vec::new();
         q.entries(1020, 10, false, &mut out).unwrap();
@@ -405,7 +403,7 @@ mod tests {
     }
 
     #[test]
-    fn offsets_of_a_failed_batch_are_given_again() {
+    fn offsets_of_a_failed_batch_are_reused() {
         let q = queue(3);
         assert_eq!((q.assign(), q.assign()), (3, 4));
         q.unassign();
@@ -413,12 +411,12 @@ mod tests {
     }
 
     #[test]
-    fn a_queue_that_is_cut_back_goes_on_where_it_ends() {
+    fn truncated_queue_continues_at_its_new_end() {
         for kept in [0, 1, 1023, 1024, 1025, 2048, 2499, 2500] {
             let q = queue(2500);
             let to = 1000 + kept * 10;
             assert_eq!(q.last_before(1000, to), kept.checked_sub(1).map(|last| 1000 + last * 10));
-            assert_eq!(q.cut(1000, to, kept as i64 - 1), kept < 2500);
+            assert_eq!(q.truncate(1000, to, kept as i64 - 1), kept < 2500);
             assert_eq!((q.bounds(), q.assign()), ((0, kept), kept));
             let e = Entry { queue_offset: kept, physical: to, size: 10, tags_code: -1 };
             q.push(1000, &e, 2500);
@@ -430,18 +428,18 @@ mod tests {
     }
 
     #[test]
-    fn forgetting_segments_moves_the_first_offset_but_never_the_next() {
+    fn removing_segments_advances_only_the_min_offset() {
         let q = queue(3);
         let e = Entry { queue_offset: 3, physical: 2000, size: 10, tags_code: 0 };
         assert!(q.push(2000, &e, 9));
-        q.forget_before(2000);
+        q.remove_before(2000);
         assert_eq!(q.bounds(), (3, 4));
-        q.forget_before(3000);
+        q.remove_before(3000);
         assert_eq!(q.bounds(), (4, 4));
     }
 
     #[test]
-    fn a_seal_row_tells_what_comes_next_even_for_an_idle_queue() {
+    fn seal_row_of_an_idle_queue_has_its_next_offset() {
         let q = queue(3);
         let e = Entry { queue_offset: 3, physical: 3000, size: 10, tags_code: 0 };
         q.push(3000, &e, 9);

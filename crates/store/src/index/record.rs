@@ -9,7 +9,7 @@ use protocol::properties;
 use super::keys::{self, ActiveKeys, KeyEntry};
 use super::queue::{Entry, Queue};
 use super::table::{MAX_QUEUES, QueueTable};
-use crate::dropped::Dropped;
+use crate::dropped::DeletedTopics;
 use crate::segment::Segment;
 
 /// Transaction states in a record's flags; see "sysFlag" in docs/protocol.md.
@@ -23,20 +23,20 @@ pub(crate) enum Indexed {
     /// The record does not belong in any queue.
     None,
     /// The queue is already past the record's queue offset.
-    Repeated(Repeated),
+    DuplicateOffset(DuplicateOffset),
 }
 
 /// A record whose queue offset was already used.
-pub(crate) struct Repeated {
+pub(crate) struct DuplicateOffset {
     topic: Arc<str>,
     queue: u32,
     queue_offset: u64,
     next: u64,
 }
 
-impl fmt::Display for Repeated {
+impl fmt::Display for DuplicateOffset {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Repeated { topic, queue, queue_offset, next } = self;
+        let DuplicateOffset { topic, queue, queue_offset, next } = self;
         write!(f, "record repeats offset {queue_offset} of {topic}/{queue}, where {next} comes next")
     }
 }
@@ -45,7 +45,7 @@ impl fmt::Display for Repeated {
 pub(crate) fn index_record(
     record: &Record<'_>,
     segment: &Segment,
-    dropped: &Dropped,
+    dropped: &DeletedTopics,
     queues: &QueueTable,
     active: &ActiveKeys,
 ) -> Indexed {
@@ -67,7 +67,7 @@ pub(crate) fn index_record(
         let next = queue.next();
         if queue_offset < next {
             let topic = queue.topic.clone();
-            return Indexed::Repeated(Repeated { topic, queue: queue.id, queue_offset, next });
+            return Indexed::DuplicateOffset(DuplicateOffset { topic, queue: queue.id, queue_offset, next });
         }
         let tags_code = match record.topic {
             protocol::names::TIMER_TOPIC => protocol::timer::index_code(record.properties),

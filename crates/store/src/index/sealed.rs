@@ -25,13 +25,13 @@ use crate::disk::eviction::Eviction;
 use crate::disk::{Create, Disk, File};
 
 /// Size of an encoded entry.
-pub const ENTRY: usize = 20;
-const KEY: usize = 8;
-const HEADER: usize = 64;
+pub const ENTRY_LEN: usize = 20;
+const KEY_LEN: usize = 8;
+const HEADER_LEN: usize = 64;
 const MAGIC: u32 = 0x4749_4458;
 const VERSION: u32 = 1;
 /// Queue id that marks the row of an omitted topic.
-const LEFT_OUT: u32 = u32::MAX;
+const OMITTED_TOPIC: u32 = u32::MAX;
 /// A larger directory is treated as damage. The limit allows ten million queues.
 const MAX_DIRECTORY: u64 = 4 << 30;
 
@@ -49,7 +49,7 @@ pub struct IndexFile {
     /// Store time of the last record.
     pub last_store_time: i64,
     /// Deleted topics whose records are not indexed.
-    pub left_out: Vec<String>,
+    pub omitted_topics: Vec<String>,
     keys_at: u64,
     keys: u32,
 }
@@ -96,7 +96,7 @@ pub struct Content {
     /// Sorted rows. Their `at` positions are set while writing.
     pub rows: Vec<DirectoryRow>,
     /// Deleted topics that may have records in the segment.
-    pub left_out: Vec<String>,
+    pub omitted_topics: Vec<String>,
     /// Keys, sorted.
     pub keys: Vec<KeyEntry>,
 }
@@ -131,31 +131,32 @@ fn write_all(
     content: &mut Content,
     mut entries: impl FnMut(usize, u64, usize, &mut Vec<Entry>) -> io::Result<()>,
 ) -> io::Result<Arc<IndexFile>> {
-    let topics = content.rows.iter().map(|r| &r.topic).chain(&content.left_out);
+    let topics = content.rows.iter().map(|r| &r.topic).chain(&content.omitted_topics);
     let directory_len: usize = topics.map(|topic| 2 + topic.len() + 4 + 8 + 4 + 8 + 8 + 8).sum();
-    let entries_at = (HEADER + directory_len) as u64;
+    let entries_at = (HEADER_LEN + directory_len) as u64;
     let mut at = entries_at;
     for r in &mut content.rows {
         r.row.at = at;
-        at += r.row.count as u64 * ENTRY as u64;
+        at += r.row.count as u64 * ENTRY_LEN as u64;
     }
     let keys_at = at;
     let mut directory = Vec::with_capacity(directory_len);
     content.rows.iter().for_each(|r| encode_row(r, &mut directory));
-    for topic in content.left_out.iter().cloned() {
+    for topic in content.omitted_topics.iter().cloned() {
         encode_row(
-            &DirectoryRow { topic, queue: LEFT_OUT, row: Row { at, ..Row::default() } },
+            &DirectoryRow { topic, queue: OMITTED_TOPIC, row: Row { at, ..Row::default() } },
             &mut directory,
         );
     }
     let header = header(content, directory_len as u64, entries_at, &directory);
     let seed = seed_of(&header);
-    let checksums_path = checksums::of_index(dir, content.base);
+    let checksums_path = checksums::index_path(dir, content.base);
     // Unlink instead of overwriting, so that readers of the previous index file keep its checksums. Otherwise only a
     // 16-bit check would distinguish the new entries from the old.
     let _ = disk.remove(&checksums_path);
     let checksums = Checksums::open(disk, &checksums_path, seed, Create::Fresh)?;
-    let mut sink = Sink { file: &*file, checksums: &checksums, at: 0, buffer: Vec::with_capacity(SINK) };
+    let mut sink =
+        Sink { file: &*file, checksums: &checksums, at: 0, buffer: Vec::with_capacity(SINK_BUFFER_BYTES) };
     sink.put(&header)?;
     sink.put(&directory)?;
     let mut part = Vec::new();
@@ -172,7 +173,7 @@ fn write_all(
                 )));
             }
             for e in &part {
-                let mut entry = [0; ENTRY];
+                let mut entry = [0; ENTRY_LEN];
                 entry[..8].copy_from_slice(&e.physical.to_be_bytes());
                 entry[8..12].copy_from_slice(&e.size.to_be_bytes());
                 entry[12..].copy_from_slice(&e.tags_code.to_be_bytes());
@@ -194,20 +195,20 @@ fn write_all(
         base: content.base,
         covers: content.covers,
         last_store_time: content.last_store_time,
-        left_out: content.left_out.clone(),
+        omitted_topics: content.omitted_topics.clone(),
         keys_at,
         keys: content.keys.len() as u32,
     }))
 }
 
 fn header(c: &Content, directory_len: u64, entries_at: u64, directory: &[u8]) -> Vec<u8> {
-    let mut h = Vec::with_capacity(HEADER);
+    let mut h = Vec::with_capacity(HEADER_LEN);
     h.extend_from_slice(&MAGIC.to_be_bytes());
     h.extend_from_slice(&VERSION.to_be_bytes());
     h.extend_from_slice(&c.base.to_be_bytes());
     h.extend_from_slice(&c.covers.to_be_bytes());
     h.extend_from_slice(&c.last_store_time.to_be_bytes());
-    h.extend_from_slice(&((c.rows.len() + c.left_out.len()) as u32).to_be_bytes());
+    h.extend_from_slice(&((c.rows.len() + c.omitted_topics.len()) as u32).to_be_bytes());
     h.extend_from_slice(&(c.keys.len() as u32).to_be_bytes());
     h.extend_from_slice(&directory_len.to_be_bytes());
     h.extend_from_slice(&entries_at.to_be_bytes());
@@ -218,7 +219,7 @@ fn header(c: &Content, directory_len: u64, entries_at: u64, directory: &[u8]) ->
 }
 
 fn seed_of(header: &[u8]) -> u64 {
-    Fields(&header[HEADER - 4..]).u32().unwrap_or_default().into()
+    Fields(&header[HEADER_LEN - 4..]).u32().unwrap_or_default().into()
 }
 
 fn encode_row(r: &DirectoryRow, out: &mut Vec<u8>) {
@@ -232,7 +233,7 @@ fn encode_row(r: &DirectoryRow, out: &mut Vec<u8>) {
     out.extend_from_slice(&r.row.at.to_be_bytes());
 }
 
-const SINK: usize = 1 << 20;
+const SINK_BUFFER_BYTES: usize = 1 << 20;
 
 struct Sink<'f> {
     file: &'f dyn File,
@@ -244,7 +245,7 @@ struct Sink<'f> {
 impl Sink<'_> {
     fn put(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.buffer.extend_from_slice(bytes);
-        if self.buffer.len() >= SINK { self.flush() } else { Ok(()) }
+        if self.buffer.len() >= SINK_BUFFER_BYTES { self.flush() } else { Ok(()) }
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -265,15 +266,15 @@ impl IndexFile {
             Err(e) => return Err(e.into()),
         };
         let len = file.len()?;
-        let mut head = [0; HEADER];
-        if file.read_at(&mut head, 0)? < HEADER {
+        let mut head = [0; HEADER_LEN];
+        if file.read_at(&mut head, 0)? < HEADER_LEN {
             return Err(IndexError::Damaged("shorter than its header"));
         }
         let mut h = Fields(&head);
         if h.u32() != Some(MAGIC) || h.u32() != Some(VERSION) {
             return Err(IndexError::Damaged("magic or version"));
         }
-        if crc32fast::hash(&head[..HEADER - 4]).to_be_bytes() != head[HEADER - 4..] {
+        if crc32fast::hash(&head[..HEADER_LEN - 4]).to_be_bytes() != head[HEADER_LEN - 4..] {
             return Err(IndexError::Damaged("header checksum"));
         }
         let missing = || IndexError::Damaged("header");
@@ -288,23 +289,26 @@ impl IndexFile {
         if stated_base != base || covers < base {
             return Err(IndexError::Damaged("not of this segment"));
         }
-        if directory_len > MAX_DIRECTORY || HEADER as u64 + directory_len != entries_at || entries_at > len {
+        if directory_len > MAX_DIRECTORY
+            || HEADER_LEN as u64 + directory_len != entries_at
+            || entries_at > len
+        {
             return Err(IndexError::Damaged("length of the directory"));
         }
         let mut directory = vec![0; directory_len as usize];
-        file.read_at(&mut directory, HEADER as u64)?;
+        file.read_at(&mut directory, HEADER_LEN as u64)?;
         if crc32fast::hash(&directory) != directory_crc {
             return Err(IndexError::Damaged("directory checksum"));
         }
         let mut rows = decode_rows(&directory, rows, entries_at).ok_or(IndexError::Damaged("directory"))?;
-        let entries: u64 = rows.iter().map(|r| r.row.count as u64 * ENTRY as u64).sum();
+        let entries: u64 = rows.iter().map(|r| r.row.count as u64 * ENTRY_LEN as u64).sum();
         let keys_at = entries_at + entries;
-        if keys_at + keys as u64 * KEY as u64 != len {
+        if keys_at + keys as u64 * KEY_LEN as u64 != len {
             return Err(IndexError::Damaged("length"));
         }
-        let left_out = rows.extract_if(.., |r| r.queue == LEFT_OUT).map(|r| r.topic).collect();
+        let omitted_topics = rows.extract_if(.., |r| r.queue == OMITTED_TOPIC).map(|r| r.topic).collect();
         let (seed, is_damaged) = (seed_of(&head), AtomicBool::new(false));
-        let checksums = Checksums::open(disk, &checksums::of_index(dir, base), seed, Create::No)?;
+        let checksums = Checksums::open(disk, &checksums::index_path(dir, base), seed, Create::No)?;
         let file = IndexFile {
             file,
             checksums,
@@ -313,7 +317,7 @@ impl IndexFile {
             base,
             covers,
             last_store_time,
-            left_out,
+            omitted_topics,
             keys_at,
             keys,
         };
@@ -328,16 +332,16 @@ impl IndexFile {
     /// Verifies the chunk at position `at` and returns its length, or 0 at the end of the file. Also computes missing
     /// checksums, which reads use after the next start.
     pub(crate) fn scrub(&self, disk: &dyn Disk, dir: &Path, at: u64, eviction: &mut Eviction) -> u64 {
-        let len = self.keys_at + u64::from(self.keys) * KEY as u64;
-        let end = (at + crate::scrub::STEP).min(len);
+        let len = self.keys_at + u64::from(self.keys) * KEY_LEN as u64;
+        let end = (at + crate::checksums::SCRUB_STEP).min(len);
         eviction.before_read(&*self.file, at, len);
         if at >= end || self.read(at, (end - at) as usize, true).is_err() {
             return 0;
         }
         let checksums =
-            Checksums::open(disk, &checksums::of_index(dir, self.base), self.seed, Create::IfMissing);
+            Checksums::open(disk, &checksums::index_path(dir, self.base), self.seed, Create::IfMissing);
         match checksums.and_then(|sums| {
-            sums.adopt(&*self.file, at..end).and(sums.read(&*self.file, at..end, true, &mut Vec::new()))
+            sums.backfill(&*self.file, at..end).and(sums.read(&*self.file, at..end, true, &mut Vec::new()))
         }) {
             Ok(span) => _ = self.is_damaged.fetch_or(!span.damaged.is_empty(), Ordering::Relaxed),
             Err(e) => tracing::warn!(base = self.base, "write the checksums of an index file: {e}"),
@@ -363,8 +367,8 @@ impl IndexFile {
 
     /// Appends the `n` entries at file position `at` to `out`. `first` is the queue offset of the first one.
     pub fn entries(&self, at: u64, first: u64, n: usize, wait: bool, out: &mut Vec<Entry>) -> io::Result<()> {
-        let bytes = self.read(at, n * ENTRY, wait)?;
-        out.extend(bytes.chunks_exact(ENTRY).zip(first..).filter_map(|(entry, queue_offset)| {
+        let bytes = self.read(at, n * ENTRY_LEN, wait)?;
+        out.extend(bytes.chunks_exact(ENTRY_LEN).zip(first..).filter_map(|(entry, queue_offset)| {
             let mut f = Fields(entry);
             Some(Entry { queue_offset, physical: f.u64()?, size: f.u32()?, tags_code: f.u64()? as i64 })
         }));
@@ -400,9 +404,9 @@ impl IndexFile {
     }
 
     fn read_keys(&self, from: usize, n: usize) -> io::Result<Vec<KeyEntry>> {
-        let bytes = self.read(self.keys_at + (from * KEY) as u64, n * KEY, true)?;
+        let bytes = self.read(self.keys_at + (from * KEY_LEN) as u64, n * KEY_LEN, true)?;
         Ok(bytes
-            .chunks_exact(KEY)
+            .chunks_exact(KEY_LEN)
             .filter_map(|k| Fields(k).u64())
             .map(|w| KeyEntry { hash: (w >> 32) as u32, relative: w as u32 })
             .collect())
@@ -445,7 +449,7 @@ fn decode_rows(bytes: &[u8], n: u32, entries_at: u64) -> Option<Vec<DirectoryRow
         if row.at != at || row.first.checked_add(row.count as u64).is_none() {
             return None;
         }
-        at = at.checked_add(row.count as u64 * ENTRY as u64)?;
+        at = at.checked_add(row.count as u64 * ENTRY_LEN as u64)?;
         rows.push(DirectoryRow { topic, queue, row });
     }
     f.0.is_empty().then_some(rows)
@@ -467,7 +471,7 @@ mod tests {
                 DirectoryRow { topic: "A".into(), queue: 1, row: row(7, 0) },
                 DirectoryRow { topic: "B".into(), queue: 0, row: row(0, 1) },
             ],
-            left_out: vec!["deleted".into()],
+            omitted_topics: vec!["deleted".into()],
             keys: (0..200).map(|i| KeyEntry { hash: i / 100, relative: i }).collect(),
         };
         write(disk, Path::new("/i"), &mut content, |i, from, n, out| {
@@ -485,14 +489,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_sealed_reads_back() {
+    fn written_index_reads_back() {
         let disk = MemoryDisk::new(1 << 20);
         written(&disk);
         let (file, rows) = IndexFile::open(&disk, Path::new("/i"), 1 << 30).unwrap().unwrap();
-        assert_eq!((rows.len(), &file.left_out[..]), (3, &["deleted".to_owned()][..]));
+        assert_eq!((rows.len(), &file.omitted_topics[..]), (3, &["deleted".to_owned()][..]));
         assert_eq!((file.covers, file.last_store_time), ((1 << 30) + 500, 9));
         let mut out = Vec::new();
-        file.entries(rows[0].row.at + ENTRY as u64, 11, 2, false, &mut out).unwrap();
+        file.entries(rows[0].row.at + ENTRY_LEN as u64, 11, 2, false, &mut out).unwrap();
         assert_eq!(out[1], Entry { queue_offset: 12, physical: (1 << 30) + 200, size: 100, tags_code: -2 });
         assert_eq!(file.find_key(1).unwrap(), (100..200).collect::<Vec<_>>());
         assert_eq!(file.find_key(2).unwrap(), Vec::<u32>::new());
@@ -500,13 +504,13 @@ mod tests {
     }
 
     #[test]
-    fn any_changed_byte_of_header_or_directory_and_any_cut_is_damage() {
+    fn corrupt_header_or_directory_and_truncation_are_detected() {
         let disk = MemoryDisk::new(1 << 20);
         written(&disk);
         let path = path(Path::new("/i"), 1 << 30);
         let file = disk.open(&path, Create::No).unwrap();
         let mut byte = [0];
-        for at in 0..(HEADER as u64 + 3 * 43) {
+        for at in 0..(HEADER_LEN as u64 + 3 * 43) {
             file.read_at(&mut byte, at).unwrap();
             file.write_at(&[byte[0] ^ 0x40], at).unwrap();
             assert!(IndexFile::open(&disk, Path::new("/i"), 1 << 30).is_err(), "byte {at}");

@@ -58,10 +58,10 @@ impl QueueTable {
 
     /// Moves the entries of `found` into this table's queues, and empties the queues that `found` lacks. Returns the
     /// queues whose next offset changed.
-    pub fn take_over(&self, found: &QueueTable) -> Vec<Arc<Queue>> {
+    pub fn replace_with(&self, found: &QueueTable) -> Vec<Arc<Queue>> {
         found.sorted().iter().for_each(|queue| _ = self.get_or_create(&queue.topic, queue.id));
         let mut moved = self.sorted();
-        moved.retain(|queue| queue.take_over(found.get(&queue.topic, queue.id).as_deref()));
+        moved.retain(|queue| queue.replace_with(found.get(&queue.topic, queue.id).as_deref()));
         moved
     }
 

@@ -11,10 +11,10 @@ use crate::index::queue::Entry;
 use crate::store::Store;
 
 /// Maximum block size.
-const BLOCK: usize = 128 << 10;
+const MAX_BLOCK_BYTES: usize = 128 << 10;
 /// Maximum record size and average record distance for block reads. Copying this much costs about two single-record
 /// reads, which is the loss if no other consumer needs the block.
-const DENSE: u64 = 20 << 10;
+const MAX_SPACING: u64 = 20 << 10;
 
 /// A direct-mapped cache: each block has exactly one possible slot, so no search or eviction order is needed.
 pub(crate) struct BlockCache {
@@ -27,24 +27,24 @@ struct Block {
     /// Physical offset.
     at: u64,
     /// The store's truncation count when the block was read.
-    cuts: u64,
+    truncations: u64,
     data: Vec<u8>,
 }
 
 impl BlockCache {
     /// Creates an empty cache. Memory is allocated only when blocks are read.
     pub fn new(budget: usize) -> BlockCache {
-        let block_bytes = (budget / 16).clamp(512, BLOCK);
+        let block_bytes = (budget / 16).clamp(512, MAX_BLOCK_BYTES);
         let slots = (0..(budget / block_bytes).max(1)).map(|_| Mutex::default()).collect();
         BlockCache { slots, block_bytes: block_bytes as u64 }
     }
 
     /// Returns whether block reads pay off: the records are small, close together, and span much of a block.
-    pub fn suits(&self, entries: &[Entry]) -> bool {
+    pub fn is_worthwhile(&self, entries: &[Entry]) -> bool {
         let [first, .., last] = entries else { return false };
         let spread = last.physical.saturating_sub(first.physical);
-        (self.block_bytes / 2..entries.len() as u64 * DENSE).contains(&spread)
-            && entries.iter().all(|entry| u64::from(entry.size) <= DENSE)
+        (self.block_bytes / 2..entries.len() as u64 * MAX_SPACING).contains(&spread)
+            && entries.iter().all(|entry| u64::from(entry.size) <= MAX_SPACING)
     }
 }
 
@@ -84,9 +84,9 @@ impl Store {
         let number = range.start / block_bytes;
         let slot = &slots[number as usize % slots.len()];
         // Load before the segment lookup, so that a block read during a truncation is invalid afterwards.
-        let cuts = self.cuts.load(Ordering::Acquire);
+        let truncations = self.truncations.load(Ordering::Acquire);
         let mut block = slot.lock();
-        if block.cuts == cuts
+        if block.truncations == truncations
             && let copied @ 1.. = block.copy(range, out)
         {
             return Ok(copied);
@@ -109,7 +109,7 @@ impl Store {
             }
             read => read?,
         }
-        let block = Block { at, cuts, data };
+        let block = Block { at, truncations, data };
         let copied = block.copy(range, out);
         *slot.lock() = block;
         Ok(copied)

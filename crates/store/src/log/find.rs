@@ -81,7 +81,7 @@ impl Store {
                         .map_err(|source| ReadError::Io { at: next, source })?;
                     next = self.end_of_hole(reached.end).unwrap_or(reached.end);
                     if next == segment.end() {
-                        break ScanEnd { full: true, damaged: None, ..reached };
+                        break ScanEnd { is_full: true, damaged: None, ..reached };
                     } else if next == reached.end {
                         break reached;
                     }
@@ -96,7 +96,7 @@ impl Store {
                 e => io::Error::new(io::ErrorKind::InvalidData, e),
             })?;
             // The log may have been truncated meanwhile.
-            if !reached.full && reached.end < end.min(self.written()) {
+            if !reached.is_full && reached.end < end.min(self.written()) {
                 let why = format!("read the log at {}: {}", reached.end, reached.reason);
                 return Err(io::Error::new(io::ErrorKind::InvalidData, why));
             }

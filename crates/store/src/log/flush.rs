@@ -32,7 +32,7 @@ impl Store {
 
     /// Flushes everything written so far. Blocks on disk I/O. A failure stops the store.
     pub fn flush_now(&self) {
-        let _one = self.flushing.lock();
+        let _guard = self.flushing.lock();
         let target = self.written.load(Ordering::Acquire);
         let from = self.flushed_offset();
         if from >= target || self.is_stopped() {
@@ -41,7 +41,7 @@ impl Store {
         self.awaited_flushes.on_flush();
         for segment in self.segments_of(&(from..target)) {
             if let Err(e) = segment.sync_to(target) {
-                self.stop_for_good(format!("sync segment {:020}: {e}", segment.base));
+                self.fail(format!("sync segment {:020}: {e}", segment.base));
                 return;
             }
         }

@@ -11,7 +11,7 @@ use tracing::warn;
 use super::tail::{AbortOnPanic, AppendError, Tail};
 use crate::index::queue::Queue;
 use crate::index::record::{Indexed, index_record};
-use crate::item::{Item, item};
+use crate::item::{Item, parse_item};
 use crate::store::Store;
 use crate::time::next_store_time;
 
@@ -28,7 +28,7 @@ pub enum AppendLogError {
         end: u64,
     },
     /// The bytes are not a sequence of whole, intact records and blanks.
-    #[error("append log: what stands at {at} is no intact record: {why}")]
+    #[error("append log: invalid record at offset {at}: {why}")]
     Malformed {
         /// Physical offset.
         at: u64,
@@ -37,13 +37,13 @@ pub enum AppendLogError {
     },
     /// The master's segment size differs from the local one.
     #[error(
-        "append log at {at}: the master's segments have another size than mappedFileSizeCommitLog={ours} here; set both equal and let this store start over empty"
+        "append log at {at}: the master's segments have another size than mappedFileSizeCommitLog={local_size} here; set both equal and restart with an empty store"
     )]
     SegmentSize {
         /// Physical offset of the record or blank that does not fit.
         at: u64,
         /// The local segment size.
-        ours: u64,
+        local_size: u64,
     },
     /// The store is not writable, or the write failed.
     #[error(transparent)]
@@ -69,14 +69,14 @@ impl Store {
         self.wait_for_seals();
         let mut visible = Vec::new();
         let mut tail = self.tail.lock();
-        let result = self.follow(&mut tail, at, bytes, &mut visible);
+        let result = self.append_replicated(&mut tail, at, bytes, &mut visible);
         drop(tail);
-        self.tell_appended();
+        self.notify_appended();
         visible.iter().for_each(|(queue, tags_code)| each(queue, *tags_code));
         result
     }
 
-    fn follow(
+    fn append_replicated(
         &self,
         tail: &mut Tail,
         at: u64,
@@ -85,18 +85,18 @@ impl Store {
     ) -> Result<u64, AppendLogError> {
         // If scheduled messages pin the oldest segment, only later records from the master can release it. Those may
         // therefore use the reserved space of a nearly full disk.
-        self.check_writable(tail, || self.holds_oldest())?;
+        self.check_writable(tail, || self.is_oldest_pinned())?;
         if at != tail.write {
             return Err(AppendLogError::Misplaced { at, end: tail.write });
         }
-        let runs = plan_runs(at, bytes, tail.segment.end(), self.config.segment_bytes)?;
+        let runs = split_by_segment(at, bytes, tail.segment.end(), self.config.segment_bytes)?;
         let _guard = AbortOnPanic;
         for run in runs {
             if !run.records.is_empty() {
                 self.write_records(tail, &bytes[run.bytes], &run.records, visible)?;
             }
             if let Some(blank) = run.blank {
-                self.go_on(tail, &bytes[blank])?;
+                self.finish_segment(tail, &bytes[blank])?;
             }
         }
         Ok(tail.write)
@@ -110,7 +110,7 @@ impl Store {
         records: &[Record<'_>],
         visible: &mut Vec<(Arc<Queue>, i64)>,
     ) -> Result<(), AppendError> {
-        tail.repair()?;
+        tail.erase_dirty()?;
         let (begin, segment) = (tail.write, tail.segment.clone());
         let end = begin + bytes.len() as u64;
         self.write_at_tail(tail, bytes)?;
@@ -132,16 +132,16 @@ impl Store {
                     visible.push((queue, tags_code));
                 }
                 Indexed::None => {}
-                Indexed::Repeated(r) => repeated = (repeated.0 + 1, Some(r)),
+                Indexed::DuplicateOffset(r) => repeated = (repeated.0 + 1, Some(r)),
             }
-            segment.note_store_time(record.store_timestamp);
+            segment.record_store_time(record.store_timestamp);
             tail.last_time = next_store_time(tail.last_time, record.store_timestamp);
         }
         if let (n, Some(last)) = repeated {
             // Log once per batch: a master with wrong queue offsets would otherwise flood the log output.
             warn!("{n} records not indexed, the last: {last}");
         }
-        self.move_to(tail, end);
+        self.advance_tail(tail, end);
         Ok(())
     }
 }
@@ -156,7 +156,7 @@ struct Run<'a> {
 }
 
 /// Validates log bytes and splits them by segment. The first segment ends at `segment_end`.
-fn plan_runs(
+fn split_by_segment(
     at: u64,
     bytes: &[u8],
     mut segment_end: u64,
@@ -165,21 +165,21 @@ fn plan_runs(
     let (mut runs, mut records) = (Vec::new(), Vec::new());
     let (mut begin, mut used) = (0, 0);
     while used < bytes.len() {
-        let here = at + used as u64;
-        let other_size = AppendLogError::SegmentSize { at: here, ours: segment_bytes };
-        match item(&bytes[used..], here, bytes.len()) {
+        let offset = at + used as u64;
+        let size_mismatch = AppendLogError::SegmentSize { at: offset, local_size: segment_bytes };
+        match parse_item(&bytes[used..], offset, bytes.len()) {
             // Every record must leave room for a blank; see "Record" in docs/protocol.md.
-            Item::Record(r) if here + (r.total_size + BLANK_HEAD) as u64 > segment_end => {
-                return Err(other_size);
+            Item::Record(r) if offset + (r.total_size + BLANK_HEAD) as u64 > segment_end => {
+                return Err(size_mismatch);
             }
             Item::Record(r) => {
                 used += r.total_size;
                 records.push(r);
             }
             Item::Blank(size) if size > bytes.len() - used => {
-                return Err(AppendLogError::Malformed { at: here, why: "blank cut short" });
+                return Err(AppendLogError::Malformed { at: offset, why: "blank cut short" });
             }
-            Item::Blank(size) if here + size as u64 != segment_end => return Err(other_size),
+            Item::Blank(size) if offset + size as u64 != segment_end => return Err(size_mismatch),
             Item::Blank(size) => {
                 let records = std::mem::take(&mut records);
                 runs.push(Run { bytes: begin..used, records, blank: Some(used..used + size) });
@@ -188,9 +188,9 @@ fn plan_runs(
                 segment_end += segment_bytes;
             }
             Item::NeedMore(_) => {
-                return Err(AppendLogError::Malformed { at: here, why: "record cut short" });
+                return Err(AppendLogError::Malformed { at: offset, why: "record cut short" });
             }
-            Item::Broken(why) => return Err(AppendLogError::Malformed { at: here, why }),
+            Item::Invalid(why) => return Err(AppendLogError::Malformed { at: offset, why }),
         }
     }
     if begin < used {

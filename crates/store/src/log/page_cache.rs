@@ -14,9 +14,9 @@ const MIB: u64 = 1 << 20;
 /// Write time per MiB above which new pages count as expensive. Readily available memory takes a third of this.
 const EXPENSIVE_PER_MIB: Duration = Duration::from_micros(600);
 /// Pages are recycled only if writes to new pages take more than 1/N of the elapsed time.
-const MATTERS_ONE_IN: u32 = 10;
+const MIN_TIME_SHARE_DIVISOR: u32 = 10;
 /// Bytes to append with recycled pages before the cost of new pages is measured again.
-const RECYCLED_AT_ONCE: u64 = 1 << 30;
+const RECYCLE_SPAN_BYTES: u64 = 1 << 30;
 
 /// Page allocation and read statistics since the last sample.
 #[derive(Default)]
@@ -44,7 +44,7 @@ impl PageUse {
 
 /// A snapshot of [`PageUse`].
 #[derive(Debug, Clone, Copy)]
-struct Look {
+struct Sample {
     now: Instant,
     /// End of the log.
     end: u64,
@@ -55,7 +55,7 @@ struct Look {
 
 /// Decides which range of the log to evict from the page cache.
 pub(crate) struct Recycler {
-    last_look: Instant,
+    last_sample: Instant,
     last_end: u64,
     /// Pages are recycled until the log reaches this offset.
     until: u64,
@@ -63,38 +63,38 @@ pub(crate) struct Recycler {
 
 impl Recycler {
     pub fn new(now: Instant, end: u64) -> Recycler {
-        Recycler { last_look: now, last_end: end, until: 0 }
+        Recycler { last_sample: now, last_end: end, until: 0 }
     }
 
     /// Returns the range to evict: the data appended since the last sample, shifted back by `keep` bytes. Empty if
     /// nothing should be evicted.
-    fn decide(&mut self, look: Look, keep: u64) -> Range<u64> {
-        let elapsed = look.now - std::mem::replace(&mut self.last_look, look.now);
-        let last_end = std::mem::replace(&mut self.last_end, look.end);
-        let expensive = EXPENSIVE_PER_MIB.mul_f64(look.new_bytes as f64 / MIB as f64);
-        if look.new_time > expensive.max(elapsed / MATTERS_ONE_IN) {
-            self.until = look.end + RECYCLED_AT_ONCE;
+    fn decide(&mut self, sample: Sample, keep: u64) -> Range<u64> {
+        let elapsed = sample.now - std::mem::replace(&mut self.last_sample, sample.now);
+        let last_end = std::mem::replace(&mut self.last_end, sample.end);
+        let expensive = EXPENSIVE_PER_MIB.mul_f64(sample.new_bytes as f64 / MIB as f64);
+        if sample.new_time > expensive.max(elapsed / MIN_TIME_SHARE_DIVISOR) {
+            self.until = sample.end + RECYCLE_SPAN_BYTES;
         }
-        if keep == 0 || look.is_read || look.end >= self.until {
+        if keep == 0 || sample.is_read || sample.end >= self.until {
             return 0..0;
         }
         // Align the range, because the kernel keeps a folio that is only partly inside it.
-        let behind = |end: u64| end.saturating_sub(keep) / MIB * MIB;
-        behind(last_end)..behind(look.end)
+        let evict_offset = |end: u64| end.saturating_sub(keep) / MIB * MIB;
+        evict_offset(last_end)..evict_offset(sample.end)
     }
 }
 
 impl Store {
     /// Samples the page usage and evicts the range that `recycler` chooses.
     pub(crate) fn recycle_pages(&self, recycler: &mut Recycler, now: Instant) {
-        let look = Look {
+        let sample = Sample {
             now,
             end: self.written(),
             new_bytes: self.page_use.new_bytes.swap(0, Ordering::Relaxed),
             new_time: Duration::from_nanos(self.page_use.new_nanos.swap(0, Ordering::Relaxed)),
             is_read: self.page_use.is_read.swap(false, Ordering::Relaxed),
         };
-        let range = recycler.decide(look, self.config.page_cache_keep_bytes);
+        let range = recycler.decide(sample, self.config.page_cache_keep_bytes);
         if range.is_empty() {
             return;
         }
@@ -116,16 +116,16 @@ mod tests {
         let mut recycler = Recycler::new(now, end);
         let step = |&(ms, new_ms, is_read): &(u64, u64, bool)| {
             (now, end) = (now + Duration::from_millis(ms), end + 16 * MIB);
-            let look =
-                Look { now, end, new_bytes: 16 * MIB, new_time: Duration::from_millis(new_ms), is_read };
-            let range = recycler.decide(look, keep_mib * MIB);
+            let sample =
+                Sample { now, end, new_bytes: 16 * MIB, new_time: Duration::from_millis(new_ms), is_read };
+            let range = recycler.decide(sample, keep_mib * MIB);
             range.start / MIB..range.end / MIB
         };
         steps.iter().map(step).collect()
     }
 
     #[test]
-    fn pages_stay_unless_new_ones_are_expensive_and_matter_and_nobody_reads() {
+    fn pages_are_evicted_only_if_new_ones_are_costly_and_files_are_not_read() {
         let cases = [
             ("expensive", 128, (50, 30, false), 856..872),
             ("cheap", 128, (20, 4, false), 0..0),
@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn recycling_goes_on_without_a_gap_for_a_gibibyte_and_then_new_pages_are_tried() {
+    fn recycling_continues_for_one_gib_then_stops() {
         let steps = [&[(50, 30, false)][..], &[(20, 4, false); 64]].concat();
         let expected: Vec<_> = (0..64).map(|n| 856 + 16 * n..872 + 16 * n).chain(Some(0..0)).collect();
         assert_eq!(evicted(128, &steps), expected);

@@ -18,7 +18,7 @@ use crate::store::Store;
 const SMALL_FLUSH: u64 = 128 << 10;
 const PAGE: u64 = 4096;
 /// Larger folios were not faster in measurements.
-const LARGEST_FOLIO: u64 = ZEROS.len() as u64;
+const MAX_FOLIO: u64 = ZEROS.len() as u64;
 
 /// Counts the flushes that a caller requested, as opposed to periodic ones.
 #[derive(Default)]
@@ -64,7 +64,7 @@ impl Store {
             self.page_use.timed(padded - at, || segment.file.write_padded_at(records, zeros, at))
         };
         if let Err(e) = written {
-            tail.repair_to = tail.repair_to.max(tail.write + records.len() as u64);
+            tail.dirty_end = tail.dirty_end.max(tail.write + records.len() as u64);
             return Err(write_error(tail.write, e));
         }
         tail.segment.checksums.append(records);
@@ -102,5 +102,5 @@ impl Store {
 
 /// Chooses a folio size well below the average flush size, because a flush writes whole folios.
 fn decide_folio(stride: u64, flushes: u64) -> u64 {
-    (stride / flushes.max(1) / 4).next_power_of_two().clamp(PAGE, LARGEST_FOLIO)
+    (stride / flushes.max(1) / 4).next_power_of_two().clamp(PAGE, MAX_FOLIO)
 }

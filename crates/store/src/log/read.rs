@@ -103,10 +103,10 @@ impl Store {
     fn check_bodies(&self, entries: &[Entry], mut records: &[u8]) -> Result<(), ReadError> {
         let unverified_end = self.damage.unverified_end.load(Ordering::Relaxed);
         for e in entries.iter().take_while(|e| e.physical < unverified_end) {
-            if !matches!(item(records, e.physical, e.size as usize), Item::Record(_)) {
+            if !matches!(parse_item(records, e.physical, e.size as usize), Item::Record(_)) {
                 let range =
                     self.segment_of(e.physical)?.blocks_of(e.physical..e.physical + u64::from(e.size));
-                self.note_damage(&range);
+                self.record_damage(&range);
                 return Err(ReadError::Damaged { range });
             }
             records = &records[e.size as usize..];
@@ -116,7 +116,7 @@ impl Store {
 
     fn read_each(&self, entries: &[Entry], wait: bool, out: &mut Vec<u8>) -> Result<(), ReadError> {
         let mut rest = self.read_cached(entries, out)?;
-        let (by_blocks, mut span) = (self.blocks.suits(rest), Vec::new());
+        let (by_blocks, mut span) = (self.blocks.is_worthwhile(rest), Vec::new());
         while let [first, others @ ..] = rest {
             self.page_use.on_read();
             if by_blocks {
@@ -204,7 +204,7 @@ impl Store {
             out.truncate(begin);
             let segment = self.segment_of(at)?;
             if len as u64 > segment.end() - at {
-                return Err(ReadError::Io { at, source: disagree() });
+                return Err(ReadError::Io { at, source: index_mismatch() });
             }
             if at + len as u64 > self.written() {
                 // The log was truncated within this range after the entries were looked up.
@@ -244,11 +244,11 @@ impl Store {
     }
 
     /// Runs `read`, and retries if the log was truncated meanwhile, because it may then have read zeros.
-    pub(crate) fn again_if_cut<T>(&self, mut read: impl FnMut() -> T) -> T {
+    pub(crate) fn retry_if_truncated<T>(&self, mut read: impl FnMut() -> T) -> T {
         loop {
-            let cuts = self.cuts.load(Ordering::Acquire);
+            let truncations = self.truncations.load(Ordering::Acquire);
             let done = read();
-            if self.cuts.load(Ordering::Acquire) == cuts {
+            if self.truncations.load(Ordering::Acquire) == truncations {
                 return done;
             }
         }

@@ -20,21 +20,21 @@ impl Store {
         }
         let left = tail.segment.end() - tail.write;
         if left < BLANK_HEAD as u64 {
-            return self.go_on(tail, &[]);
+            return self.finish_segment(tail, &[]);
         }
         let mut blank = [0; BLANK_HEAD];
         blank[..4].copy_from_slice(&(left as u32).to_be_bytes());
         blank[4..].copy_from_slice(&MAGIC_BLANK.to_be_bytes());
-        self.go_on(tail, &blank)
+        self.finish_segment(tail, &blank)
     }
 
     /// Writes `blank`, which may be shorter than the remaining space, and switches to the next segment.
-    pub(super) fn go_on(&self, tail: &mut Tail, blank: &[u8]) -> Result<(), AppendError> {
-        tail.repair()?;
+    pub(super) fn finish_segment(&self, tail: &mut Tail, blank: &[u8]) -> Result<(), AppendError> {
+        tail.erase_dirty()?;
         let base = tail.segment.end();
         let next = self.next_segment(base).map_err(|e| write_error(base, e))?;
         if let Err(e) = tail.segment.file.write_at(blank, tail.write - tail.segment.base) {
-            tail.repair_to = tail.write + blank.len() as u64;
+            tail.dirty_end = tail.write + blank.len() as u64;
             return Err(write_error(tail.write, e));
         }
         tail.segment.checksums.append(blank);
@@ -44,7 +44,7 @@ impl Store {
         let keys = std::mem::take(&mut tail.keys);
         let complete = std::mem::replace(&mut tail.segment, next.clone());
         tail.write = base;
-        tail.hinted = base;
+        tail.writeback_end = base;
         self.keys.write().insert(base, Keys::Active(tail.keys.clone()));
         // Do this first, so that the segment is never seen with a successor but without a pending seal.
         self.pending_seals.lock().push_back((complete, keys));
@@ -53,7 +53,7 @@ impl Store {
         // `create_spare_at`.
         self.spare.lock().take();
         self.written.store(base, Ordering::Release);
-        self.threads.want_seal();
+        self.threads.request_seal();
         Ok(())
     }
 
@@ -67,12 +67,12 @@ impl Store {
     }
 
     /// Preallocates the segment that follows the active one.
-    pub(crate) fn make_spare(&self) {
+    pub(crate) fn create_spare(&self) {
         let base = self.tail.lock().segment.end();
-        self.make_spare_at(base);
+        self.create_spare_at(base);
     }
 
-    fn make_spare_at(&self, base: u64) {
+    fn create_spare_at(&self, base: u64) {
         let mut spare = self.spare.lock();
         // The tail may have rolled since the request, and recreating its file would erase it. The log may also have
         // been reset.
@@ -82,7 +82,7 @@ impl Store {
         }
         match self.create_segment(base) {
             Ok(segment) => *spare = Some(segment),
-            Err(e) => warn!("next segment {base:020} not made ahead: {e}"),
+            Err(e) => warn!("next segment {base:020} not preallocated: {e}"),
         }
     }
 
@@ -115,47 +115,47 @@ mod tests {
     }
 
     #[test]
-    fn a_spare_made_late_does_not_empty_the_segment_the_tail_has_gone_on_to() {
+    fn late_spare_creation_does_not_erase_the_active_segment() {
         let store = open(&MemoryDisk::new(1 << 20));
-        let behind = store.tail.lock().segment.end();
+        let next_base = store.tail.lock().segment.end();
         append(&store);
-        assert_eq!(append(&store), behind, "the second record is in the next segment");
-        store.make_spare_at(behind);
-        assert!(store.read_record(behind).is_ok());
+        assert_eq!(append(&store), next_base, "the second record is in the next segment");
+        store.create_spare_at(next_base);
+        assert!(store.read_record(next_base).is_ok());
     }
 
     #[test]
-    fn a_reservation_that_is_about_to_fail_costs_no_old_segment() {
+    fn failing_preallocation_does_not_trigger_retention() {
         let disk = MemoryDisk::new(1 << 20);
         let store = open(&disk);
         let oldest = append(&store);
         append(&store);
         std::thread::scope(|scope| {
             let _reserving = store.spare.lock();
-            let half_made = Segment::create(&disk, &store.log_dir, 1 << 30, 950 << 10).unwrap();
-            scope.spawn(|| store.look_after_space(1));
+            let partial = Segment::create(&disk, &store.log_dir, 1 << 30, 950 << 10).unwrap();
+            scope.spawn(|| store.enforce_retention(1));
             // Give a faulty implementation time to delete the segment. A correct one does not depend on this delay.
             std::thread::sleep(std::time::Duration::from_millis(200));
-            half_made.file.set_len(0).unwrap();
+            partial.file.set_len(0).unwrap();
         });
         assert!(store.read_record(oldest).is_ok());
     }
 
     #[test]
-    fn a_file_made_ahead_of_a_log_that_was_given_up_is_not_taken_for_the_next() {
+    fn spare_of_a_discarded_log_is_not_reused() {
         let disk = MemoryDisk::new(1 << 20);
         let store = open(&disk);
-        let behind = store.tail.lock().segment.end();
-        store.make_spare();
-        store.start_over(0).unwrap();
+        let next_base = store.tail.lock().segment.end();
+        store.create_spare();
+        store.reset(0).unwrap();
         append(&store);
-        assert_eq!(append(&store), behind);
+        assert_eq!(append(&store), next_base);
         drop(store);
         let store = open(&disk);
-        assert!(store.read_record(behind).is_ok(), "it was in a file with a name");
-        store.start_over(0).unwrap();
+        assert!(store.read_record(next_base).is_ok(), "the record must not be in a removed spare file");
+        store.reset(0).unwrap();
         // A spare requested before the reset and created after it.
-        store.make_spare_at(5 * 4096);
+        store.create_spare_at(5 * 4096);
         drop(store);
         assert_eq!(open(&disk).segments.read().len(), 1);
     }

@@ -20,21 +20,21 @@ pub(super) static ZEROS: [u8; 64 * 1024] = [0; 64 * 1024];
 /// Identifies a period during which the broker's role is unchanged. A writer captures it before validating a batch, so
 /// that a batch validated under one role is never stored under the next.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Term(u64);
+pub struct RoleGeneration(u64);
 
 /// Records to be appended together; reused from batch to batch.
 #[derive(Default)]
 pub struct Batch {
-    term: Term,
+    role_generation: RoleGeneration,
     /// See [`Batch::for_freeing_space`].
     frees_space: bool,
     bytes: Vec<u8>,
-    items: Vec<Item>,
+    items: Vec<BatchItem>,
     /// Key hashes of all records. The append fills in their positions.
     keys: Vec<KeyEntry>,
 }
 
-struct Item {
+struct BatchItem {
     queue: Arc<Queue>,
     start: usize,
     len: usize,
@@ -57,18 +57,18 @@ pub struct Stored {
 impl Batch {
     /// Creates an empty batch for records that release older ones, so that segments can be deleted. Such a batch may
     /// use a reserve of space when the disk is too full for other writes.
-    pub fn that_frees_space() -> Batch {
+    pub fn for_freeing_space() -> Batch {
         Batch { frees_space: true, ..Batch::default() }
     }
 
     /// Sets the role generation in which the records are prepared. Defaults to a store's first generation.
-    pub fn prepare_in(&mut self, term: Term) {
-        self.term = term;
+    pub fn set_role_generation(&mut self, role_generation: RoleGeneration) {
+        self.role_generation = role_generation;
     }
 
     /// Returns the role generation in which the records were prepared.
-    pub fn term(&self) -> Term {
-        self.term
+    pub fn role_generation(&self) -> RoleGeneration {
+        self.role_generation
     }
 
     /// Encodes a record for a queue and returns its index in the batch. `keys` are hashes from
@@ -84,7 +84,7 @@ impl Batch {
         record.encode(&mut self.bytes);
         keys.for_each(|hash| self.keys.push(KeyEntry { hash, relative: 0 }));
         let (len, keys_end) = (self.bytes.len() - start, self.keys.len());
-        self.items.push(Item { queue, start, len, tags_code, keys_end, stored: None });
+        self.items.push(BatchItem { queue, start, len, tags_code, keys_end, stored: None });
         self.items.len() - 1
     }
 
@@ -147,8 +147,8 @@ pub enum AppendError {
         source: io::Error,
     },
     /// The broker's role changed after the batch was prepared. Nothing was stored.
-    #[error("append: prepared in a term that is over")]
-    TermOver,
+    #[error("append: the broker's role changed after the batch was prepared")]
+    RoleChanged,
     /// The store has failed or is closed, and rejects all writes.
     #[error("append: store is stopped: {0}")]
     Stopped(String),
@@ -164,12 +164,12 @@ pub(crate) struct Tail {
     /// Key index of the active segment.
     pub keys: Arc<ActiveKeys>,
     /// A failed write may have left bytes up to this offset. They must be zeroed before the next write.
-    pub repair_to: u64,
+    pub dirty_end: u64,
     /// Such bytes were zeroed but not synced, so a power loss could restore them.
-    pub is_repair_unsynced: bool,
+    pub is_erase_unsynced: bool,
     pub prewritten: Prewritten,
     /// Offset up to which kernel writeback has been requested.
-    pub hinted: u64,
+    pub writeback_end: u64,
     /// The store is being closed.
     pub closed: bool,
     /// Records that clients may not read yet; `None` until [`Store::confirm`] is first called.
@@ -189,15 +189,15 @@ impl Drop for AbortOnPanic {
 
 impl Store {
     /// Returns the current role generation, without locking.
-    pub fn term(&self) -> Term {
-        Term(self.term.load(Ordering::Acquire))
+    pub fn role_generation(&self) -> RoleGeneration {
+        RoleGeneration(self.role_generation.load(Ordering::Acquire))
     }
 
     /// Starts a new role generation. After this returns, batches prepared in earlier ones are rejected. Waits for an
     /// append in progress.
-    pub fn end_term(&self) {
+    pub fn end_role_generation(&self) {
         let _tail = self.tail.lock();
-        self.term.fetch_add(1, Ordering::Release);
+        self.role_generation.fetch_add(1, Ordering::Release);
     }
 
     /// Appends all records of a batch in order and returns the log's new end. On return the records are readable and
@@ -210,15 +210,15 @@ impl Store {
         let mut tail = self.tail.lock();
         let result = self.append_at(&mut tail, batch, now_ms);
         drop(tail);
-        self.tell_appended();
+        self.notify_appended();
         result
     }
 
     fn append_at(&self, tail: &mut Tail, batch: &mut Batch, now_ms: i64) -> Result<u64, AppendError> {
         // Check under the lock: records appended after `close` has taken it would never be flushed.
         self.check_writable(tail, || batch.frees_space)?;
-        if batch.term != self.term() {
-            return Err(AppendError::TermOver);
+        if batch.role_generation != self.role_generation() {
+            return Err(AppendError::RoleChanged);
         }
         let _guard = AbortOnPanic;
         let time = next_store_time(tail.last_time, now_ms);
@@ -228,7 +228,7 @@ impl Store {
                 done += 1;
                 continue;
             }
-            match tail.fitting(&batch.items[done..]) {
+            match tail.count_fitting(&batch.items[done..]) {
                 0 => self.roll(tail, batch.items[done].len)?,
                 n => {
                     self.write_run(tail, batch, done, done + n, time)?;
@@ -247,7 +247,7 @@ impl Store {
         to: usize,
         time: i64,
     ) -> Result<(), AppendError> {
-        tail.repair()?;
+        tail.erase_dirty()?;
         let (begin, segment) = (tail.write, tail.segment.clone());
         let mut at = begin;
         for item in &mut batch.items[from..to] {
@@ -300,22 +300,22 @@ impl Store {
                 unconfirmed.push(stored.physical + stored.size as u64, &item.queue, item.tags_code);
             }
         }
-        segment.note_store_time(time);
+        segment.record_store_time(time);
         tail.last_time = time;
-        self.move_to(tail, at);
+        self.advance_tail(tail, at);
         Ok(())
     }
 
     /// Advances the tail to `end`, and requests writeback or a spare segment when due.
     #[inline]
-    pub(super) fn move_to(&self, tail: &mut Tail, end: u64) {
+    pub(super) fn advance_tail(&self, tail: &mut Tail, end: u64) {
         tail.write = end;
-        if end - tail.hinted >= self.config.writeback_bytes {
-            tail.hinted = end;
+        if end - tail.writeback_end >= self.config.writeback_bytes {
+            tail.writeback_end = end;
             self.threads.hint_writeback();
         }
         if end - tail.segment.base > tail.segment.size / 4 * 3 {
-            self.threads.want_spare();
+            self.threads.request_spare();
         }
     }
 }
@@ -328,10 +328,10 @@ impl Tail {
             write: end,
             last_time,
             keys,
-            repair_to: 0,
-            is_repair_unsynced: false,
+            dirty_end: 0,
+            is_erase_unsynced: false,
             prewritten: Prewritten::default(),
-            hinted: end,
+            writeback_end: end,
             closed: false,
             unconfirmed: None,
         }
@@ -339,13 +339,13 @@ impl Tail {
 
     /// Moves the tail to a new position after a truncation, reset or recovery. Keeps tracking the unconfirmed records
     /// before it.
-    pub fn go_on_at(&mut self, place: Tail) {
-        let unconfirmed = self.unconfirmed.take().map(|unconfirmed| unconfirmed.cut(place.write));
-        *self = Tail { unconfirmed, ..place };
+    pub fn reposition(&mut self, position: Tail) {
+        let unconfirmed = self.unconfirmed.take().map(|unconfirmed| unconfirmed.truncate(position.write));
+        *self = Tail { unconfirmed, ..position };
     }
 
     /// Returns how many leading records fit in the active segment. The run ends before a record of a removed queue.
-    fn fitting(&self, items: &[Item]) -> usize {
+    fn count_fitting(&self, items: &[BatchItem]) -> usize {
         let mut left = (self.segment.end() - self.write) as usize;
         let mut n = 0;
         for item in items {
@@ -360,16 +360,16 @@ impl Tail {
 
     /// Zeroes the bytes that a failed write may have left after the log's end, so that a scan cannot mistake them for
     /// records.
-    pub(crate) fn repair(&mut self) -> Result<(), AppendError> {
+    pub(crate) fn erase_dirty(&mut self) -> Result<(), AppendError> {
         let mut at = self.write;
-        while at < self.repair_to {
-            let n = (self.repair_to - at).min(ZEROS.len() as u64);
+        while at < self.dirty_end {
+            let n = (self.dirty_end - at).min(ZEROS.len() as u64);
             let written = self.segment.file.write_at(&ZEROS[..n as usize], at - self.segment.base);
             written.map_err(|e| write_error(at, e))?;
-            self.is_repair_unsynced = true;
+            self.is_erase_unsynced = true;
             at += n;
         }
-        self.repair_to = 0;
+        self.dirty_end = 0;
         Ok(())
     }
 }

@@ -5,7 +5,7 @@ use protocol::message::{self, BLANK_HEAD, Decoded};
 
 /// The prefix of a buffer that consists of whole records and blanks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Whole {
+pub struct WholePrefix {
     /// Length of the prefix.
     pub len: usize,
     /// Total size of the incomplete item after the prefix, as far as its first bytes show; `None` if there is none.
@@ -15,7 +15,7 @@ pub struct Whole {
 /// The buffer holds data that is neither a record nor a blank.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("no record begins at byte {at} of what was received: {why}")]
-pub struct NoRecord {
+pub struct InvalidRecord {
     /// Position in the buffer.
     pub at: usize,
     /// Description of the invalid data.
@@ -28,25 +28,25 @@ pub struct NoRecord {
 ///
 /// # Errors
 /// [`InvalidRecord`] if the data is invalid or larger than `max_record` allows.
-pub fn whole_records(bytes: &[u8], max_record: usize) -> Result<Whole, NoRecord> {
+pub fn whole_records(bytes: &[u8], max_record: usize) -> Result<WholePrefix, InvalidRecord> {
     let mut len = 0;
     loop {
         let rest = &bytes[len..];
         if rest.is_empty() {
-            return Ok(Whole { len, next: None });
+            return Ok(WholePrefix { len, next: None });
         }
         // Size and magic only: the append decodes all of it.
         let size = match message::decode(&rest[..rest.len().min(BLANK_HEAD)], max_record) {
             Decoded::Record(r) => r.total_size,
             Decoded::Blank(size) if size > max_record + BLANK_HEAD => {
-                return Err(NoRecord { at: len, why: "blank longer than any record" });
+                return Err(InvalidRecord { at: len, why: "blank longer than any record" });
             }
             Decoded::Blank(size) => size,
             Decoded::NeedMore(wanted) => wanted,
-            Decoded::Malformed(why) => return Err(NoRecord { at: len, why }),
+            Decoded::Malformed(why) => return Err(InvalidRecord { at: len, why }),
         };
         if size > rest.len() {
-            return Ok(Whole { len, next: Some(size) });
+            return Ok(WholePrefix { len, next: Some(size) });
         }
         len += size;
     }
@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_cut_anywhere_tells_what_is_whole_and_what_is_missing() {
+    fn whole_prefix_is_found_for_every_split() {
         let parts = [record(b"one"), blank(8), record(&[7; 300]), blank(200), record(b"")];
         let all = parts.concat();
         for cut in 0..=all.len() {
@@ -87,12 +87,12 @@ mod tests {
                 (1..8, _) => Some(BLANK_HEAD),
                 (_, next) => next.map(|p| p.len()),
             };
-            assert_eq!(whole_records(&all[..cut], 1000), Ok(Whole { len, next }), "cut at {cut}");
+            assert_eq!(whole_records(&all[..cut], 1000), Ok(WholePrefix { len, next }), "cut at {cut}");
         }
     }
 
     #[test]
-    fn what_is_no_record_or_too_large_is_refused_with_its_place() {
+    fn invalid_or_oversized_record_is_rejected_with_its_position() {
         let good = record(b"one");
         let (largest, larger) = (blank(308), blank(309));
         let long = record(&[1; 300]);
@@ -105,8 +105,8 @@ mod tests {
         ];
         for (bad, why) in cases {
             let bytes = [&good, bad].concat();
-            assert_eq!(whole_records(&bytes, 300), Err(NoRecord { at: good.len(), why }));
+            assert_eq!(whole_records(&bytes, 300), Err(InvalidRecord { at: good.len(), why }));
         }
-        assert_eq!(whole_records(&largest, 300), Ok(Whole { len: 308, next: None }));
+        assert_eq!(whole_records(&largest, 300), Ok(WholePrefix { len: 308, next: None }));
     }
 }

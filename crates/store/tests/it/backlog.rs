@@ -39,7 +39,7 @@ fn backlog() -> (FaultyDisk, Arc<Store>) {
 }
 
 #[test]
-fn what_was_read_for_one_queue_serves_its_neighbour_without_the_disk() {
+fn cached_block_serves_other_queues_without_disk_reads() {
     let (disk, store) = backlog();
     let (mut entries, mut records) = (Vec::new(), Vec::new());
     store.queue("T", 1).unwrap().entries(0, 40, true, &mut entries).unwrap();
@@ -49,11 +49,11 @@ fn what_was_read_for_one_queue_serves_its_neighbour_without_the_disk() {
 }
 
 #[test]
-fn records_that_took_the_place_of_others_are_read_anew() {
-    let give_up: [fn(&Store); 2] = [|store| _ = store.cut(0).unwrap(), |store| store.start_over(0).unwrap()];
-    for give_up in give_up {
+fn cached_blocks_are_invalidated_by_truncation_and_reset() {
+    let discard: [fn(&Store); 2] = [|store| _ = store.truncate(0).unwrap(), |store| store.reset(0).unwrap()];
+    for discard in discard {
         let (_, store) = backlog();
-        give_up(&store);
+        discard(&store);
         fill(&store, 1000..1600);
         push_out_of_the_tail_cache(&store);
         (0..QUEUES)

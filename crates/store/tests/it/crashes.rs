@@ -40,7 +40,7 @@ fn overwrite(disk: &MemoryDisk, path: &Path, bytes: &[u8], at: u64) {
 }
 
 #[test]
-fn a_lower_record_limit_after_a_kill_cuts_nothing() {
+fn lowering_the_record_limit_after_a_kill_truncates_nothing() {
     let (disk, _) = disks();
     let store = open(&disk);
     append(&store, "T", 0, &numbered(0, 3000), 1).unwrap();
@@ -52,7 +52,7 @@ fn a_lower_record_limit_after_a_kill_cuts_nothing() {
 }
 
 #[test]
-fn a_topic_whose_deletion_found_no_space_keeps_what_is_sent_to_it_later() {
+fn topic_keeps_its_messages_if_deletion_fails_on_a_full_disk() {
     let (memory, disk) = disks();
     let store = open(&disk);
     fill(&store, 0..5);
@@ -66,7 +66,7 @@ fn a_topic_whose_deletion_found_no_space_keeps_what_is_sent_to_it_later() {
 }
 
 #[test]
-fn a_deletion_that_outlived_power_loss_does_not_cover_what_is_appended_later() {
+fn deletion_that_survives_power_loss_does_not_cover_later_appends() {
     for seed in 0..20 {
         let (disk, _) = disks();
         let store = open(&disk);
@@ -83,7 +83,7 @@ fn a_deletion_that_outlived_power_loss_does_not_cover_what_is_appended_later() {
 }
 
 #[test]
-fn a_kill_at_any_change_of_a_start_leaves_a_store_that_starts() {
+fn store_opens_after_a_kill_at_any_step_of_recovery() {
     for changes in 0..60 {
         let (memory, disk) = disks();
         let store = open(&disk);
@@ -102,11 +102,11 @@ fn a_kill_at_any_change_of_a_start_leaves_a_store_that_starts() {
 }
 
 #[test]
-fn a_damaged_segment_before_sealed_ones_is_named_and_nothing_is_removed() {
+fn damaged_segment_before_sealed_ones_is_reported_and_nothing_is_removed() {
     let (disk, _) = disks();
     let store = open(&disk);
     fill(&store, 0..100);
-    store.look_after_space(0);
+    store.enforce_retention(0);
     drop(store);
     let before = disk.list(Path::new("/s/commitlog")).unwrap();
     disk.remove(&index(SEGMENT)).unwrap();
@@ -119,7 +119,7 @@ fn a_damaged_segment_before_sealed_ones_is_named_and_nothing_is_removed() {
 }
 
 #[test]
-fn what_stands_behind_a_page_lost_to_power_loss_never_comes_back() {
+fn records_after_a_lost_page_never_reappear() {
     let (disk, _) = disks();
     let store = open(&disk);
     fill(&store, 0..1);
@@ -137,7 +137,7 @@ fn what_stands_behind_a_page_lost_to_power_loss_never_comes_back() {
 }
 
 #[test]
-fn a_record_torn_behind_its_body_is_not_taken_for_whole() {
+fn record_torn_after_its_body_is_discarded() {
     let (disk, _) = disks();
     let store = open(&disk);
     fill(&store, 0..1);
@@ -152,31 +152,31 @@ fn a_record_torn_behind_its_body_is_not_taken_for_whole() {
 }
 
 #[test]
-fn a_seal_tried_again_writes_a_whole_index() {
+fn retried_seal_writes_a_complete_index() {
     let (memory, disk) = disks();
     let store = open(&disk);
     fill(&store, 0..30);
-    store.look_after_space(i64::MAX / 2);
+    store.enforce_retention(i64::MAX / 2);
     assert!(store.begin() > 0, "an index file without a segment is left over");
     fill(&store, 30..60);
     disk.begin(Fault::FailedRemove);
-    store.look_after_space(0);
+    store.enforce_retention(0);
     disk.heal();
-    store.look_after_space(0);
-    let there = numbers(&store, "T", 0);
+    store.enforce_retention(0);
+    let present = numbers(&store, "T", 0);
     let active = store.written() % SEGMENT;
     drop(store);
     let store = open(&memory);
     assert_eq!(store.opened().scanned, active, "only the last segment is scanned");
-    assert_eq!(numbers(&store, "T", 0), there);
+    assert_eq!(numbers(&store, "T", 0), present);
 }
 
 #[test]
-fn an_index_file_ahead_of_a_log_put_back_is_not_believed_later() {
+fn stale_index_file_of_a_restored_log_is_ignored() {
     let (disk, _) = disks();
     let store = open(&disk);
     fill(&store, 0..100);
-    store.look_after_space(0);
+    store.enforce_retention(0);
     drop(store);
     for base in
         disk.list(Path::new("/s/commitlog")).unwrap().iter().filter_map(|n| n.parse().ok()).filter(|b| *b > 0)
@@ -193,11 +193,11 @@ fn an_index_file_ahead_of_a_log_put_back_is_not_believed_later() {
 }
 
 #[test]
-fn an_old_index_that_power_loss_brought_back_does_not_count_a_new_topics_messages() {
+fn old_index_restored_by_power_loss_does_not_affect_a_recreated_topic() {
     let (disk, _) = disks();
     let store = open(&disk);
     fill(&store, 0..30);
-    store.look_after_space(0);
+    store.enforce_retention(0);
     let old = read_all(&disk, &index(0)).unwrap().unwrap();
     store.delete_topic("T").unwrap();
     let later = 1000 + config().retention.reserved_ms + 1;
@@ -205,7 +205,7 @@ fn an_old_index_that_power_loss_brought_back_does_not_count_a_new_topics_message
         let time = if n < 100 { 1000 } else { later };
         append(&store, if n < 130 { "V" } else { "T" }, 0, &numbered(n, 308), time).unwrap();
     }
-    store.look_after_space(later + 1);
+    store.enforce_retention(later + 1);
     assert!(store.begin() > 0 && disk.open(&index(0), Create::No).is_err());
     // This prunes the deletion of T, whose old records have all expired.
     store.delete_topic("U").unwrap();
@@ -217,7 +217,7 @@ fn an_old_index_that_power_loss_brought_back_does_not_count_a_new_topics_message
 }
 
 #[test]
-fn a_start_on_a_full_disk_serves_what_is_there() {
+fn store_opens_and_serves_reads_on_a_full_disk() {
     let (_, disk) = disks();
     let store = open(&disk);
     fill(&store, 0..30);
@@ -236,7 +236,7 @@ fn a_failed_sync_anywhere_stops_the_store() {
     type Act = fn(&Store);
     let acts: [(&str, Act); 4] = [
         ("flush", |s| s.flush_now()),
-        ("seal", |s| s.look_after_space(0)),
+        ("seal", |s| s.enforce_retention(0)),
         ("close", |s| s.close()),
         ("delete", |s| _ = s.delete_topic("T")),
     ];
@@ -256,14 +256,14 @@ fn a_failed_sync_anywhere_stops_the_store() {
         disk.heal();
         assert!(store.stopped().borrow().is_some(), "{what}");
         store.flush_now();
-        store.look_after_space(0);
+        store.enforce_retention(0);
         store.close();
         assert_eq!(store.flushed_offset(), flushed, "{what}: no second try");
     }
 }
 
 #[test]
-fn a_roll_whose_folder_is_not_synced_stops_the_store() {
+fn failed_directory_sync_during_a_roll_stops_the_store() {
     let (_, disk) = disks();
     let store = open(&disk);
     fill(&store, 0..18);
@@ -276,11 +276,11 @@ fn a_roll_whose_folder_is_not_synced_stops_the_store() {
 }
 
 #[test]
-fn a_rotten_index_entry_is_an_error_and_not_four_gigabytes() {
+fn corrupt_index_entry_is_an_error_not_a_huge_allocation() {
     let (disk, _) = disks();
     let store = open(&disk);
     fill(&store, 0..30);
-    store.look_after_space(0);
+    store.enforce_retention(0);
     drop(store);
     // Older releases have no checksum files.
     disk.remove(Path::new("/s/checksums/00000000000000000000.idx")).unwrap();
@@ -306,7 +306,7 @@ fn a_rotten_index_entry_is_an_error_and_not_four_gigabytes() {
 }
 
 #[test]
-fn segments_larger_than_positions_can_tell_are_refused() {
+fn segment_size_above_32_bits_is_rejected() {
     let (disk, _) = disks();
     let too_large = StoreConfig { segment_bytes: 1 << 32, ..config() };
     let Err(OpenError::Io(e)) = Store::open(too_large, Arc::new(disk)) else { panic!() };
@@ -314,7 +314,7 @@ fn segments_larger_than_positions_can_tell_are_refused() {
 }
 
 #[test]
-fn refused_messages_of_a_deleted_topic_do_not_come_back_in_the_new_one() {
+fn rejected_messages_of_a_deleted_topic_do_not_reappear_in_the_new_one() {
     // Another append overwrites them, but only a sync makes that durable.
     for (is_overwritten, power_loss) in [false, true].into_iter().flat_map(|o| (0..20).map(move |p| (o, p))) {
         let (memory, faulty) = disks();

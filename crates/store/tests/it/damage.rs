@@ -28,7 +28,7 @@ fn config() -> StoreConfig {
 
 /// Opens a store as a broker does, without resolving holes yet.
 fn open(disk: &MemoryDisk) -> Arc<Store> {
-    Store::open_watched(config(), Arc::new(disk.clone()), &|| ()).unwrap()
+    Store::open_with_progress(config(), Arc::new(disk.clone()), &|| ()).unwrap()
 }
 
 /// Returns a master with two sealed segments and a flushed one, its disk, and the disk of a killed slave.
@@ -36,14 +36,14 @@ fn replicas() -> (Arc<Store>, MemoryDisk, MemoryDisk) {
     let [disk, other] = [(); 2].map(|()| MemoryDisk::new(1 << 24));
     let stores = [&disk, &other].map(open);
     for store in &stores {
-        store.note_use("boot", true).unwrap();
-        store.note_epoch(Epoch { epoch: 1, begin: 0 }).unwrap();
+        store.record_run("boot", true).unwrap();
+        store.record_epoch(Epoch { epoch: 1, begin: 0 }).unwrap();
     }
     fill(&stores[0], 0..MESSAGES);
     follow(&stores[0], &stores[1], &mut Random::new(1)).unwrap();
     for store in &stores {
         store.flush_now();
-        store.look_after_space(0);
+        store.enforce_retention(0);
     }
     (stores[0].clone(), disk, other)
 }
@@ -87,13 +87,15 @@ fn failing(store: &Store) -> Vec<u64> {
 
 #[test]
 fn any_file_that_is_lost_truncated_or_has_a_flipped_bit_is_restored() {
-    let (master, master_disk, sound) = replicas();
+    let (master, master_disk, intact_disk) = replicas();
     let mut random = Random::new(2);
-    for path in ["/s", "/s/commitlog", "/s/index", "/s/checksums"].iter().flat_map(|it| files(&sound, it)) {
-        let content = read_all(&sound, &path).unwrap().unwrap();
+    for path in
+        ["/s", "/s/commitlog", "/s/index", "/s/checksums"].iter().flat_map(|it| files(&intact_disk, it))
+    {
+        let content = read_all(&intact_disk, &path).unwrap().unwrap();
         let used = content.iter().rposition(|byte| *byte != 0).map_or(1, |last| last + 1);
         for fault in 0..8 {
-            let (disk, at) = (copy_of(&sound), random.below(used) as u64);
+            let (disk, at) = (copy_of(&intact_disk), random.below(used) as u64);
             println!("fault {fault} in {} at {at}", path.display());
             match fault {
                 0 => disk.remove(&path).unwrap(),
@@ -102,14 +104,14 @@ fn any_file_that_is_lost_truncated_or_has_a_flipped_bit_is_restored() {
             }
             let store = open(&disk);
             repair(&store, &master);
-            store.settle_holes(false).unwrap();
+            store.resolve_holes(false).unwrap();
             // A damaged index file is found by the first pass and rebuilt by the second.
             for _ in 0..2 {
                 scrub(&store);
                 repair(&store, &master);
             }
             assert_eq!((store.begin(), store.damaged(), store.epochs()), (0, vec![], master.epochs()));
-            assert!(!store.is_doubtful() || path.ends_with("doubt.json"));
+            assert!(!store.is_unclean() || path.ends_with("doubt.json"));
             assert_eq!(numbers(&store, "T", 0), Vec::from_iter(0..MESSAGES));
             assert_same((&master, &master_disk), (&store, &disk));
         }
@@ -117,7 +119,7 @@ fn any_file_that_is_lost_truncated_or_has_a_flipped_bit_is_restored() {
 }
 
 #[test]
-fn without_a_copy_the_damaged_messages_are_named_and_those_behind_them_stay() {
+fn unrepairable_messages_are_reported_and_later_ones_remain() {
     // Byte 25 of a record is in its queue offset, which the body's checksum does not cover.
     for record in [5, 85] {
         let (master, _, disk) = replicas();
@@ -125,20 +127,20 @@ fn without_a_copy_the_damaged_messages_are_named_and_those_behind_them_stay() {
         master.queue("T", 0).unwrap().entries(record, 1, true, &mut entry).unwrap();
         flip(&disk, &segment(entry[0].physical), entry[0].physical % SEGMENT + 25);
         let store = open(&disk);
-        store.settle_holes(false).unwrap();
+        store.resolve_holes(false).unwrap();
 
         let failing = failing(&store);
         assert!(failing.contains(&record) && failing.len() <= 11, "{failing:?}");
-        let named: Vec<_> = store.unreadable(9).into_iter().flat_map(|run| run.offsets).collect();
-        assert_eq!(named, failing);
+        let reported: Vec<_> = store.unreadable(9).into_iter().flat_map(|run| run.offsets).collect();
+        assert_eq!(reported, failing);
         assert_eq!((store.written(), store.queue("T", 0).unwrap().next()), (master.written(), MESSAGES));
         // Only damage in unindexed data removes messages from the queue.
-        assert_eq!(store.is_doubtful(), record == 85);
+        assert_eq!(store.is_unclean(), record == 85);
     }
 }
 
 #[test]
-fn a_damaged_end_that_nobody_supplies_is_set_aside_before_it_is_truncated() {
+fn unrepairable_tail_is_set_aside_before_truncation() {
     let disk = MemoryDisk::new(1 << 24);
     let store = open(&disk);
     fill(&store, 0..15);
@@ -149,11 +151,11 @@ fn a_damaged_end_that_nobody_supplies_is_set_aside_before_it_is_truncated() {
     let before = read_all(&disk, &segment(0)).unwrap().unwrap();
 
     let store = open(&disk);
-    store.settle_holes(false).unwrap();
+    store.resolve_holes(false).unwrap();
     assert_eq!(numbers(&store, "T", 0), Vec::from_iter(0..9));
     let [copy] = &store.lost_copies()[..] else { panic!("{:?}", store.lost_copies()) };
     assert_eq!(read_all(&disk, copy).unwrap().unwrap(), before[store.written() as usize..end as usize]);
-    store.look_after_space(1000 + config().retention.reserved_ms + 1);
+    store.enforce_retention(1000 + config().retention.reserved_ms + 1);
     assert_eq!(store.lost_copies(), Vec::<PathBuf>::new());
 }
 
@@ -165,7 +167,7 @@ fn only_the_newest_copies_of_unconfirmed_tails_are_kept() {
 }
 
 #[test]
-fn files_that_are_removed_while_in_use_are_written_again() {
+fn files_removed_while_open_are_restored() {
     let (master, master_disk, disk) = replicas();
     let store = open(&disk);
     let all = || ["/s/commitlog", "/s/index", "/s/checksums"].map(|it| files(&disk, it)).concat();
@@ -173,7 +175,7 @@ fn files_that_are_removed_while_in_use_are_written_again() {
     for path in &before {
         disk.remove(path).unwrap();
         scrub(&store);
-        store.look_after_space(0);
+        store.enforce_retention(0);
         assert_eq!(all(), before, "{}", path.display());
     }
     fill(&master, MESSAGES..MESSAGES + 5);
@@ -182,7 +184,7 @@ fn files_that_are_removed_while_in_use_are_written_again() {
 }
 
 #[test]
-fn a_store_without_checksums_gains_them_except_where_it_is_damaged_already() {
+fn scrub_backfills_checksums_except_for_damaged_blocks() {
     let (master, master_disk, disk) = replicas();
     files(&disk, "/s/checksums").iter().for_each(|path| disk.remove(path).unwrap());
     flip(&disk, &segment(0), 5000);
@@ -202,7 +204,7 @@ fn a_store_without_checksums_gains_them_except_where_it_is_damaged_already() {
 }
 
 #[test]
-fn the_confirmed_offset_outlives_the_process_and_a_log_that_ends_before_it_is_doubtful() {
+fn confirm_offset_is_persisted_and_a_shorter_log_is_unclean() {
     let (_, _, disk) = replicas();
     let store = open(&disk);
     let end = store.written();
@@ -214,23 +216,23 @@ fn the_confirmed_offset_outlives_the_process_and_a_log_that_ends_before_it_is_do
     files(&disk, "/s/checksums").iter().for_each(|path| disk.remove(path).unwrap());
     disk.remove(&segment(end)).unwrap();
     let store = open(&disk);
-    assert_eq!((store.is_doubtful(), store.ever_confirmed()), (true, 2 * SEGMENT));
+    assert_eq!((store.is_unclean(), store.ever_confirmed()), (true, 2 * SEGMENT));
 }
 
 #[test]
-fn a_replica_keeps_what_its_master_has_and_copies_back_what_a_full_disk_took() {
+fn replica_retains_the_masters_range_and_restores_segments_lost_to_a_full_disk() {
     let (master, master_disk, disk) = replicas();
     let (store, much_later) = (open(&disk), 1 << 40);
     store.set_keep(Keep::From(0));
-    store.look_after_space(much_later);
+    store.enforce_retention(much_later);
     assert_eq!(store.begin(), 0);
 
     disk.set_capacity(SEGMENT);
     store.set_keep(Keep::Unexpired);
-    store.look_after_space(0);
+    store.enforce_retention(0);
     assert_eq!(store.begin(), 0);
     store.set_keep(Keep::From(0));
-    store.look_after_space(0);
+    store.enforce_retention(0);
     assert_eq!(store.begin(), 2 * SEGMENT);
 
     disk.set_capacity(1 << 24);
@@ -244,13 +246,13 @@ fn a_replica_keeps_what_its_master_has_and_copies_back_what_a_full_disk_took() {
 
 #[test]
 fn a_bad_sector_in_any_file_of_the_log_is_repaired() {
-    let (master, master_disk, sound) = replicas();
-    for path in ["/s/commitlog", "/s/checksums"].iter().flat_map(|it| files(&sound, it)) {
-        let disk = copy_of(&sound);
+    let (master, master_disk, intact_disk) = replicas();
+    for path in ["/s/commitlog", "/s/checksums"].iter().flat_map(|it| files(&intact_disk, it)) {
+        let disk = copy_of(&intact_disk);
         disk.break_sector(&path, 4);
         let store = open(&disk);
         repair(&store, &master);
-        store.settle_holes(false).unwrap();
+        store.resolve_holes(false).unwrap();
         scrub(&store);
         repair(&store, &master);
         assert_eq!(numbers(&store, "T", 0), Vec::from_iter(0..MESSAGES), "{}", path.display());
@@ -259,7 +261,7 @@ fn a_bad_sector_in_any_file_of_the_log_is_repaired() {
 }
 
 #[test]
-fn damage_in_the_last_flushed_block_keeps_the_records_behind_it() {
+fn damage_in_the_last_flushed_block_keeps_later_records() {
     let (master, _, disk) = replicas();
     let store = open(&disk);
     let flushed = store.written();
@@ -270,7 +272,7 @@ fn damage_in_the_last_flushed_block_keeps_the_records_behind_it() {
 
     let store = open(&disk);
     repair(&store, &master);
-    store.settle_holes(false).unwrap();
+    store.resolve_holes(false).unwrap();
     assert_eq!(numbers(&store, "T", 0), Vec::from_iter(0..MESSAGES + 3));
 }
 
@@ -288,7 +290,7 @@ fn a_damaged_body_is_not_served_from_a_block_without_a_checksum() {
 }
 
 #[test]
-fn a_segment_that_an_older_release_has_expired_is_not_taken_for_lost() {
+fn segment_expired_by_an_older_release_is_not_considered_lost() {
     let (_, _, disk) = replicas();
     // An older release's retention keeps the last index file and ignores the checksum files.
     for path in [segment(0), segment(SEGMENT), files(&disk, "/s/index")[0].clone()] {
@@ -299,21 +301,21 @@ fn a_segment_that_an_older_release_has_expired_is_not_taken_for_lost() {
 }
 
 #[test]
-fn a_last_segment_that_is_truncated_before_its_spare_opens_in_doubt() {
+fn truncated_last_segment_before_a_spare_opens_as_unclean() {
     let (master, _, disk) = replicas();
     let end = master.written();
     disk.open(&segment(end + SEGMENT), Create::Fresh).unwrap().allocate(SEGMENT).unwrap();
     disk.open(&segment(end), Create::No).unwrap().set_len(end % SEGMENT + 1).unwrap();
     let store = open(&disk);
-    assert_eq!((store.written(), store.is_doubtful()), (end, true));
+    assert_eq!((store.written(), store.is_unclean()), (end, true));
 }
 
 #[test]
-fn a_scan_of_the_log_goes_on_behind_a_hole() {
+fn log_scan_continues_after_a_hole() {
     let (_, _, disk) = replicas();
     flip(&disk, &segment(2 * SEGMENT), 10);
     let store = open(&disk);
-    store.settle_holes(false).unwrap();
+    store.resolve_holes(false).unwrap();
     let mut offsets = Vec::new();
     store.records_from(0, &mut |record| offsets.push(record.queue_offset as u64)).unwrap();
     let failing = failing(&store);
@@ -325,7 +327,7 @@ fn the_last_block_keeps_its_checksum_when_the_log_is_truncated() {
     let (_, _, disk) = replicas();
     let store = open(&disk);
     let to = store.intact_end(store.written() - 1).unwrap();
-    store.cut(to).unwrap();
+    store.truncate(to).unwrap();
     let disk = copy_of(&disk);
     flip(&disk, &segment(to), to % SEGMENT - 1);
     assert!(open(&disk).is_damaged());

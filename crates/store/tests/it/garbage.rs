@@ -45,7 +45,7 @@ fn log() -> &'static (Vec<u8>, Vec<usize>) {
 #[derive(Debug, Clone)]
 enum Damage {
     Byte(Index, u8),
-    Cut(Index),
+    Truncate(Index),
     Remove(Index, usize),
     Repeat(Index, usize),
     Insert(Index, Vec<u8>),
@@ -57,7 +57,7 @@ fn damage() -> impl Strategy<Value = Damage> {
     let bytes = prop::collection::vec(any::<u8>(), 1..200);
     prop_oneof![
         4 => (at(), any::<u8>()).prop_map(|(at, byte)| Damage::Byte(at, byte)),
-        1 => at().prop_map(Damage::Cut),
+        1 => at().prop_map(Damage::Truncate),
         1 => (at(), 1..400usize).prop_map(|(at, n)| Damage::Remove(at, n)),
         1 => (at(), 1..400usize).prop_map(|(at, n)| Damage::Repeat(at, n)),
         1 => (at(), bytes).prop_map(|(at, bytes)| Damage::Insert(at, bytes)),
@@ -78,12 +78,12 @@ fn apply(damage: &Damage, bytes: &mut Vec<u8>) {
             let at = at.index(bytes.len());
             bytes[at] ^= byte;
         }
-        Damage::Cut(at) => bytes.truncate(at.index(bytes.len())),
+        Damage::Truncate(at) => bytes.truncate(at.index(bytes.len())),
         Damage::Remove(at, n) => _ = bytes.drain(range(at, *n)),
         Damage::Repeat(at, n) => {
             let again = bytes[range(at, *n)].to_vec();
-            let behind = at.index(bytes.len());
-            bytes.splice(behind..behind, again);
+            let position = at.index(bytes.len());
+            bytes.splice(position..position, again);
         }
         Damage::Insert(at, more) => {
             let at = at.index(bytes.len());
@@ -103,28 +103,28 @@ fn files(disk: &MemoryDisk) -> Vec<(String, Vec<u8>)> {
 }
 
 /// Appends `bytes` to a slave that has the log up to `at`, and checks the outcome.
-fn give(at: usize, bytes: &[u8]) {
+fn check_append(at: usize, bytes: &[u8]) {
     let (good, _) = log();
     let disk = MemoryDisk::new(1 << 24);
-    let follower = open(&disk);
-    follower.append_log(0, &good[..at], &mut |_, _| {}).unwrap();
+    let slave = open(&disk);
+    slave.append_log(0, &good[..at], &mut |_, _| {}).unwrap();
     let before = files(&disk);
-    match follower.append_log(at as u64, bytes, &mut |_, _| {}) {
+    match slave.append_log(at as u64, bytes, &mut |_, _| {}) {
         Ok(end) => {
             assert_eq!(end, (at + bytes.len()) as u64);
-            assert_eq!(follower.written(), end);
+            assert_eq!(slave.written(), end);
             assert_eq!(open(&copy_of(&disk)).written(), end, "the next start keeps it");
         }
         Err(AppendLogError::Append(e)) => panic!("{e}"),
         Err(_) => {
-            assert_eq!(follower.written(), at as u64);
-            assert!(files(&disk) == before, "nothing of what is refused was written");
+            assert_eq!(slave.written(), at as u64);
+            assert!(files(&disk) == before, "rejected bytes must not be written");
         }
     }
     // The slave can still append the correct bytes.
-    let behind = follower.written() as usize;
-    if behind == at {
-        follower.append_log(at as u64, &good[at..], &mut |_, _| {}).unwrap();
+    let position = slave.written() as usize;
+    if position == at {
+        slave.append_log(at as u64, &good[at..], &mut |_, _| {}).unwrap();
         assert!(
             files(&disk).iter().map(|f| &f.1[..]).collect::<Vec<_>>().concat().starts_with(good),
             "the log is the master's"
@@ -136,7 +136,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 1500, failure_persistence: None, ..Default::default() })]
 
     #[test]
-    fn damaged_pieces_of_a_log_are_refused_or_kept(
+    fn damaged_log_ranges_are_rejected_or_persisted(
         from in any::<Index>(),
         to in any::<Index>(),
         damages in prop::collection::vec(damage(), 0..3),
@@ -150,26 +150,26 @@ proptest! {
             prop_assert!(whole.len <= bytes.len());
             prop_assert_eq!(whole.next.is_none(), whole.len == bytes.len());
             prop_assert!(whole.next.is_none_or(|n| n > bytes.len() - whole.len && n <= 2048 + 8));
-            give(a, &bytes[..whole.len]);
+            check_append(a, &bytes[..whole.len]);
         }
-        give(a, &bytes);
+        check_append(a, &bytes);
     }
 
     #[test]
-    fn noise_is_refused(at in any::<Index>(), bytes in prop::collection::vec(any::<u8>(), 0..600)) {
+    fn noise_is_rejected(at in any::<Index>(), bytes in prop::collection::vec(any::<u8>(), 0..600)) {
         let (_, begins) = log();
         let _ = whole_records(&bytes, 2048);
-        give(begins[at.index(begins.len())], &bytes);
+        check_append(begins[at.index(begins.len())], &bytes);
     }
 }
 
 #[test]
-fn a_log_file_that_was_a_followers_opens_whatever_stands_behind_its_blanks() {
+fn slave_log_opens_with_arbitrary_blank_padding() {
     let (good, _) = log();
     let disk = MemoryDisk::new(1 << 24);
-    let follower = open(&disk);
-    follower.append_log(0, good, &mut |_, _| {}).unwrap();
-    drop(follower);
+    let slave = open(&disk);
+    slave.append_log(0, good, &mut |_, _| {}).unwrap();
+    drop(slave);
     let first = disk.open(Path::new("/s/commitlog/00000000000000000000"), Create::No).unwrap();
     first.write_at(&[0xEE; 4], SEGMENT - 4).unwrap();
     assert_eq!(open(&disk).written(), good.len() as u64);

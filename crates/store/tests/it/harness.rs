@@ -1,6 +1,6 @@
 //! Shared helpers for the store tests: appending records, reading queues and comparing stores.
 
-pub mod meanwhile;
+pub mod sync_hook;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -14,8 +14,8 @@ use store::{AppendError, AppendLogError, Batch, Entry, ReadError, Store, Stored,
 use testkit::random::Random;
 
 /// Returns the number of seeds for a randomized test: `STORE_SEEDS`, or `default`.
-pub fn seeds(usual: u64) -> u64 {
-    testkit::setting::setting("STORE_SEEDS", usual)
+pub fn seeds(default: u64) -> u64 {
+    testkit::setting::setting("STORE_SEEDS", default)
 }
 
 /// Retention for a store whose threads run. With the default, the tests' old records would expire at 04:00 UTC.
@@ -100,36 +100,36 @@ pub fn number(body: &[u8]) -> u64 {
 /// Returns the notifications as (topic, queue id, tag hash).
 pub fn follow(
     master: &Store,
-    follower: &Store,
+    slave: &Store,
     random: &mut Random,
 ) -> Result<Vec<(String, u32, i64)>, AppendLogError> {
-    let mut told = Vec::new();
+    let mut notified = Vec::new();
     let mut buffer = Vec::new();
-    let mut asked = follower.written();
-    while follower.written() < master.written() {
-        let most = if random.percent(50) { 300 } else { 20_000 };
-        let max = 1 + random.below(most) as usize;
+    let mut read_offset = slave.written();
+    while slave.written() < master.written() {
+        let max_chunk = if random.percent(50) { 300 } else { 20_000 };
+        let max = 1 + random.below(max_chunk) as usize;
         let wait = random.percent(50);
-        match master.read_log(asked, max, wait, &mut buffer) {
+        match master.read_log(read_offset, max, wait, &mut buffer) {
             Ok(read) => {
                 assert!((1..=max).contains(&read.bytes));
-                asked += read.bytes as u64;
+                read_offset += read.bytes as u64;
             }
             Err(ReadError::WouldBlock) if !wait => continue,
-            Err(e) => panic!("read the master's log at {asked}: {e}"),
+            Err(e) => panic!("read the master's log at {read_offset}: {e}"),
         }
         let whole = whole_records(&buffer, 1 << 20).unwrap();
         assert_eq!(whole.next.is_none(), whole.len == buffer.len());
-        let (at, end) = (follower.written(), follower.written() + whole.len as u64);
+        let (at, end) = (slave.written(), slave.written() + whole.len as u64);
         let rest = buffer.split_off(whole.len);
-        let appended = follower.append_log(at, &buffer, &mut |queue, tags_code| {
+        let appended = slave.append_log(at, &buffer, &mut |queue, tags_code| {
             assert_ne!(queue.next(), 0, "the entry is visible");
-            told.push((queue.topic.to_string(), queue.id, tags_code));
+            notified.push((queue.topic.to_string(), queue.id, tags_code));
         });
         assert_eq!(appended?, end);
         buffer = rest;
     }
-    Ok(told)
+    Ok(notified)
 }
 
 /// Copies the store's current files to a new disk.
@@ -146,9 +146,9 @@ pub fn copy_of(disk: &MemoryDisk) -> MemoryDisk {
 }
 
 /// Asserts that two stores have the same bytes, queue entries and keys, from the later of their starts on.
-pub fn assert_same(master: (&Store, &MemoryDisk), follower: (&Store, &MemoryDisk)) {
-    assert_eq!(master.0.written(), follower.0.written());
-    let begin = master.0.begin().max(follower.0.begin());
+pub fn assert_same(master: (&Store, &MemoryDisk), slave: (&Store, &MemoryDisk)) {
+    assert_eq!(master.0.written(), slave.0.written());
+    let begin = master.0.begin().max(slave.0.begin());
     let files = |disk: &MemoryDisk| {
         let names = disk.list(Path::new("/s/commitlog")).unwrap();
         let bases: BTreeSet<u64> = names.iter().map(|n| n.parse().unwrap()).collect();
@@ -160,32 +160,33 @@ pub fn assert_same(master: (&Store, &MemoryDisk), follower: (&Store, &MemoryDisk
             .map(content)
             .collect::<Vec<_>>()
     };
-    let (ours, theirs) = (files(master.1), files(follower.1));
+    let (on_master, on_slave) = (files(master.1), files(slave.1));
     let bases = |files: &[(u64, Vec<u8>)]| files.iter().map(|f| f.0).collect::<Vec<_>>();
-    assert_eq!(bases(&ours), bases(&theirs));
-    for ((base, a), (_, b)) in ours.iter().zip(&theirs) {
+    assert_eq!(bases(&on_master), bases(&on_slave));
+    for ((base, a), (_, b)) in on_master.iter().zip(&on_slave) {
         assert!(a == b, "segment {base} differs at {:?}", a.iter().zip(b).position(|(a, b)| a != b));
     }
     let topics: BTreeSet<_> =
-        master.0.topics().into_iter().chain(follower.0.topics()).map(|(topic, _)| topic).collect();
+        master.0.topics().into_iter().chain(slave.0.topics()).map(|(topic, _)| topic).collect();
     for topic in topics {
         for queue in 0..4 {
-            let there = |store: &Store| {
+            let records = |store: &Store| {
                 let all = content(store, &topic, queue).into_iter();
                 all.filter(|(e, _)| e.physical >= begin).collect::<Vec<_>>()
             };
-            let (ours, theirs) = (there(master.0), there(follower.0));
-            let entries = |there: &[(Entry, Vec<u8>)]| there.iter().map(|(e, _)| *e).collect::<Vec<_>>();
-            assert_eq!(entries(&ours), entries(&theirs), "{topic}/{queue}");
-            assert!(ours == theirs, "{topic}/{queue}");
-            let Some((last, _)) = ours.last() else { continue };
+            let (on_master, on_slave) = (records(master.0), records(slave.0));
+            let entries = |records: &[(Entry, Vec<u8>)]| records.iter().map(|(e, _)| *e).collect::<Vec<_>>();
+            assert_eq!(entries(&on_master), entries(&on_slave), "{topic}/{queue}");
+            assert!(on_master == on_slave, "{topic}/{queue}");
+            let Some((last, _)) = on_master.last() else { continue };
             let next = |store: &Store| store.queue(&topic, queue).unwrap().next();
-            assert_eq!((next(master.0), next(follower.0)), (last.queue_offset + 1, last.queue_offset + 1));
-            for (_, body) in [&ours[0], &ours[ours.len() / 2], &ours[ours.len() - 1]] {
+            assert_eq!((next(master.0), next(slave.0)), (last.queue_offset + 1, last.queue_offset + 1));
+            for (_, body) in [&on_master[0], &on_master[on_master.len() / 2], &on_master[on_master.len() - 1]]
+            {
                 let key = String::from_utf8_lossy(&body[..8]).into_owned();
                 let found = |store: &Store| store.find_by_key(&topic, &key, 0..=i64::MAX, 9).unwrap();
                 assert!(!found(master.0).is_empty());
-                assert_eq!(found(master.0), found(follower.0), "{topic} by key {key}");
+                assert_eq!(found(master.0), found(slave.0), "{topic} by key {key}");
             }
         }
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use store::disk::faulty::{Fault, FaultyDisk};
 use store::disk::memory::MemoryDisk;
 use store::disk::{Create, Disk, read_all, real};
-use store::{Epoch, EpochError, Epochs, Starts, Store, StoreConfig};
+use store::{Epoch, EpochError, Epochs, QueueStarts, Store, StoreConfig};
 
 use crate::harness;
 use crate::harness::{append, fill, numbered};
@@ -22,9 +22,9 @@ fn disks() -> (MemoryDisk, FaultyDisk) {
 }
 
 /// Records an epoch, appends messages in it, and returns its start offset.
-fn reign(store: &Store, epoch: u64, messages: std::ops::Range<u64>) -> u64 {
+fn write_epoch(store: &Store, epoch: u64, messages: std::ops::Range<u64>) -> u64 {
     let begin = store.written();
-    store.note_epoch(Epoch { epoch, begin }).unwrap();
+    store.record_epoch(Epoch { epoch, begin }).unwrap();
     fill(store, messages);
     begin
 }
@@ -35,13 +35,14 @@ fn known(store: &Store) -> (u64, Vec<(u64, u64)>) {
 }
 
 #[test]
-fn epochs_stand_in_their_file_before_their_first_record_and_go_with_their_last() {
+fn epochs_are_persisted_before_their_first_record_and_removed_with_their_last() {
     let (disk, _) = disks();
     let store = open(&disk);
     fill(&store, 0..5);
     assert_eq!(known(&store), (0, vec![]));
     assert_eq!(disk.list(Path::new("/s")).unwrap(), ["confirmed"], "no file of epochs without elections");
-    let [first, second, third] = [(1, 5..15), (4, 15..30), (6, 30..60)].map(|(e, n)| reign(&store, e, n));
+    let [first, second, third] =
+        [(1, 5..15), (4, 15..30), (6, 30..60)].map(|(e, n)| write_epoch(&store, e, n));
     store.promise_epoch(9).unwrap();
     let text = read_all(&disk, Path::new("/s/epochs.json")).unwrap().unwrap();
     let expected = format!(
@@ -56,23 +57,23 @@ fn epochs_stand_in_their_file_before_their_first_record_and_go_with_their_last()
     let left: Vec<_> = all.into_iter().filter(|(_, begin)| *begin < store.written()).collect();
     assert_eq!(known(&store), (9, left.clone()));
     assert!(left.len() < 3, "the log lost enough to show it");
-    reign(&store, 10, 60..90);
-    store.cut(first).unwrap();
-    assert_eq!(known(&store), (10, vec![]), "of an epoch that begins there nothing is left");
+    write_epoch(&store, 10, 60..90);
+    store.truncate(first).unwrap();
+    assert_eq!(known(&store), (10, vec![]), "an epoch that starts at the new end is removed");
     assert_eq!(known(&open(&harness::copy_of(&disk))), (10, vec![]));
-    reign(&store, 11, 0..3);
-    store.start_over(8192).unwrap();
+    write_epoch(&store, 11, 0..3);
+    store.reset(8192).unwrap();
     assert_eq!(known(&store), (10 + 1, vec![]));
-    assert!(matches!(store.promise_epoch(10), Err(EpochError::Older { epoch: 10, newest: 11 })));
+    assert!(matches!(store.promise_epoch(10), Err(EpochError::Stale { epoch: 10, newest: 11 })));
 }
 
 #[test]
-fn an_epoch_that_could_not_be_noted_is_not_known_and_one_whose_folder_is_not_synced_stops_the_store() {
+fn failed_epoch_write_changes_nothing_and_failed_directory_sync_stops_the_store() {
     let (_, disk) = disks();
     let store = open(&disk);
     disk.begin(Fault::NoSpace);
     assert!(matches!(store.promise_epoch(3), Err(EpochError::Io(_))));
-    assert!(store.note_use("a", false).is_err());
+    assert!(store.record_run("a", false).is_err());
     disk.heal();
     assert_eq!((known(&store), store.stopped().borrow().clone()), ((0, vec![]), None));
     // Allow removing the failed write's leftover, then creating, writing, syncing and renaming the file and its copy.
@@ -82,45 +83,45 @@ fn an_epoch_that_could_not_be_noted_is_not_known_and_one_whose_folder_is_not_syn
 }
 
 #[test]
-fn a_store_is_in_doubt_from_an_unclean_end_of_the_machine_until_it_is_level() {
+fn store_is_unclean_from_a_machine_crash_until_cleared() {
     let (disk, _) = disks();
-    let use_it = |boot_id: &str, flushes: bool| {
+    let run = |boot_id: &str, flushes: bool| {
         let store = open(&disk);
-        let doubtful = store.note_use(boot_id, flushes).unwrap();
-        assert_eq!(store.is_doubtful(), doubtful);
+        let unclean = store.record_run(boot_id, flushes).unwrap();
+        assert_eq!(store.is_unclean(), unclean);
         append(&store, "T", 0, &numbered(0, 10), 1).unwrap();
-        (store, doubtful)
+        (store, unclean)
     };
     // A kill, a clean shutdown, and a kill with synchronous flush.
-    assert!(!use_it("a", false).1);
-    let (store, doubtful) = use_it("a", false);
-    assert!(!doubtful, "a killed process loses nothing");
+    assert!(!run("a", false).1);
+    let (store, unclean) = run("a", false);
+    assert!(!unclean, "a killed process loses nothing");
     store.close();
     drop(store);
-    assert!(!use_it("b", true).1, "nor does a machine that was left in order");
-    assert!(!use_it("c", true).1, "nor one whose answers waited");
-    assert!(!use_it("d", false).1);
-    let (store, doubtful) = use_it("e", false);
-    assert!(doubtful);
+    assert!(!run("b", true).1, "a reboot after a clean shutdown loses nothing");
+    assert!(!run("c", true).1, "a crash with synchronous flush loses nothing");
+    assert!(!run("d", false).1);
+    let (store, unclean) = run("e", false);
+    assert!(unclean);
     store.close();
     drop(store);
-    let (store, doubtful) = use_it("e", false);
-    assert!(doubtful, "a clean end brings nothing back");
-    store.clear_doubt().unwrap();
-    assert!(!store.is_doubtful());
+    let (store, unclean) = run("e", false);
+    assert!(unclean, "a clean shutdown does not clear the state");
+    store.clear_unclean().unwrap();
+    assert!(!store.is_unclean());
     drop(store);
-    assert!(!use_it("e", false).1);
+    assert!(!run("e", false).1);
     // This process recorded no run, so closing it records no clean shutdown.
     open(&disk).close();
-    assert!(use_it("f", false).1);
+    assert!(run("f", false).1);
 }
 
 #[test]
-fn a_log_whose_file_was_truncated_where_it_has_no_checksums_ends_before_that_and_is_in_doubt() {
+fn segment_truncated_without_checksums_shortens_the_log_and_is_unclean() {
     for is_closed in [false, true] {
         let (disk, _) = disks();
         let store = open(&disk);
-        store.note_use("a", true).unwrap();
+        store.record_run("a", true).unwrap();
         append(&store, "T", 0, &numbered(0, 10), 1).unwrap();
         let intact = store.written();
         append(&store, "T", 0, &numbered(1, 10), 1).unwrap();
@@ -134,25 +135,30 @@ fn a_log_whose_file_was_truncated_where_it_has_no_checksums_ends_before_that_and
         // The second start finds a file of the full length.
         for _ in 0..2 {
             let store = open(&disk);
-            assert_eq!((store.written(), store.note_use("a", true).unwrap()), (intact, true), "{is_closed}");
+            assert_eq!(
+                (store.written(), store.record_run("a", true).unwrap()),
+                (intact, true),
+                "{is_closed}"
+            );
         }
     }
 }
 
 #[test]
-fn a_start_of_this_machine_has_one_name() {
+fn boot_id_is_stable() {
     let boot_id = real::boot_id().unwrap();
     assert!(boot_id.len() > 8 && boot_id.trim() == boot_id);
     assert_eq!(real::boot_id().unwrap(), boot_id);
 }
 
 #[test]
-fn an_idle_queue_goes_on_at_its_masters_offset_after_a_kill_and_at_0_after_its_deletion() {
+fn idle_queue_resumes_at_the_masters_offset_unless_its_topic_was_deleted() {
     let (disk, _) = disks();
     let store = open(&disk);
-    store.start_over(8192).unwrap();
-    let starts = Starts { physical: 8192, queues: vec![("deleted".into(), 0, 5), ("idle".into(), 1, 70)] };
-    store.note_starts(starts.clone()).unwrap();
+    store.reset(8192).unwrap();
+    let starts =
+        QueueStarts { physical: 8192, queues: vec![("deleted".into(), 0, 5), ("idle".into(), 1, 70)] };
+    store.record_starts(starts.clone()).unwrap();
     assert_eq!(store.starts(), starts);
     fill(&store, 0..1);
     store.delete_topic("deleted").unwrap();

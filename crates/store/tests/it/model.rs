@@ -21,26 +21,26 @@ const STEPS: usize = 70;
 const TOPICS: [&str; 3] = ["A", "B", "idle"];
 
 #[test]
-fn no_life_of_a_store_breaks_a_promise() {
+fn store_matches_the_model_under_random_failures() {
     if let Ok(seed) = std::env::var("STORE_SEED") {
-        return live(seed.parse().unwrap());
+        return run_seed(seed.parse().unwrap());
     }
     let failed: Vec<u64> = (0..harness::seeds(SEEDS))
         .chain(REGRESSIONS)
-        .filter(|seed| std::panic::catch_unwind(|| live(*seed)).is_err())
+        .filter(|seed| std::panic::catch_unwind(|| run_seed(*seed)).is_err())
         .collect();
     assert!(failed.is_empty(), "replay with STORE_SEED=<seed>: {failed:?}");
 }
 
-fn live(seed: u64) {
-    let mut life = Life::begin(seed);
+fn run_seed(seed: u64) {
+    let mut sim = Simulation::begin(seed);
     let steps = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
-        (0..STEPS).for_each(|_| life.step());
-        life.disk.heal();
-        life.end_and_open();
+        (0..STEPS).for_each(|_| sim.step());
+        sim.disk.heal();
+        sim.restart();
     }));
     if let Err(panic) = steps {
-        println!("seed {seed}:\n  {}", life.trace.join("\n  "));
+        println!("seed {seed}:\n  {}", sim.trace.join("\n  "));
         std::panic::resume_unwind(panic);
     }
 }
@@ -68,7 +68,7 @@ struct QueueModel {
     next: u64,
     /// Numbers of rejected records, with the log's end at that time. They may reappear after a crash, like duplicates
     /// from a producer's retry.
-    refused: BTreeMap<u64, u64>,
+    rejected: BTreeMap<u64, u64>,
 }
 
 impl QueueModel {
@@ -88,7 +88,7 @@ struct Deletion {
     before: Vec<(u32, QueueModel)>,
 }
 
-struct Life {
+struct Simulation {
     random: Random,
     memory: MemoryDisk,
     disk: FaultyDisk,
@@ -96,9 +96,9 @@ struct Life {
     queues: BTreeMap<(&'static str, u32), QueueModel>,
     deletions: Vec<Deletion>,
     /// A topic whose deletion failed, and the log's end at that time. The outcome is known only after a restart.
-    in_doubt: Option<(&'static str, u64)>,
+    uncertain_deletion: Option<(&'static str, u64)>,
     /// The target offset of an interrupted truncation.
-    unfinished_cut: Option<u64>,
+    unfinished_truncation: Option<u64>,
     /// The last flushed offset that the store reported.
     flushed: u64,
     now: i64,
@@ -106,33 +106,33 @@ struct Life {
     trace: Vec<String>,
 }
 
-impl Life {
-    fn begin(seed: u64) -> Life {
+impl Simulation {
+    fn begin(seed: u64) -> Simulation {
         let memory = MemoryDisk::new(1 << 30);
         let disk = FaultyDisk::new(Arc::new(memory.clone()));
-        let mut life = Life {
+        let mut sim = Simulation {
             random: Random::new(seed),
             memory,
             disk,
             store: None,
             queues: BTreeMap::new(),
             deletions: Vec::new(),
-            in_doubt: None,
-            unfinished_cut: None,
+            uncertain_deletion: None,
+            unfinished_truncation: None,
             flushed: 0,
             now: 1000,
             numbers: 0,
             trace: Vec::new(),
         };
-        life.open(Since::Nothing);
-        life
+        sim.open(Since::Nothing);
+        sim
     }
 
     fn store(&self) -> Arc<Store> {
         self.store.clone().unwrap()
     }
 
-    fn did(&mut self, what: String) {
+    fn record_step(&mut self, what: String) {
         self.trace.push(what);
     }
 
@@ -140,20 +140,20 @@ impl Life {
         self.now += self.random.below(100) as i64;
         let stopped = self.store().stopped().borrow().is_some();
         if stopped {
-            return self.end_and_open();
+            return self.restart();
         }
         match self.random.below(100) {
             0..45 => self.append(),
-            45..50 => self.cut(),
+            45..50 => self.truncate(),
             50..60 => {
                 self.store().request_flush(u64::MAX);
                 self.store().flush_now();
-                self.did(format!("flush to {}", self.store().flushed_offset()));
+                self.record_step(format!("flush to {}", self.store().flushed_offset()));
             }
             60..70 => {
                 self.now += self.random.below(3) as i64 * 500;
-                self.store().look_after_space(self.now);
-                self.did(format!("look after space, begin {}", self.store().begin()));
+                self.store().enforce_retention(self.now);
+                self.record_step(format!("retention, begin {}", self.store().begin()));
             }
             70..74 => self.delete(),
             74..79 => {
@@ -166,19 +166,19 @@ impl Life {
                 ];
                 let fault = all[self.random.below(all.len() as u64) as usize];
                 self.disk.begin(fault);
-                self.did(format!("{fault:?} begins"));
+                self.record_step(format!("{fault:?} begins"));
             }
             79..83 => {
                 let changes = self.random.below(30);
                 self.disk.die_after(changes);
-                self.did(format!("dies after {changes} changes"));
+                self.record_step(format!("dies after {changes} changes"));
             }
             83..90 => {
                 self.disk.heal();
-                self.did("faults end".to_owned());
+                self.record_step("faults end".to_owned());
                 self.compare(Since::Nothing);
             }
-            _ => self.end_and_open(),
+            _ => self.restart(),
         }
     }
 
@@ -196,7 +196,7 @@ impl Life {
             what.push((topic, queue, self.numbers));
         }
         let outcome = store.append(&mut batch, self.now);
-        self.did(format!(
+        self.record_step(format!(
             "append {:?} at {}: {outcome:?}",
             what.iter().map(|w| w.2).collect::<Vec<_>>(),
             self.now
@@ -212,7 +212,7 @@ impl Life {
                         .records
                         .insert(s.queue_offset, Acknowledged { number, physical, end, time: self.now });
                 }
-                None => _ = model.refused.insert(number, store.written()),
+                None => _ = model.rejected.insert(number, store.written()),
             }
         }
     }
@@ -221,21 +221,24 @@ impl Life {
         let topic = TOPICS[self.random.below(3) as usize];
         let end = self.store().written();
         let outcome = self.store().delete_topic(topic);
-        self.did(format!("delete {topic} at {end}: {outcome:?}"));
+        self.record_step(format!("delete {topic} at {end}: {outcome:?}"));
         match outcome {
             Ok(()) => {
-                self.forget(topic, end);
-                self.queues.iter_mut().filter(|((t, _), _)| *t == topic).for_each(|(_, q)| q.refused.clear());
+                self.apply_deletion(topic, end);
+                self.queues
+                    .iter_mut()
+                    .filter(|((t, _), _)| *t == topic)
+                    .for_each(|(_, q)| q.rejected.clear());
             }
             // The outcome is unknown until the store is reopened.
             Err(_) => {
-                self.in_doubt = Some((topic, end));
-                self.end_and_open();
+                self.uncertain_deletion = Some((topic, end));
+                self.restart();
             }
         }
     }
 
-    fn forget(&mut self, topic: &'static str, end: u64) {
+    fn apply_deletion(&mut self, topic: &'static str, end: u64) {
         let mut before = Vec::new();
         for ((_, queue), model) in self.queues.iter_mut().filter(|((t, _), _)| *t == topic) {
             // If the deletion was uncertain, a power loss may have removed the last records.
@@ -248,7 +251,7 @@ impl Life {
     }
 
     /// Truncates the log to the end of a random record, usually a recent one. Sometimes the process is killed midway.
-    fn cut(&mut self) {
+    fn truncate(&mut self) {
         let store = self.store();
         let ends = self.queues.values().flat_map(|model| model.records.values().map(|r| r.end));
         let mut ends: Vec<u64> = ends.chain([store.begin()]).filter(|end| *end >= store.begin()).collect();
@@ -258,29 +261,29 @@ impl Life {
         if self.random.percent(50) {
             let changes = self.random.below(20);
             self.disk.die_after(changes);
-            self.did(format!("dies after {changes} changes"));
+            self.record_step(format!("dies after {changes} changes"));
         }
         let end = store.written();
-        let outcome = store.cut(to).map(|moved| moved.len());
-        self.did(format!("cut from {end} to {to}: {outcome:?}"));
+        let outcome = store.truncate(to).map(|changed| changed.len());
+        self.record_step(format!("truncate from {end} to {to}: {outcome:?}"));
         match outcome {
             Ok(_) if to == end => {}
-            Ok(_) => self.was_cut(to, Since::Nothing),
+            Ok(_) => self.apply_truncation(to, Since::Nothing),
             Err(_) if store.stopped().borrow().is_none() => {
                 self.disk.heal();
                 self.compare(Since::Nothing);
             }
             Err(_) => {
                 drop(store);
-                self.unfinished_cut = Some(to);
-                self.end_and_open();
+                self.unfinished_truncation = Some(to);
+                self.restart();
             }
         }
     }
 
     /// Updates the model after a truncation: drops the acknowledged and rejected records after `to`, and undoes later
     /// deletions.
-    fn was_cut(&mut self, to: u64, since: Since) {
+    fn apply_truncation(&mut self, to: u64, since: Since) {
         let store = self.store();
         let undone: Vec<_> = self.deletions.extract_if(.., |d| d.end > to).collect();
         // A store records only a topic's latest deletion. A master would resend the others.
@@ -300,7 +303,7 @@ impl Life {
         }
         for model in self.queues.values_mut() {
             model.end_at(to);
-            model.refused.retain(|_, at| *at < to);
+            model.rejected.retain(|_, at| *at < to);
         }
         self.flushed = self.flushed.min(to);
         self.compare(since);
@@ -308,41 +311,45 @@ impl Life {
 
     /// After a restart, drops the records of deleted topics that a power loss removed, and completes an interrupted
     /// truncation.
-    fn look_behind_the_end(&mut self, since: Since) {
+    fn reconcile_after_restart(&mut self, since: Since) {
         let store = self.store();
-        let (end, noted) = (store.written(), store.dropped());
-        let unfinished = self.unfinished_cut.take();
+        let (end, recorded) = (store.written(), store.dropped());
+        let unfinished = self.unfinished_truncation.take();
         for deletion in &mut self.deletions {
             // A truncation removes deletions first, so this one may be undone even if the log now ends before it.
             let is_undone =
-                deletion.end > unfinished.unwrap_or(u64::MAX) && !noted.contains_key(deletion.topic);
+                deletion.end > unfinished.unwrap_or(u64::MAX) && !recorded.contains_key(deletion.topic);
             deletion.end = if is_undone { u64::MAX } else { deletion.end.min(end) };
             for (_, model) in &mut deletion.before {
                 model.end_at(end);
             }
         }
         let Some(to) = unfinished else { return };
-        assert!(end >= to.min(self.flushed), "a cut to {to} left a log that ends at {end}");
+        assert!(end >= to.min(self.flushed), "a truncation to {to} left a log that ends at {end}");
         self.disk.heal();
-        self.did(format!("cut from {end} to {to}"));
-        store.cut(to.min(end)).unwrap();
+        self.record_step(format!("truncate from {end} to {to}"));
+        store.truncate(to.min(end)).unwrap();
         // A log that ends before `to` was shortened by the power loss, which may also have restored rejected records.
-        self.was_cut(to.min(end), if end < to { since } else { Since::Nothing });
+        self.apply_truncation(to.min(end), if end < to { since } else { Since::Nothing });
     }
 
     /// Reopens the store after a clean shutdown, a kill or a power loss.
-    fn end_and_open(&mut self) {
+    fn restart(&mut self) {
         let store = self.store.take().unwrap();
-        let way = self.random.below(3);
-        if way == 0 {
+        let shutdown_kind = self.random.below(3);
+        if shutdown_kind == 0 {
             store.close();
         }
         self.flushed = self.flushed.max(store.flushed_offset());
-        self.did(format!("{} flushed {}", ["close", "kill", "power loss"][way as usize], self.flushed));
+        self.record_step(format!(
+            "{} flushed {}",
+            ["close", "kill", "power loss"][shutdown_kind as usize],
+            self.flushed
+        ));
         drop(store);
         let mut since = Since::Kill;
         self.disk.heal();
-        if way == 2 {
+        if shutdown_kind == 2 {
             since = self.lose_power();
         }
         self.open(since);
@@ -361,7 +368,7 @@ impl Life {
             if dying {
                 let changes = self.random.below(40);
                 self.disk.die_after(changes);
-                self.did(format!("opening dies after {changes} changes"));
+                self.record_step(format!("opening dies after {changes} changes"));
             }
             let config = StoreConfig {
                 segment_bytes: 8192 + 4096 * self.random.below(3),
@@ -377,18 +384,18 @@ impl Life {
             };
             match Store::open(config, Arc::new(self.disk.clone())) {
                 // The store opened but failed while sealing, so it cannot complete the truncation.
-                Ok(store) if self.unfinished_cut.is_some() && store.stopped().borrow().is_some() => {}
+                Ok(store) if self.unfinished_truncation.is_some() && store.stopped().borrow().is_some() => {}
                 Ok(store) => {
-                    self.did(format!("opened {:?}, begin {}", store.opened(), store.begin()));
+                    self.record_step(format!("opened {:?}, begin {}", store.opened(), store.begin()));
                     self.store = Some(store);
-                    self.look_behind_the_end(since);
+                    self.reconcile_after_restart(since);
                     return self.compare(since);
                 }
                 Err(e) => assert!(dying, "open: {e}"),
             }
             self.disk.heal();
             if self.random.percent(40) {
-                self.did("and power is lost".to_owned());
+                self.record_step("and power is lost".to_owned());
                 since = self.lose_power();
             }
         }
@@ -397,10 +404,10 @@ impl Life {
     /// Compares the store with the model, then updates the model with the records that a crash restored or removed.
     fn compare(&mut self, since: Since) {
         let store = self.store();
-        if let Some((topic, end)) = self.in_doubt.take() {
+        if let Some((topic, end)) = self.uncertain_deletion.take() {
             let end = end.min(store.written());
-            if store.dropped().get(topic).is_some_and(|noted| *noted >= end) {
-                self.forget(topic, end);
+            if store.dropped().get(topic).is_some_and(|recorded| *recorded >= end) {
+                self.apply_deletion(topic, end);
             }
         }
         for topic in TOPICS {
@@ -415,14 +422,14 @@ impl Life {
     /// Looks a random record up by key and by time.
     fn look_up(&mut self, store: &Store) {
         for ((topic, queue), model) in &self.queues {
-            let there: Vec<_> = model.records.iter().filter(|(_, r)| r.physical >= store.begin()).collect();
-            if there.is_empty() {
+            let present: Vec<_> = model.records.iter().filter(|(_, r)| r.physical >= store.begin()).collect();
+            if present.is_empty() {
                 continue;
             }
-            let (offset, wanted) = there[self.random.below(there.len() as u64) as usize];
+            let (offset, wanted) = present[self.random.below(present.len() as u64) as usize];
             let found = store.find_by_key(topic, &wanted.number.to_string(), 0..=i64::MAX, 8).unwrap();
             assert!(!found.is_empty(), "{topic}/{queue} at {offset} is found by its key {}", wanted.number);
-            let first = there.iter().find(|(_, r)| r.time >= wanted.time).map(|(o, _)| **o).unwrap();
+            let first = present.iter().find(|(_, r)| r.time >= wanted.time).map(|(o, _)| **o).unwrap();
             let queue = store.queue(topic, *queue).unwrap();
             assert_eq!(
                 store.offset_at_or_after(&queue, wanted.time).unwrap(),
@@ -435,11 +442,11 @@ impl Life {
 }
 
 fn compare_queue(store: &Store, topic: &str, queue: u32, model: &mut QueueModel, since: Since, flushed: u64) {
-    let promised = |r: &Acknowledged| since != Since::PowerLoss || r.end <= flushed;
-    let there = content(store, topic, queue);
+    let is_guaranteed = |r: &Acknowledged| since != Since::PowerLoss || r.end <= flushed;
+    let present = content(store, topic, queue);
     let (min, next) = store.queue(topic, queue).map_or((0, 0), |q| q.bounds());
-    let at = |offset: u64| there.get(offset.checked_sub(min)? as usize);
-    for (offset, r) in model.records.iter().filter(|(_, r)| promised(r)) {
+    let at = |offset: u64| present.get(offset.checked_sub(min)? as usize);
+    for (offset, r) in model.records.iter().filter(|(_, r)| is_guaranteed(r)) {
         assert!(next > *offset, "{topic}/{queue}: next offset {next} went back before {offset}");
         if r.physical >= store.begin() {
             let (entry, body) = at(*offset).unwrap_or_else(|| panic!("{topic}/{queue} lost {offset}: {r:?}"));
@@ -450,10 +457,10 @@ fn compare_queue(store: &Store, topic: &str, queue: u32, model: &mut QueueModel,
         assert_eq!(next, model.next, "{topic}/{queue}");
     }
     model.records.retain(|offset, _| *offset < next);
-    for (entry, body) in &there {
+    for (entry, body) in &present {
         assert!(entry.physical >= store.begin());
         let known = model.records.get(&entry.queue_offset).is_some_and(|r| r.number == number(body));
-        let came_back = since != Since::Nothing && model.refused.contains_key(&number(body));
+        let came_back = since != Since::Nothing && model.rejected.contains_key(&number(body));
         assert!(known || came_back, "{topic}/{queue} at {} holds {}", entry.queue_offset, number(body));
         if !known {
             let time = store.store_time(entry).unwrap();

@@ -21,65 +21,66 @@ const SEGMENT: u64 = 8192;
 const TOPICS: [&str; 3] = ["A", "B", "idle"];
 
 #[test]
-fn a_follower_at_rest_is_its_master() {
+fn caught_up_slave_equals_its_master() {
     if let Ok(seed) = std::env::var("STORE_SEED") {
-        return live(seed.parse().unwrap());
+        return run_seed(seed.parse().unwrap());
     }
-    let failed: Vec<u64> =
-        (0..harness::seeds(SEEDS)).filter(|seed| std::panic::catch_unwind(|| live(*seed)).is_err()).collect();
+    let failed: Vec<u64> = (0..harness::seeds(SEEDS))
+        .filter(|seed| std::panic::catch_unwind(|| run_seed(*seed)).is_err())
+        .collect();
     assert!(failed.is_empty(), "replay with STORE_SEED=<seed>: {failed:?}");
 }
 
-fn live(seed: u64) {
-    let mut life = Life::begin(seed);
+fn run_seed(seed: u64) {
+    let mut sim = Simulation::begin(seed);
     let steps = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
-        (0..STEPS).for_each(|_| life.step());
-        life.rest();
-        life.take_over();
+        (0..STEPS).for_each(|_| sim.step());
+        sim.catch_up_and_compare();
+        sim.promote();
     }));
     if let Err(panic) = steps {
-        println!("seed {seed}:\n  {}", life.trace.join("\n  "));
+        println!("seed {seed}:\n  {}", sim.trace.join("\n  "));
         std::panic::resume_unwind(panic);
     }
 }
 
-struct Life {
+struct Simulation {
     random: Random,
     master_disk: MemoryDisk,
     master: Option<Arc<Store>>,
     memory: MemoryDisk,
     disk: FaultyDisk,
-    follower: Option<Arc<Store>>,
+    slave: Option<Arc<Store>>,
     /// All deletions on the master. The slave has applied the first `applied_deletions` of them since it joined.
     deletions: Vec<(&'static str, u64)>,
-    told: usize,
+    applied_deletions: usize,
     /// A reset or truncation failed, possibly midway, so flushed data may be missing.
-    gave_up: bool,
+    may_have_discarded: bool,
     now: i64,
     numbers: u64,
     trace: Vec<String>,
 }
 
-impl Life {
-    fn begin(seed: u64) -> Life {
+impl Simulation {
+    fn begin(seed: u64) -> Simulation {
         let memory = MemoryDisk::new(1 << 30);
-        let mut life = Life {
+        let mut sim = Simulation {
             random: Random::new(seed),
             master_disk: MemoryDisk::new(1 << 30),
             master: None,
             disk: FaultyDisk::new(Arc::new(memory.clone())),
             memory,
-            follower: None,
+            slave: None,
             deletions: Vec::new(),
-            told: 0,
-            gave_up: false,
+            applied_deletions: 0,
+            may_have_discarded: false,
             now: 1000,
             numbers: 0,
             trace: Vec::new(),
         };
-        life.master = Some(life.open(life.master_disk.clone()));
-        life.follower = Some(life.open(life.disk.clone()));
-        life
+        sim.master = Some(sim.open(sim.master_disk.clone()));
+        sim.slave = Some(sim.open(sim.disk.clone()));
+        sim
     }
 
     fn open(&mut self, disk: impl Disk + 'static) -> Arc<Store> {
@@ -105,8 +106,8 @@ impl Life {
         self.master.clone().unwrap()
     }
 
-    fn follower(&self) -> Arc<Store> {
-        self.follower.clone().unwrap()
+    fn slave(&self) -> Arc<Store> {
+        self.slave.clone().unwrap()
     }
 
     fn did(&mut self, what: impl Into<String>) {
@@ -115,32 +116,32 @@ impl Life {
 
     fn step(&mut self) {
         self.now += self.random.below(100) as i64;
-        let stopped = self.follower().stopped().borrow().is_some();
+        let stopped = self.slave().stopped().borrow().is_some();
         if stopped {
-            return self.reopen_follower();
+            return self.reopen_slave();
         }
         match self.random.below(100) {
             0..35 => self.append(),
             35..62 => self.transfer(),
             62..65 => self.cut(),
             65..68 => self.delete(),
-            68..72 => self.tell_deletions(),
+            68..72 => self.apply_deletions(),
             72..76 => {
-                self.master().look_after_space(self.now);
-                self.did(format!("master looks after space, begin {}", self.master().begin()));
+                self.master().enforce_retention(self.now);
+                self.did(format!("master retention, begin {}", self.master().begin()));
             }
             76..80 => {
                 // Apply deletions first, so that retention never passes a deletion that the slave has not seen.
-                self.tell_deletions();
-                if self.told < self.deletions.len() {
+                self.apply_deletions();
+                if self.applied_deletions < self.deletions.len() {
                     return;
                 }
-                self.follower().look_after_space(self.now);
-                self.did(format!("follower looks after space, begin {}", self.follower().begin()));
+                self.slave().enforce_retention(self.now);
+                self.did(format!("slave retention, begin {}", self.slave().begin()));
             }
             80..82 => self.now += 700,
             82..85 => self.reopen_master(),
-            85..89 => self.reopen_follower(),
+            85..89 => self.reopen_slave(),
             89..93 => {
                 let all = [Fault::NoSpace, Fault::ShortWrite, Fault::FailedSync, Fault::FailedRename];
                 let fault = all[self.random.below(all.len() as u64) as usize];
@@ -150,13 +151,13 @@ impl Life {
             93..96 => {
                 let changes = self.random.below(30);
                 self.disk.die_after(changes);
-                self.did(format!("follower dies after {changes} changes"));
+                self.did(format!("slave dies after {changes} changes"));
             }
             96..97 => {
                 let begin = self.master().begin();
-                _ = self.start_over(begin);
+                _ = self.reset(begin);
             }
-            _ => self.rest(),
+            _ => self.catch_up_and_compare(),
         }
     }
 
@@ -183,15 +184,15 @@ impl Life {
         self.did(format!("delete {topic} at {end}"));
     }
 
-    fn tell_deletions(&mut self) {
-        while let Some((topic, end)) = self.deletions.get(self.told).copied() {
-            let outcome = self.follower().drop_topic_at(topic, end);
-            self.did(format!("tell of {topic} at {end}: {outcome:?}"));
+    fn apply_deletions(&mut self) {
+        while let Some((topic, end)) = self.deletions.get(self.applied_deletions).copied() {
+            let outcome = self.slave().drop_topic_at(topic, end);
+            self.did(format!("apply deletion of {topic} at {end}: {outcome:?}"));
             if outcome.is_err() {
                 // The outcome is unknown, so restart the slave and apply the deletions again.
-                return self.reopen_follower();
+                return self.reopen_slave();
             }
-            self.told += 1;
+            self.applied_deletions += 1;
         }
     }
 
@@ -200,8 +201,8 @@ impl Life {
         if !self.join() {
             return;
         }
-        let (master, follower) = (self.master(), self.follower());
-        let at = follower.written();
+        let (master, slave) = (self.master(), self.slave());
+        let at = slave.written();
         let mut bytes = Vec::new();
         for _ in 0..self.random.below(6) {
             match master.read_log(at + bytes.len() as u64, 5000, self.random.percent(50), &mut bytes) {
@@ -212,85 +213,85 @@ impl Life {
         bytes.truncate(bytes.len().saturating_sub(self.random.below(200) as usize));
         let whole = whole_records(&bytes, 4096).unwrap().len;
         let mut seen = Vec::new();
-        let outcome = follower
-            .append_log(at, &bytes[..whole], &mut |queue, _| seen.push((queue.clone(), queue.next())));
-        self.did(format!("transfer {whole} at {at}: {outcome:?}, {} told", seen.len()));
+        let outcome =
+            slave.append_log(at, &bytes[..whole], &mut |queue, _| seen.push((queue.clone(), queue.next())));
+        self.did(format!("transfer {whole} at {at}: {outcome:?}, {} notified", seen.len()));
         assert!(seen.iter().all(|(queue, next)| queue.next() >= *next && *next > 0));
         match outcome {
-            Ok(end) => assert_eq!((end, follower.written()), (at + whole as u64, end)),
+            Ok(end) => assert_eq!((end, slave.written()), (at + whole as u64, end)),
             Err(e) => assert!(matches!(e, store::AppendLogError::Append(_)), "{e}"),
         }
         if self.random.percent(30) {
-            follower.request_flush(u64::MAX);
-            follower.flush_now();
-            self.did(format!("follower flushes to {}", follower.flushed_offset()));
+            slave.request_flush(u64::MAX);
+            slave.flush_now();
+            self.did(format!("slave flushes to {}", slave.flushed_offset()));
         }
     }
 
     /// Resets a slave that is empty or behind the master's start to that start. Returns whether it can replicate.
     fn join(&mut self) -> bool {
-        let (begin, follower) = (self.master().begin(), self.follower());
-        if follower.written() < begin || (follower.is_empty_log() && follower.begin() != begin) {
-            return self.start_over(begin);
+        let (begin, slave) = (self.master().begin(), self.slave());
+        if slave.written() < begin || (slave.is_empty_log() && slave.begin() != begin) {
+            return self.reset(begin);
         }
         true
     }
 
-    fn start_over(&mut self, begin: u64) -> bool {
-        let at = self.follower().written();
-        let outcome = self.follower().start_over(begin);
-        self.told = 0;
-        self.gave_up |= outcome.is_err();
-        self.did(format!("follower at {at} starts over at {begin}: {outcome:?}"));
+    fn reset(&mut self, begin: u64) -> bool {
+        let at = self.slave().written();
+        let outcome = self.slave().reset(begin);
+        self.applied_deletions = 0;
+        self.may_have_discarded |= outcome.is_err();
+        self.did(format!("slave at {at} resets to {begin}: {outcome:?}"));
         outcome.is_ok()
     }
 
     /// Truncates the slave's log, as after a master change, and makes it apply all deletions again.
     fn cut(&mut self) {
-        let follower = self.follower();
+        let slave = self.slave();
         let (topic, id) = (TOPICS[self.random.below(2) as usize], self.random.below(2) as u32);
         let mut entries = Vec::new();
-        if let Some(queue) = follower.queue(topic, id) {
+        if let Some(queue) = slave.queue(topic, id) {
             queue.entries(0, usize::MAX, true, &mut entries).unwrap();
         }
         let near = if self.random.percent(60) { 8 } else { u64::MAX };
         let Some(back) = (entries.len() as u64).min(near).checked_sub(1) else { return };
         let last = entries[entries.len() - 1 - self.random.below(back + 1) as usize];
-        let (from, to) = (follower.written(), last.physical + last.size as u64);
-        let outcome = follower.cut(to).map(|moved| moved.len());
-        self.told = 0;
-        self.gave_up |= outcome.is_err();
-        self.did(format!("follower cuts {from} back to {to}: {outcome:?}"));
+        let (from, to) = (slave.written(), last.physical + last.size as u64);
+        let outcome = slave.truncate(to).map(|changed| changed.len());
+        self.applied_deletions = 0;
+        self.may_have_discarded |= outcome.is_err();
+        self.did(format!("slave truncates {from} to {to}: {outcome:?}"));
     }
 
     fn reopen_master(&mut self) {
         let store = self.master.take().unwrap();
-        let way = self.random.below(3);
-        match way {
+        let shutdown_kind = self.random.below(3);
+        match shutdown_kind {
             0 => store.close(),
             1 => {}
             // A slave may have any of the master's data, so none may be lost.
             _ => store.flush_now(),
         }
         drop(store);
-        if way == 2 {
+        if shutdown_kind == 2 {
             let seed = self.random.bits();
             self.master_disk.lose_power(seed);
         }
         self.master = Some(self.open(self.master_disk.clone()));
-        self.did(format!("master {}", ["closed", "killed", "lost power"][way as usize]));
+        self.did(format!("master {}", ["closed", "killed", "lost power"][shutdown_kind as usize]));
     }
 
-    fn reopen_follower(&mut self) {
-        let store = self.follower.take().unwrap();
-        let way = self.random.below(3);
-        if way == 0 {
+    fn reopen_slave(&mut self) {
+        let store = self.slave.take().unwrap();
+        let shutdown_kind = self.random.below(3);
+        if shutdown_kind == 0 {
             store.close();
         }
         let flushed = store.flushed_offset();
         drop(store);
         self.disk.heal();
-        if way == 2 {
+        if shutdown_kind == 2 {
             let seed = self.random.bits();
             self.memory.lose_power(seed);
         }
@@ -300,37 +301,37 @@ impl Life {
             let config = self.config();
             drop(Store::open(config, Arc::new(self.disk.clone())));
             self.disk.heal();
-            self.did(format!("follower died after {changes} changes of its start"));
+            self.did(format!("slave died after {changes} changes of its start"));
         }
-        let follower = self.open(self.disk.clone());
-        self.told = 0;
-        let what = ["closed", "killed", "lost power"][way as usize];
-        self.did(format!("follower {what}, flushed {flushed}, begins with {:?}", follower.opened()));
-        let gave_up = std::mem::take(&mut self.gave_up);
-        assert!(gave_up || follower.written() >= flushed, "what was flushed is lost");
-        self.follower = Some(follower);
+        let slave = self.open(self.disk.clone());
+        self.applied_deletions = 0;
+        let what = ["closed", "killed", "lost power"][shutdown_kind as usize];
+        self.did(format!("slave {what}, flushed {flushed}, begins with {:?}", slave.opened()));
+        let may_have_discarded = std::mem::take(&mut self.may_have_discarded);
+        assert!(may_have_discarded || slave.written() >= flushed, "what was flushed is lost");
+        self.slave = Some(slave);
     }
 
     /// Clears all faults, lets the slave catch up, and compares both stores.
-    fn rest(&mut self) {
+    fn catch_up_and_compare(&mut self) {
         self.disk.heal();
-        self.did("rest");
-        if self.follower().stopped().borrow().is_some() {
-            self.reopen_follower();
+        self.did("catch up");
+        if self.slave().stopped().borrow().is_some() {
+            self.reopen_slave();
         }
         assert!(self.join());
-        follow(&self.master(), &self.follower(), &mut self.random).unwrap();
-        self.tell_deletions();
-        assert_same((&self.master(), &self.master_disk), (&self.follower(), &self.memory));
+        follow(&self.master(), &self.slave(), &mut self.random).unwrap();
+        self.apply_deletions();
+        assert_same((&self.master(), &self.master_disk), (&self.slave(), &self.memory));
     }
 
     /// Promotes the slave and checks that it continues the queue offsets.
-    fn take_over(&mut self) {
-        let follower = self.follower();
+    fn promote(&mut self) {
+        let slave = self.slave();
         for topic in TOPICS {
             for queue in 0..2 {
-                if let Some((last, _)) = content(&follower, topic, queue).pop() {
-                    let stored = append(&follower, topic, queue, &numbered(0, 10), self.now).unwrap();
+                if let Some((last, _)) = content(&slave, topic, queue).pop() {
+                    let stored = append(&slave, topic, queue, &numbered(0, 10), self.now).unwrap();
                     assert_eq!(stored.queue_offset, last.queue_offset + 1, "{topic}/{queue}");
                 }
             }

@@ -14,7 +14,7 @@ use store::{ReadError, Store, StoreConfig};
 use testkit::random::Random;
 
 use crate::harness;
-use crate::harness::meanwhile::Meanwhile;
+use crate::harness::sync_hook::SyncHookDisk;
 use crate::harness::{append, assert_same, fill, follow, numbered, numbers};
 
 const SEGMENT: u64 = 8192;
@@ -34,12 +34,12 @@ fn disks() -> (MemoryDisk, FaultyDisk) {
 
 /// Creates sealed segments, complete unsealed ones, a deleted topic, an index file without a segment, a half-full
 /// segment and a spare. Returns the number of messages in topic T.
-fn full(store: &Store, disk: &MemoryDisk) -> u64 {
+fn populate(store: &Store, disk: &MemoryDisk) -> u64 {
     append(store, "idle", 0, &numbered(0, 10), 1).unwrap();
     append(store, "gone", 0, &numbered(0, 10), 1).unwrap();
     store.delete_topic("gone").unwrap();
     fill(store, 0..70);
-    store.look_after_space(0);
+    store.enforce_retention(0);
     fill(store, 70..120);
     let ahead = Path::new("/s/commitlog").join(format!("{:020}", (store.written() / SEGMENT + 1) * SEGMENT));
     disk.open(&ahead, Create::Fresh).unwrap().allocate(SEGMENT).unwrap();
@@ -51,14 +51,14 @@ fn names(disk: &MemoryDisk, dir: &str) -> Vec<String> {
 }
 
 #[test]
-fn nothing_is_left_of_the_old_log_wherever_the_new_one_begins() {
+fn reset_leaves_nothing_of_the_old_log() {
     for begin in [0, SEGMENT, 3 * SEGMENT, 100 * SEGMENT, 12_345] {
         let (disk, _) = disks();
         let store = open(&disk);
-        full(&store, &disk);
-        let parked = store.queue("T", 0).unwrap();
-        store.start_over(begin).unwrap();
-        assert!(parked.is_removed(), "who waits for messages is told");
+        populate(&store, &disk);
+        let old_queue = store.queue("T", 0).unwrap();
+        store.reset(begin).unwrap();
+        assert!(old_queue.is_removed(), "waiters see the queue as removed");
         for store in [store.clone(), open(&harness::copy_of(&disk))] {
             assert_eq!((store.begin(), store.written(), store.flushed_offset()), (begin, begin, begin));
             assert!(store.is_empty_log());
@@ -87,42 +87,42 @@ fn nothing_is_left_of_the_old_log_wherever_the_new_one_begins() {
 }
 
 #[test]
-fn deletions_that_the_master_has_announced_for_the_log_to_come_stay() {
+fn reset_keeps_deletions_after_the_old_end() {
     let (disk, _) = disks();
     let store = open(&disk);
     fill(&store, 0..30);
     store.delete_topic("T").unwrap();
     store.drop_topic_at("A", 50 * SEGMENT).unwrap();
-    store.start_over(40 * SEGMENT).unwrap();
+    store.reset(40 * SEGMENT).unwrap();
     assert_eq!(store.dropped(), [("A".to_owned(), 50 * SEGMENT)].into());
 }
 
 /// Asserts that a crash left a prefix of the log from [`populate`] or an empty log, and that the store can then replicate
 /// from a master.
-fn assert_beginning_or_nothing(disk: &MemoryDisk, messages: u64, master: (&Store, &MemoryDisk), what: &str) {
+fn assert_prefix_or_empty(disk: &MemoryDisk, messages: u64, master: (&Store, &MemoryDisk), what: &str) {
     let store = match Store::open(config(), Arc::new(disk.clone())) {
         Ok(store) => store,
         Err(e) => panic!("{what}: {e}"),
     };
-    let there = numbers(&store, "T", 0);
+    let present = numbers(&store, "T", 0);
     if store.is_empty_log() {
         // A master's log may start at this offset, and leftover queue offsets would make its records look repeated.
         assert_eq!(store.topics(), [], "{what}: next offsets of the old log are left");
     } else {
         assert_eq!(store.begin(), 0, "{what}");
-        assert_eq!(there, (0..there.len() as u64).collect::<Vec<_>>(), "{what}");
-        assert!(there.len() as u64 <= messages && store.queue("gone", 0).is_none(), "{what}");
+        assert_eq!(present, (0..present.len() as u64).collect::<Vec<_>>(), "{what}");
+        assert!(present.len() as u64 <= messages && store.queue("gone", 0).is_none(), "{what}");
     }
-    store.start_over(master.0.begin()).unwrap();
+    store.reset(master.0.begin()).unwrap();
     follow(master.0, &store, &mut Random::new(1)).unwrap();
     assert_same(master, (&store, disk));
 }
 
 #[test]
-fn a_kill_or_power_loss_at_any_change_leaves_a_beginning_of_the_old_log_or_nothing() {
+fn crash_during_reset_leaves_a_prefix_of_the_old_log_or_nothing() {
     let master_disk = MemoryDisk::new(1 << 26);
     let master = open(&master_disk);
-    master.start_over(2 * SEGMENT).unwrap();
+    master.reset(2 * SEGMENT).unwrap();
     fill(&master, 0..40);
     let mut outcomes = [0; 2];
     for changes in 0.. {
@@ -130,11 +130,11 @@ fn a_kill_or_power_loss_at_any_change_leaves_a_beginning_of_the_old_log_or_nothi
         for power in 0..6 {
             let (memory, disk) = disks();
             let store = open(&disk);
-            let messages = full(&store, &memory);
+            let messages = populate(&store, &memory);
             let log = || (memory.list(std::path::Path::new("/s/commitlog")).unwrap(), store.written());
             let before = log();
             disk.die_after(changes);
-            done = store.start_over(2 * SEGMENT).is_ok();
+            done = store.reset(2 * SEGMENT).is_ok();
             assert!(done || log() == before || store.stopped().borrow().is_some(), "{changes}");
             drop(store);
             if power > 0 {
@@ -142,7 +142,7 @@ fn a_kill_or_power_loss_at_any_change_leaves_a_beginning_of_the_old_log_or_nothi
             }
             outcomes[open(&harness::copy_of(&memory)).is_empty_log() as usize] += 1;
             let what = format!("dead after {changes} changes, power {power}");
-            assert_beginning_or_nothing(&memory, messages, (&master, &master_disk), &what);
+            assert_prefix_or_empty(&memory, messages, (&master, &master_disk), &what);
         }
         if done {
             assert!(changes > 15 && outcomes[0] > 10 && outcomes[1] > 10, "{changes} {outcomes:?}");
@@ -152,12 +152,12 @@ fn a_kill_or_power_loss_at_any_change_leaves_a_beginning_of_the_old_log_or_nothi
 }
 
 #[test]
-fn a_store_that_cannot_remove_its_newest_segment_is_as_it_was_and_one_that_failed_later_stops() {
+fn early_reset_failure_changes_nothing_and_a_late_one_stops_the_store() {
     let (memory, disk) = disks();
     let store = open(&disk);
-    let messages = full(&store, &memory);
+    let messages = populate(&store, &memory);
     disk.begin(Fault::FailedRemove);
-    assert!(store.start_over(0).is_err());
+    assert!(store.reset(0).is_err());
     disk.heal();
     assert_eq!(*store.stopped().borrow(), None);
     assert_eq!(numbers(&store, "T", 0), (0..messages).collect::<Vec<_>>());
@@ -165,32 +165,32 @@ fn a_store_that_cannot_remove_its_newest_segment_is_as_it_was_and_one_that_faile
     for fault in [Fault::FailedSync, Fault::NoSpace] {
         let (memory, disk) = disks();
         let store = open(&disk);
-        full(&store, &memory);
+        populate(&store, &memory);
         disk.begin(fault);
-        assert!(store.start_over(0).is_err());
+        assert!(store.reset(0).is_err());
         assert!(store.stopped().borrow().is_some(), "{fault:?}");
         assert!(append(&store, "T", 0, &numbered(0, 10), 1).is_err());
-        assert!(store.start_over(0).is_err());
+        assert!(store.reset(0).is_err());
     }
 }
 
 #[test]
-fn a_flush_of_the_old_log_that_is_under_way_says_nothing_of_the_new_one() {
-    let disk = Meanwhile::new(MemoryDisk::new(1 << 26));
+fn flush_in_progress_does_not_advance_the_new_logs_flushed_offset() {
+    let disk = SyncHookDisk::new(MemoryDisk::new(1 << 26));
     let store = &Store::open(config(), Arc::new(disk.clone())).unwrap();
     fill(store, 0..30);
     let (began, begun) = mpsc::channel();
-    let (over, is_over) = mpsc::channel();
+    let (done_tx, done_rx) = mpsc::channel();
     thread::scope(|scope| {
         scope.spawn(move || {
             begun.recv().unwrap();
-            store.start_over(0).unwrap();
-            let _ = over.send(());
+            store.reset(0).unwrap();
+            let _ = done_tx.send(());
         });
-        disk.in_the_next_sync(move || {
+        disk.on_next_sync(move || {
             began.send(()).unwrap();
             // The reset must wait for this flush. If it does not, it finishes within the timeout.
-            let _ = is_over.recv_timeout(Duration::from_millis(200));
+            let _ = done_rx.recv_timeout(Duration::from_millis(200));
         });
         store.flush_now();
     });
@@ -198,21 +198,21 @@ fn a_flush_of_the_old_log_that_is_under_way_says_nothing_of_the_new_one() {
 }
 
 #[test]
-fn a_place_without_room_behind_it_is_refused_and_so_is_a_closed_store() {
+fn reset_is_rejected_near_the_maximum_offset_and_on_a_closed_store() {
     let (disk, _) = disks();
     let store = open(&disk);
     fill(&store, 0..3);
     for begin in [u64::MAX, i64::MAX as u64, i64::MAX as u64 - SEGMENT + 1] {
-        assert_eq!(store.start_over(begin).unwrap_err().kind(), std::io::ErrorKind::InvalidInput);
+        assert_eq!(store.reset(begin).unwrap_err().kind(), std::io::ErrorKind::InvalidInput);
     }
     store.close();
-    assert!(store.start_over(0).is_err());
+    assert!(store.reset(0).is_err());
     drop(store);
     assert_eq!(numbers(&open(&disk), "T", 0), [0, 1, 2]);
 }
 
 #[test]
-fn flushes_seals_readers_and_files_made_ahead_survive_a_log_that_starts_over_under_them() {
+fn reset_is_safe_during_flushes_seals_reads_and_preallocation() {
     let dir = tempfile::tempdir().unwrap();
     let config = || StoreConfig {
         segment_bytes: 64 << 10,
@@ -256,8 +256,8 @@ fn flushes_seals_readers_and_files_made_ahead_survive_a_log_that_starts_over_und
                 }
             }
             let begin = random.below(100) * 10_000;
-            store.start_over(begin).unwrap();
-            assert_eq!(store.flushed_offset(), begin, "an earlier flush says nothing of this log");
+            store.reset(begin).unwrap();
+            assert_eq!(store.flushed_offset(), begin, "an earlier flush must not apply to the new log");
         }
         for n in 0..100 {
             append(&store, "T", 0, &numbered(n, 1500), 1).unwrap();

@@ -117,7 +117,7 @@ fn assert_cache_is_kept(is_cached: impl Fn(u64) -> bool) {
         append(&store, "T", 0, &numbered(n, 50_000), 1000).unwrap();
     }
     store.flush_now();
-    store.look_after_space(0);
+    store.enforce_retention(0);
 
     let whole = |directory: &str| {
         let directory = Path::new(directory);

@@ -82,26 +82,26 @@ fn fill(store: &Store, range: std::ops::Range<usize>) {
 }
 
 #[test]
-fn what_is_appended_is_read_back_from_cache_file_and_sealed_index() {
+fn records_are_read_from_cache_file_and_sealed_index() {
     let disk = MemoryDisk::new(1 << 24);
     let store = open(&disk);
     fill(&store, 0..100);
     assert_eq!(bodies(&store, "T", 0), numbered(0..100));
-    store.look_after_space(0);
+    store.enforce_retention(0);
     assert_eq!(bodies(&store, "T", 0), numbered(0..100), "after sealing");
     assert!(disk.list(Path::new("/s/index")).unwrap().len() >= 4);
 }
 
 #[test]
-fn what_was_prepared_in_a_term_that_is_over_is_not_stored() {
+fn batch_of_an_earlier_role_generation_is_rejected() {
     let store = open(&MemoryDisk::new(1 << 24));
     append(&store, "T", 0, b"in time", 1).unwrap();
-    store.end_term();
-    assert!(matches!(append(&store, "T", 0, b"late", 1), Err(AppendError::TermOver)));
-    store.start_over(0).unwrap();
+    store.end_role_generation();
+    assert!(matches!(append(&store, "T", 0, b"late", 1), Err(AppendError::RoleChanged)));
+    store.reset(0).unwrap();
     assert!(
-        matches!(append(&store, "T", 0, b"late", 1), Err(AppendError::TermOver)),
-        "another log, the same terms"
+        matches!(append(&store, "T", 0, b"late", 1), Err(AppendError::RoleChanged)),
+        "a reset keeps the role generation"
     );
     assert_eq!(store.written(), 0);
 }
@@ -120,7 +120,7 @@ fn a_killed_process_loses_nothing_and_only_the_last_segment_is_scanned() {
     let disk = MemoryDisk::new(1 << 24);
     let store = open(&disk);
     fill(&store, 0..100);
-    store.look_after_space(0);
+    store.enforce_retention(0);
     append(&store, "U", 5, b"other", 1).unwrap();
     drop(store);
     let store = open(&disk);
@@ -146,32 +146,32 @@ fn a_closed_store_is_opened_without_a_scan() {
 }
 
 #[test]
-fn power_loss_takes_only_what_was_not_flushed() {
+fn power_loss_discards_only_unflushed_data() {
     for seed in 0..200 {
         let disk = MemoryDisk::new(1 << 24);
         let store = open(&disk);
         fill(&store, 0..30 + seed as usize % 20);
         store.flush_now();
-        let promised = 30 + seed as usize % 20;
-        fill(&store, promised..promised + 40);
+        let flushed_count = 30 + seed as usize % 20;
+        fill(&store, flushed_count..flushed_count + 40);
         if seed % 3 == 0 {
-            store.look_after_space(0);
+            store.enforce_retention(0);
         }
         drop(store);
         disk.lose_power(seed * 7919 + 1);
         let store = open(&disk);
-        let there = bodies(&store, "T", 0);
-        assert!(there.len() >= promised, "seed {seed}: {} of {promised}", there.len());
-        assert_eq!(there, numbered(0..there.len()), "seed {seed}");
-        assert_eq!(append(&store, "T", 0, b"next", 1).unwrap(), there.len() as u64);
+        let present = bodies(&store, "T", 0);
+        assert!(present.len() >= flushed_count, "seed {seed}: {} of {flushed_count}", present.len());
+        assert_eq!(present, numbered(0..present.len()), "seed {seed}");
+        assert_eq!(append(&store, "T", 0, b"next", 1).unwrap(), present.len() as u64);
         drop(store);
         let store = open(&disk);
-        assert_eq!(bodies(&store, "T", 0).len(), there.len() + 1, "seed {seed}: nothing stale came back");
+        assert_eq!(bodies(&store, "T", 0).len(), present.len() + 1, "seed {seed}: nothing stale came back");
     }
 }
 
 #[test]
-fn a_torn_tail_is_cut_at_the_first_damaged_record() {
+fn torn_tail_is_truncated_at_the_first_damaged_record() {
     let disk = MemoryDisk::new(1 << 24);
     let store = open(&disk);
     fill(&store, 0..10);
@@ -184,7 +184,7 @@ fn a_torn_tail_is_cut_at_the_first_damaged_record() {
     assert_eq!(bodies(&store, "T", 0), numbered(0..6));
     fill(&store, 6..8);
     drop(store);
-    assert_eq!(bodies(&open(&disk), "T", 0), numbered(0..8), "what was behind the cut does not come back");
+    assert_eq!(bodies(&open(&disk), "T", 0), numbered(0..8), "truncated records must not reappear");
 }
 
 #[test]
@@ -210,8 +210,8 @@ fn retention_never_moves_the_next_offset_of_a_queue_back() {
     append(&store, "idle", 2, b"only one", 1000).unwrap();
     fill(&store, 0..100);
     let day = 86_400_000 * 30 + 4 * 3_600_000;
-    store.look_after_space(day);
-    store.look_after_space(day);
+    store.enforce_retention(day);
+    store.enforce_retention(day);
     assert_eq!(store.queue("idle", 2).unwrap().bounds(), (1, 1));
     let (min, max) = store.queue("T", 0).unwrap().bounds();
     assert!(min > 0 && max == 100, "{min} {max}");
@@ -223,7 +223,7 @@ fn retention_never_moves_the_next_offset_of_a_queue_back() {
 }
 
 #[test]
-fn what_is_held_outlives_its_time_and_the_rest_of_the_log_is_read_from_a_place_on() {
+fn held_segments_do_not_expire_and_can_be_scanned_from_an_offset() {
     let disk = MemoryDisk::new(1 << 24);
     let store = open(&disk);
     fill(&store, 0..60);
@@ -238,11 +238,11 @@ fn what_is_held_outlives_its_time_and_the_rest_of_the_log_is_read_from_a_place_o
     assert_eq!(all(held), every[40..]);
     let day = 86_400_000 * 30 + 4 * 3_600_000;
     store.hold_from(held);
-    store.look_after_space(day);
+    store.enforce_retention(day);
     assert!(store.begin() > 0 && store.begin() <= held, "{} is held", store.begin());
     assert_eq!(all(held)[0], (held, offset));
     store.hold_from(u64::MAX);
-    store.look_after_space(day);
+    store.enforce_retention(day);
     assert!(store.begin() > held);
 }
 
@@ -253,7 +253,7 @@ fn a_deleted_topic_stays_deleted_and_a_new_one_of_its_name_begins_empty() {
         let store = open(&disk);
         fill(&store, 0..30);
         if seal_before {
-            store.look_after_space(0);
+            store.enforce_retention(0);
         }
         let old = store.queue("T", 0).unwrap();
         store.delete_topic("T").unwrap();
@@ -272,18 +272,18 @@ fn a_deleted_topic_stays_deleted_and_a_new_one_of_its_name_begins_empty() {
 }
 
 #[test]
-fn a_full_disk_refuses_writes_serves_reads_and_takes_writes_again_when_space_returns() {
+fn full_disk_rejects_writes_serves_reads_and_recovers() {
     let disk = MemoryDisk::new(3 * SEGMENT);
     let store = open(&disk);
     let mut n = 0;
-    let refused = loop {
+    let error = loop {
         match append(&store, "T", 0, &numbered(n..n + 1)[0], 1) {
             Ok(offset) => assert_eq!(offset, n as u64),
             Err(e) => break e,
         }
         n += 1;
     };
-    assert!(matches!(refused, AppendError::Full(_)), "{refused}");
+    assert!(matches!(error, AppendError::Full(_)), "{error}");
     assert_eq!(bodies(&store, "T", 0), numbered(0..n));
     disk.set_capacity(1 << 24);
     fill(&store, n..n + 50);
@@ -291,59 +291,59 @@ fn a_full_disk_refuses_writes_serves_reads_and_takes_writes_again_when_space_ret
 }
 
 #[test]
-fn what_lets_old_segments_go_is_taken_for_a_while_when_others_are_refused() {
+fn space_freeing_batches_may_use_the_reserve() {
     let disk = MemoryDisk::new(20 * SEGMENT);
     let store = open(&disk);
     let freeing = || {
-        let mut batch = Batch::that_frees_space();
+        let mut batch = Batch::for_freeing_space();
         let queue = store.queue_or_create("T", 0).unwrap();
         batch.push(queue, &NewRecord::of("T", 0, b"x"), 0, std::iter::empty());
         store.append(&mut batch, 1)
     };
-    store.set_retention(RetentionPolicy { refuse_percent: 0, ..RetentionPolicy::default() });
-    store.look_after_space(0);
+    store.set_retention(RetentionPolicy { reject_percent: 0, ..RetentionPolicy::default() });
+    store.enforce_retention(0);
     assert!(matches!(append(&store, "T", 0, b"x", 1), Err(AppendError::Full(_))));
     freeing().unwrap();
     disk.set_capacity(SEGMENT);
-    store.look_after_space(0);
+    store.enforce_retention(0);
     assert!(matches!(freeing(), Err(AppendError::Full(_))), "{} percent", store.used_percent());
 }
 
 #[test]
-fn the_watermark_refuses_writes_before_the_disk_is_full() {
+fn watermark_rejects_writes_before_the_disk_is_full() {
     let disk = MemoryDisk::new(20 * SEGMENT);
     let store = open(&disk);
     fill(&store, 0..20);
     disk.set_capacity(SEGMENT);
-    store.look_after_space(0);
+    store.enforce_retention(0);
     assert!(matches!(append(&store, "T", 0, b"x", 1), Err(AppendError::Full(_))));
     disk.set_capacity(1 << 24);
-    store.look_after_space(0);
+    store.enforce_retention(0);
     let next = store.queue("T", 0).unwrap().next();
     assert_eq!(append(&store, "T", 0, b"x", 1).unwrap(), next);
 }
 
 #[test]
-fn a_segment_that_a_full_disk_takes_before_its_time_is_noted_and_an_expired_one_is_not() {
-    for (now_ms, noted) in [(2_000, Some(2_000)), (365 * 86_400_000, None)] {
+fn only_removal_of_an_unexpired_segment_is_recorded_as_early() {
+    for (now_ms, removed_at) in [(2_000, Some(2_000)), (365 * 86_400_000, None)] {
         let config = StoreConfig { space_bytes: Some(4 * SEGMENT), ..config() };
         let store = Store::open(config, Arc::new(MemoryDisk::new(1 << 26))).unwrap();
         for n in 0..200 {
             fill(&store, n..n + 1);
-            store.look_after_space(now_ms);
+            store.enforce_retention(now_ms);
         }
-        assert_eq!((store.begin() > 0, store.removed_early_ms()), (true, noted));
+        assert_eq!((store.begin() > 0, store.removed_early_ms()), (true, removed_at));
     }
 }
 
 #[test]
-fn old_segments_go_before_a_folder_is_larger_than_it_may_be_on_a_disk_with_room() {
+fn retention_enforces_the_space_quota() {
     let disk = MemoryDisk::new(1 << 26);
     let config = StoreConfig { space_bytes: Some(4 * SEGMENT), ..config() };
     let store = Store::open(config, Arc::new(disk.clone())).unwrap();
     for n in 0..200 {
         fill(&store, n..n + 1);
-        store.look_after_space(0);
+        store.enforce_retention(0);
         let names = disk.list(Path::new("/s/commitlog")).unwrap();
         assert!(names.len() <= 4, "{names:?}");
     }
@@ -371,7 +371,7 @@ fn a_failed_write_leaves_no_trace_and_the_offsets_stay_dense() {
 }
 
 #[test]
-fn a_failed_sync_stops_the_store_for_good_and_moves_no_flushed_offset() {
+fn failed_sync_stops_the_store_and_keeps_the_flushed_offset() {
     let disk = FaultyDisk::new(Arc::new(MemoryDisk::new(1 << 24)));
     let store = open(&disk);
     fill(&store, 0..3);
@@ -386,21 +386,21 @@ fn a_failed_sync_stops_the_store_for_good_and_moves_no_flushed_offset() {
 }
 
 #[test]
-fn a_failed_rename_of_an_index_costs_nothing_but_a_retry() {
+fn failed_index_rename_is_retried() {
     let disk = FaultyDisk::new(Arc::new(MemoryDisk::new(1 << 24)));
     let store = open(&disk);
     disk.begin(Fault::FailedRename);
     fill(&store, 0..60);
-    store.look_after_space(0);
+    store.enforce_retention(0);
     assert_eq!(bodies(&store, "T", 0), numbered(0..60));
     disk.end(Fault::FailedRename);
-    store.look_after_space(0);
+    store.enforce_retention(0);
     drop(store);
     assert_eq!(bodies(&open(&disk), "T", 0), numbered(0..60));
 }
 
 #[test]
-fn reads_that_would_wait_say_so_and_succeed_when_waiting_is_allowed() {
+fn uncached_reads_return_would_block_unless_waiting_is_allowed() {
     let disk = FaultyDisk::new(Arc::new(MemoryDisk::new(1 << 24)));
     let store = open(&disk);
     fill(&store, 0..5);
@@ -418,7 +418,7 @@ fn reads_that_would_wait_say_so_and_succeed_when_waiting_is_allowed() {
 }
 
 #[test]
-fn two_stores_cannot_use_one_folder() {
+fn two_stores_cannot_use_one_directory() {
     let disk = MemoryDisk::new(1 << 24);
     let store = open(&disk);
     assert!(matches!(Store::open(config(), Arc::new(disk.clone())), Err(OpenError::Locked(_))));
@@ -427,7 +427,7 @@ fn two_stores_cannot_use_one_folder() {
 }
 
 #[test]
-fn a_missing_segment_in_the_middle_is_named() {
+fn missing_segment_in_the_middle_is_reported() {
     let disk = MemoryDisk::new(1 << 24);
     let store = open(&disk);
     fill(&store, 0..100);
@@ -443,7 +443,7 @@ fn offsets_are_found_by_store_time() {
     for i in 0..100 {
         append(&store, "T", 0, &numbered(i..i + 1)[0], 1000 + 10 * i as i64).unwrap();
     }
-    store.look_after_space(0);
+    store.enforce_retention(0);
     let queue = store.queue("T", 0).unwrap();
     for (ms, want) in [(0, 0), (1000, 0), (1001, 1), (1500, 50), (1495, 50), (1990, 99), (1991, 100)] {
         assert_eq!(store.offset_at_or_after(&queue, ms).unwrap(), want, "at {ms}");
@@ -451,7 +451,7 @@ fn offsets_are_found_by_store_time() {
 }
 
 #[test]
-fn a_clock_that_goes_back_does_not_take_store_times_back() {
+fn store_times_do_not_decrease_with_the_clock() {
     let store = open(&MemoryDisk::new(1 << 24));
     append(&store, "T", 0, b"a", 500).unwrap();
     append(&store, "T", 0, b"b", 400).unwrap();
@@ -459,27 +459,27 @@ fn a_clock_that_goes_back_does_not_take_store_times_back() {
 }
 
 #[test]
-fn a_check_tells_sound_from_damaged() {
+fn check_detects_damage() {
     let disk = MemoryDisk::new(1 << 24);
     let store = open(&disk);
     fill(&store, 0..100);
     store.close();
     drop(store);
-    let sound = store::check::check(&disk, Path::new("/s")).unwrap();
-    assert_eq!(sound.problems, Vec::<String>::new());
-    assert_eq!(sound.segments.iter().map(|s| s.records).sum::<u64>(), 100);
+    let healthy = store::check::check(&disk, Path::new("/s")).unwrap();
+    assert_eq!(healthy.problems, Vec::<String>::new());
+    assert_eq!(healthy.segments.iter().map(|s| s.records).sum::<u64>(), 100);
     let file = disk.open(Path::new("/s/commitlog/00000000000000000000"), Create::No).unwrap();
     file.write_at(b"!", 120).unwrap();
     assert_eq!(store::check::check(&disk, Path::new("/s")).unwrap().problems.len(), 1);
 }
 
 #[test]
-fn a_start_that_reads_records_and_opens_segments_shows_its_progress() {
+fn recovery_reports_progress() {
     let disk = MemoryDisk::new(1 << 24);
     let steps = |disk: &MemoryDisk| {
         let steps = std::cell::Cell::new(0);
         let count = || steps.set(steps.get() + 1);
-        Store::open_watched(config(), Arc::new(disk.clone()), &count).unwrap();
+        Store::open_with_progress(config(), Arc::new(disk.clone()), &count).unwrap();
         steps.get()
     };
     let when_empty = steps(&disk);

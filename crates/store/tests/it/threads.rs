@@ -31,7 +31,7 @@ fn config(dir: &std::path::Path) -> StoreConfig {
             delete_hours: (0..24).collect(),
             max_used_percent: 101,
             force_percent: 101,
-            refuse_percent: 101,
+            reject_percent: 101,
         },
         ..StoreConfig::new(dir)
     }
@@ -39,15 +39,15 @@ fn config(dir: &std::path::Path) -> StoreConfig {
 
 /// Appends to this appender's own queue and to the shared queue 0. A body's number encodes the appender and the
 /// sequence.
-fn append_all(store: &Store, who: u64, clock: &AtomicI64) -> u64 {
-    let mut random = Random::new(who);
+fn append_all(store: &Store, appender_id: u64, clock: &AtomicI64) -> u64 {
+    let mut random = Random::new(appender_id);
     let mut batch = Batch::default();
     let mut n = 0;
     for round in 0..BATCHES {
         batch.clear();
         for _ in 0..1 + random.below(6) {
-            let body = numbered(who * 1_000_000 + n, random.below(1500) as usize);
-            push(store, &mut batch, "T", who as u32 * (n % 2) as u32, &n.to_string(), &body);
+            let body = numbered(appender_id * 1_000_000 + n, random.below(1500) as usize);
+            push(store, &mut batch, "T", appender_id as u32 * (n % 2) as u32, &n.to_string(), &body);
             n += 1;
         }
         let end = store.append(&mut batch, clock.fetch_add(1, Ordering::Relaxed)).unwrap();
@@ -60,7 +60,7 @@ fn append_all(store: &Store, who: u64, clock: &AtomicI64) -> u64 {
 
 fn wait_until_flushed(store: &Store, end: u64) {
     store.request_flush(end);
-    until("the flush that was asked for", || store.flushed_offset() >= end);
+    until("the requested flush", || store.flushed_offset() >= end);
 }
 
 /// Tails a queue until `done` is set and the end is reached. Returns the number of records seen.
@@ -117,10 +117,10 @@ fn appenders_readers_rolls_seals_and_removals_do_not_disturb_each_other() {
     let (done, appended) = (AtomicBool::new(false), AtomicU64::new(0));
     thread::scope(|scope| {
         let appenders: Vec<_> = (1..=APPENDERS)
-            .map(|who| {
+            .map(|appender_id| {
                 scope.spawn({
                     let (store, clock, appended) = (&store, &clock, &appended);
-                    move || appended.fetch_add(append_all(store, who, clock), Ordering::Relaxed)
+                    move || appended.fetch_add(append_all(store, appender_id, clock), Ordering::Relaxed)
                 })
             })
             .collect();
@@ -130,10 +130,10 @@ fn appenders_readers_rolls_seals_and_removals_do_not_disturb_each_other() {
                 scope.spawn(move || read_all(store, id, done))
             })
             .collect();
-        let keeper = scope.spawn(|| {
+        let retention_thread = scope.spawn(|| {
             while !done.load(Ordering::Acquire) || store.begin() == 0 {
                 let late = if done.load(Ordering::Acquire) { 1000 } else { 0 };
-                store.look_after_space(clock.load(Ordering::Relaxed) + late);
+                store.enforce_retention(clock.load(Ordering::Relaxed) + late);
                 let last = store.written().saturating_sub(1);
                 let _ = store.read_record(last);
                 thread::yield_now();
@@ -143,22 +143,22 @@ fn appenders_readers_rolls_seals_and_removals_do_not_disturb_each_other() {
         done.store(true, Ordering::Release);
         assert!(results.iter().all(|r| r.is_ok()));
         assert!(readers.into_iter().all(|r| r.join().unwrap() > 0));
-        keeper.join().unwrap();
+        retention_thread.join().unwrap();
     });
     assert!(store.begin() > 0, "segments were removed meanwhile");
     let next: u64 = (0..=APPENDERS as u32).map(|id| store.queue("T", id).unwrap().next()).sum();
     assert_eq!(next, appended.load(Ordering::Relaxed), "every message has an offset of its own");
-    let there: Vec<_> = (0..=APPENDERS as u32).map(|id| numbers(&store, "T", id)).collect();
+    let present: Vec<_> = (0..=APPENDERS as u32).map(|id| numbers(&store, "T", id)).collect();
     store.close();
     assert_eq!(store.flushed_offset(), store.written());
     drop(store);
     let store = Store::open(config(dir.path()), Arc::new(RealDisk)).unwrap();
     assert_eq!(store.opened().scanned, 0);
-    assert_eq!((0..=APPENDERS as u32).map(|id| numbers(&store, "T", id)).collect::<Vec<_>>(), there);
+    assert_eq!((0..=APPENDERS as u32).map(|id| numbers(&store, "T", id)).collect::<Vec<_>>(), present);
 }
 
 #[test]
-fn nothing_that_is_acknowledged_comes_after_the_close() {
+fn no_append_is_acknowledged_after_close() {
     for round in 0..20 {
         let dir = tempfile::tempdir().unwrap();
         let store = Store::open(config(dir.path()), Arc::new(RealDisk)).unwrap();
@@ -183,15 +183,15 @@ fn nothing_that_is_acknowledged_comes_after_the_close() {
             appender.join().unwrap()
         });
         assert_eq!((store.written(), store.flushed_offset()), (end, end));
-        let there = numbers(&store, "T", 0);
+        let present = numbers(&store, "T", 0);
         drop(store);
         let store = Store::open(config(dir.path()), Arc::new(RealDisk)).unwrap();
-        assert_eq!((store.opened().scanned, numbers(&store, "T", 0)), (0, there));
+        assert_eq!((store.opened().scanned, numbers(&store, "T", 0)), (0, present));
     }
 }
 
 #[test]
-fn a_store_that_is_dropped_without_a_close_gives_its_folder_back() {
+fn dropping_a_store_without_close_releases_its_directory() {
     let dir = tempfile::tempdir().unwrap();
     // No periodic flush wakes a thread before the deadline.
     let idle = StoreConfig { flush_interval: 10 * DEADLINE, ..config(dir.path()) };
@@ -216,11 +216,11 @@ fn flush_interval_and_retention_change_while_the_store_is_open() {
     push(&store, &mut batch, "T", 0, "", b"one");
     let end = store.append(&mut batch, 1).unwrap();
     store.set_flush_interval(Duration::from_millis(5));
-    until("a flush that nobody asked for", || store.flushed_offset() == end);
+    until("a periodic flush", || store.flushed_offset() == end);
     assert!(!store.is_full());
-    store.set_retention(RetentionPolicy { refuse_percent: 0, ..before.retention.clone() });
-    until("no write is taken", || store.is_full());
+    store.set_retention(RetentionPolicy { reject_percent: 0, ..before.retention.clone() });
+    until("writes to be rejected", || store.is_full());
     store.set_retention(before.retention);
-    until("writes are taken again", || !store.is_full());
+    until("writes to be accepted again", || !store.is_full());
     store.close();
 }

@@ -10,7 +10,7 @@ use store::disk::memory::MemoryDisk;
 use store::disk::real::RealDisk;
 use store::disk::{Create, Disk, read_all};
 use store::retention::RetentionPolicy;
-use store::{Batch, CutError, ReadError, Store, StoreConfig};
+use store::{Batch, ReadError, Store, StoreConfig, TruncateError};
 use testkit::random::Random;
 
 use crate::harness;
@@ -40,11 +40,11 @@ fn empty() -> (MemoryDisk, Arc<Store>) {
 }
 
 /// Appends messages alternately to two queues, leaving sealed segments, complete unsealed ones and a partial one.
-fn full(store: &Store, messages: u64) {
+fn populate(store: &Store, messages: u64) {
     for n in 0..messages {
         append(store, "T", n as u32 % 2, &numbered(n, 308), 1000 + n as i64).unwrap();
         if n == 70 {
-            store.look_after_space(0);
+            store.enforce_retention(0);
         }
     }
 }
@@ -52,7 +52,7 @@ fn full(store: &Store, messages: u64) {
 /// Returns the end of a log that [`populate`] has filled with `messages` messages.
 fn end_of(messages: u64) -> u64 {
     let (_, store) = empty();
-    full(&store, messages);
+    populate(&store, messages);
     store.written()
 }
 
@@ -63,15 +63,15 @@ fn all_numbers(store: &Store) -> Vec<u64> {
 }
 
 #[test]
-fn a_log_that_is_cut_is_the_one_that_never_had_the_rest() {
+fn truncated_log_equals_one_that_never_had_the_rest() {
     for kept in (0..ALL).step_by(7).chain([1, 17, 18, 19, 20, ALL - 1]) {
         let (disk, store) = empty();
         let (other_disk, other) = empty();
-        full(&store, ALL);
-        full(&other, kept);
+        populate(&store, ALL);
+        populate(&other, kept);
         store.flush_now();
-        let moved = store.cut(other.written()).unwrap();
-        assert_eq!(moved.len(), if kept == ALL - 1 { 1 } else { 2 }, "who waits there has to hear so");
+        let changed = store.truncate(other.written()).unwrap();
+        assert_eq!(changed.len(), if kept == ALL - 1 { 1 } else { 2 }, "changed queues must be returned");
         let check = |store: &Store, other: &Store| {
             assert_same((other, &other_disk), (store, &disk));
             assert_eq!(store.last_store_time(), other.last_store_time());
@@ -79,7 +79,7 @@ fn a_log_that_is_cut_is_the_one_that_never_had_the_rest() {
             let late = |store: &Store| store.offset_at_or_after(&store.queue("T", 0).unwrap(), i64::MAX);
             assert!(kept == 0 || late(store).unwrap() == late(other).unwrap());
             let gone = store.find_by_key("T", &format!("{:08}", ALL - 1), 0..=i64::MAX, 9).unwrap();
-            assert!(gone.is_empty(), "{kept}: a key of what was cut");
+            assert!(gone.is_empty(), "{kept}: found the key of a truncated record");
         };
         check(&store, &other);
         assert!(store.flushed_offset() <= store.written());
@@ -97,23 +97,23 @@ fn a_log_that_is_cut_is_the_one_that_never_had_the_rest() {
 }
 
 #[test]
-fn what_is_appended_after_a_cut_goes_on_without_a_restart() {
+fn appends_continue_after_truncation_without_a_restart() {
     for kept in [10, 40, ALL - 5] {
         let (disk, store) = empty();
         let (other_disk, other) = empty();
-        full(&store, ALL);
-        full(&other, kept);
+        populate(&store, ALL);
+        populate(&other, kept);
         // A batch prepared before the truncation gets its offsets after it.
         let mut batch = Batch::default();
         push(&store, &mut batch, "T", 0, "00005000", &numbered(5000, 100));
         let old_end = store.written();
-        store.cut(other.written()).unwrap();
+        store.truncate(other.written()).unwrap();
         let end = store.append(&mut batch, 9000).unwrap();
         append(&other, "T", 0, &numbered(5000, 100), 9000).unwrap();
         assert!(end < old_end && batch.stored(0).is_some());
         for store in [&store, &other] {
             fill(store, 1000..1060);
-            store.look_after_space(0);
+            store.enforce_retention(0);
         }
         assert_same((&other, &other_disk), (&store, &disk));
         store.flush_now();
@@ -125,7 +125,7 @@ fn what_is_appended_after_a_cut_goes_on_without_a_restart() {
 }
 
 #[test]
-fn a_kill_or_power_loss_at_any_change_leaves_a_longer_log_and_the_next_cut_goes_on() {
+fn crash_during_truncation_leaves_a_longer_log_and_a_retry_succeeds() {
     for kept in [ALL - 2, 30] {
         let to = end_of(kept);
         for changes in 0.. {
@@ -134,24 +134,24 @@ fn a_kill_or_power_loss_at_any_change_leaves_a_longer_log_and_the_next_cut_goes_
                 let what = format!("{kept} kept, dead after {changes} changes, power {power}");
                 let (memory, disk) = disks();
                 let store = open(&disk);
-                full(&store, ALL);
+                populate(&store, ALL);
                 store.flush_now();
                 disk.die_after(changes);
-                done = store.cut(to).is_ok();
+                done = store.truncate(to).is_ok();
                 drop(store);
                 if power > 0 {
                     memory.lose_power(changes * 31 + power);
                 }
                 let store = open(&memory);
-                let there = all_numbers(&store);
-                assert!(there.len() as u64 >= kept && store.written() >= to, "{what}");
-                assert_eq!(there, (0..there.len() as u64).collect::<Vec<_>>(), "{what}");
-                store.cut(to).unwrap_or_else(|e| panic!("{what}: {e}"));
+                let present = all_numbers(&store);
+                assert!(present.len() as u64 >= kept && store.written() >= to, "{what}");
+                assert_eq!(present, (0..present.len() as u64).collect::<Vec<_>>(), "{what}");
+                store.truncate(to).unwrap_or_else(|e| panic!("{what}: {e}"));
                 // Same size as the removed record, so that the old record after it would line up.
                 append(&store, "T", 0, &numbered(1000, 308), 1000).unwrap();
                 drop(store);
                 let expected: Vec<_> = (0..kept).chain([1000]).collect();
-                assert_eq!(all_numbers(&open(&memory)), expected, "{what}: what was cut came back");
+                assert_eq!(all_numbers(&open(&memory)), expected, "{what}: truncated records reappeared");
             }
             if done {
                 assert!(changes >= 3, "{changes}");
@@ -162,58 +162,60 @@ fn a_kill_or_power_loss_at_any_change_leaves_a_longer_log_and_the_next_cut_goes_
 }
 
 #[test]
-fn a_cut_that_fails_before_anything_is_gone_changes_nothing_and_one_that_fails_later_stops_the_store() {
+fn early_truncation_failure_changes_nothing_and_a_late_one_stops_the_store() {
     let to = end_of(30);
     let (_, disk) = disks();
     let store = open(&disk);
-    full(&store, ALL);
+    populate(&store, ALL);
     disk.begin(Fault::NoSpace);
     // The segment's index file covers more than `to`, and its replacement cannot be written.
-    assert!(matches!(store.cut(to), Err(CutError::Io(_))));
+    assert!(matches!(store.truncate(to), Err(TruncateError::Io(_))));
     disk.heal();
     assert_eq!(*store.stopped().borrow(), None);
     assert_eq!(all_numbers(&store), (0..ALL).collect::<Vec<_>>());
     disk.begin(Fault::FailedRemove);
-    assert!(store.cut(to).is_err());
+    assert!(store.truncate(to).is_err());
     assert!(store.stopped().borrow().is_some());
     assert!(append(&store, "T", 0, &numbered(0, 10), 1).is_err());
 }
 
 #[test]
-fn a_place_inside_of_a_record_or_outside_of_the_log_is_refused() {
+fn offset_inside_a_record_or_outside_the_log_is_rejected() {
     let (disk, store) = empty();
-    full(&store, ALL);
+    populate(&store, ALL);
     let (first, last) = (end_of(30), end_of(ALL - 1));
     for before in [first, last] {
         for to in [before + 1, before + 7, before + 8, before + 300] {
-            let refused = store.cut(to);
+            let result = store.truncate(to);
             assert!(
-                matches!(refused, Err(CutError::InRecord { before: b, .. }) if b == before),
-                "{refused:?}"
+                matches!(result, Err(TruncateError::InRecord { before: b, .. }) if b == before),
+                "{result:?}"
             );
         }
     }
     // The blank that ends a segment.
     let blank = (1..).map(end_of).take_while(|end| *end < SEGMENT).last().unwrap();
-    assert!(matches!(store.cut(SEGMENT - 1), Err(CutError::InRecord { before, .. }) if before == blank));
+    assert!(
+        matches!(store.truncate(SEGMENT - 1), Err(TruncateError::InRecord { before, .. }) if before == blank)
+    );
     let end = store.written();
-    assert!(matches!(store.cut(end + 1), Err(CutError::Outside { .. })));
-    assert_eq!(store.cut(end).unwrap().len(), 0);
+    assert!(matches!(store.truncate(end + 1), Err(TruncateError::Outside { .. })));
+    assert_eq!(store.truncate(end).unwrap().len(), 0);
     assert_eq!(all_numbers(&store), (0..ALL).collect::<Vec<_>>());
     store.close();
-    assert!(store.cut(first).is_err());
+    assert!(store.truncate(first).is_err());
     drop(store);
     let store = open(&disk);
-    store.start_over(10 * SEGMENT).unwrap();
-    assert!(matches!(store.cut(first), Err(CutError::Outside { .. })));
+    store.reset(10 * SEGMENT).unwrap();
+    assert!(matches!(store.truncate(first), Err(TruncateError::Outside { .. })));
 }
 
 #[test]
-fn an_idle_queue_whose_offset_only_the_shortened_index_file_tells_keeps_it() {
+fn idle_queue_keeps_its_offset_when_its_only_index_file_is_shortened() {
     let (disk, store) = empty();
     append(&store, "idle", 0, &numbered(0, 10), 1000).unwrap();
-    full(&store, ALL);
-    store.look_after_space(config().retention.reserved_ms + 5000 + 4 * 3_600_000);
+    populate(&store, ALL);
+    store.enforce_retention(config().retention.reserved_ms + 5000 + 4 * 3_600_000);
     assert!(store.begin() > 0 && store.queue("idle", 0).unwrap().bounds() == (1, 1));
     store.close();
     drop(store);
@@ -222,7 +224,7 @@ fn an_idle_queue_whose_offset_only_the_shortened_index_file_tells_keeps_it() {
     disk.remove(Path::new(&format!("/s/index/{:020}.idx", store.begin() - SEGMENT))).unwrap();
     let names = disk.list(Path::new("/s/index")).unwrap();
     assert_eq!(names, [format!("{:020}.idx", store.begin())]);
-    store.cut(store.begin()).unwrap();
+    store.truncate(store.begin()).unwrap();
     drop(store);
     let store = open(&disk);
     assert_eq!((store.is_empty_log(), store.queue("idle", 0).unwrap().bounds()), (true, (1, 1)));
@@ -231,56 +233,56 @@ fn an_idle_queue_whose_offset_only_the_shortened_index_file_tells_keeps_it() {
 }
 
 #[test]
-fn a_deletion_behind_the_place_is_undone_and_one_before_it_is_not() {
+fn truncation_undoes_only_later_deletions() {
     for restarts in [false, true] {
         let (disk, store) = empty();
         append(&store, "gone", 0, &numbered(0, 10), 1000).unwrap();
         store.delete_topic("gone").unwrap();
         let gone = store.dropped();
-        full(&store, 60);
+        populate(&store, 60);
         let to = store.written();
         fill(&store, 60..100);
         // These segments are complete but unsealed, so their index is only in memory.
         store.delete_topic("T").unwrap();
         fill(&store, 200..230);
-        store.look_after_space(0);
+        store.enforce_retention(0);
         let store = if restarts { open(&copy_of(&disk)) } else { store };
         assert_eq!(all_numbers(&store), (200..230).collect::<Vec<_>>());
-        store.cut(to).unwrap();
+        store.truncate(to).unwrap();
         assert_eq!(all_numbers(&store), (0..60).collect::<Vec<_>>());
         assert_eq!(store.dropped(), gone);
         assert!(store.queue("gone", 0).is_none_or(|queue| queue.next() == 0));
         // A deletion announced for an offset that the log never reaches.
         store.drop_topic_at("T", to + 5000).unwrap();
         assert_eq!(all_numbers(&store), [0; 0]);
-        store.cut(to).unwrap();
+        store.truncate(to).unwrap();
         assert_eq!((all_numbers(&store), store.dropped()), ((0..60).collect(), gone));
     }
 }
 
 #[test]
-fn a_deletion_right_at_the_place_is_undone_when_the_new_master_never_heard_of_it() {
+fn deletion_at_the_truncation_offset_can_be_undone() {
     let (_, store) = empty();
     fill(&store, 0..10);
     let to = store.written();
     store.delete_topic("T").unwrap();
     append(&store, "changes", 0, &numbered(0, 10), 5000).unwrap();
-    store.cut_undoing(to, to).unwrap();
+    store.truncate_undoing(to, to).unwrap();
     assert_eq!(all_numbers(&store), (0..10).collect::<Vec<_>>());
 }
 
 #[test]
-fn a_deletion_told_ahead_of_the_log_takes_nothing_that_is_appended_after_a_promotion() {
+fn deletion_ahead_of_the_log_does_not_cover_appends_after_a_promotion() {
     let (disk, store) = empty();
     fill(&store, 0..10);
     store.drop_topic_at("T", store.written() + 5000).unwrap();
-    store.end_deletions().unwrap();
+    store.clamp_deletions().unwrap();
     fill(&store, 10..20);
     assert_eq!(all_numbers(&open(&copy_of(&disk))), (10..20).collect::<Vec<_>>());
 }
 
 #[test]
-fn who_reads_while_the_log_is_cut_gets_whole_records_or_hears_that_they_are_gone() {
+fn reads_during_truncation_return_whole_records_or_outside() {
     let dir = tempfile::tempdir().unwrap();
     let config = StoreConfig { segment_bytes: 64 << 10, cache_bytes: 0, ..StoreConfig::new(dir.path()) };
     let store = Store::open(config, Arc::new(RealDisk)).unwrap();
@@ -318,7 +320,7 @@ fn who_reads_while_the_log_is_cut_gets_whole_records_or_hears_that_they_are_gone
             }
             let kept = ends.len() - (random.below(ends.len().min(100) as u64) as usize);
             ends.truncate(kept);
-            store.cut(ends[kept - 1]).unwrap();
+            store.truncate(ends[kept - 1]).unwrap();
         }
         done.store(true, Ordering::Release);
         assert_eq!(numbers(&store, "T", 0), (1..ends.len() as u64).collect::<Vec<_>>());
@@ -328,19 +330,19 @@ fn who_reads_while_the_log_is_cut_gets_whole_records_or_hears_that_they_are_gone
 }
 
 #[test]
-fn a_file_made_ahead_of_what_was_cut_is_no_hole() {
+fn spare_segment_leaves_no_gap_after_truncation() {
     let (disk, store) = empty();
-    full(&store, ALL);
+    populate(&store, ALL);
     let ahead = Path::new("/s/commitlog").join(format!("{:020}", (store.written() / SEGMENT + 1) * SEGMENT));
     disk.open(&ahead, Create::Fresh).unwrap().allocate(SEGMENT).unwrap();
-    store.cut(end_of(30)).unwrap();
+    store.truncate(end_of(30)).unwrap();
     fill(&store, 1000..1100);
     drop(store);
     assert_eq!(all_numbers(&open(&disk)).len(), 130);
 }
 
 #[test]
-fn an_undone_deletion_brings_back_messages_whose_index_was_rewritten_meanwhile() {
+fn undone_deletion_restores_messages_whose_index_was_rewritten() {
     let (disk, store) = empty();
     fill(&store, 0..1);
     let early = store.written();
@@ -352,8 +354,8 @@ fn an_undone_deletion_brings_back_messages_whose_index_was_rewritten_meanwhile()
     store.close();
     drop(store);
     let store = open(&disk);
-    assert_eq!(store.opened().scanned, 0, "while the deletion holds, the index files are used");
-    store.cut(to).unwrap();
+    assert_eq!(store.opened().scanned, 0, "while the deletion is in effect, the index files are used");
+    store.truncate(to).unwrap();
     assert_eq!(numbers(&store, "T", 0), Vec::from_iter(0..40));
     assert_eq!(numbers(&open(&copy_of(&disk)), "T", 0), Vec::from_iter(0..40), "after a kill");
     store.close();
@@ -363,15 +365,15 @@ fn an_undone_deletion_brings_back_messages_whose_index_was_rewritten_meanwhile()
 }
 
 #[test]
-fn an_undone_deletion_brings_back_messages_that_arrived_after_it_was_announced() {
+fn undone_deletion_restores_messages_replicated_after_it() {
     let (_, master) = empty();
-    full(&master, ALL);
+    populate(&master, ALL);
     let (_, store) = empty();
     store.drop_topic_at("T", master.written() + 1).unwrap();
     harness::follow(&master, &store, &mut Random::new(1)).unwrap();
-    store.look_after_space(0);
+    store.enforce_retention(0);
     assert_eq!(all_numbers(&store), [0; 0]);
-    store.cut(master.written()).unwrap();
+    store.truncate(master.written()).unwrap();
     assert_eq!(all_numbers(&store), Vec::from_iter(0..ALL));
 }
 
@@ -385,7 +387,7 @@ fn with_an_idle_queue(disk: &MemoryDisk, before_the_second: impl FnOnce(&Store))
         while store.written() < end {
             append(&store, "filler", 0, &numbered(0, 308), time).unwrap();
         }
-        store.look_after_space(5000);
+        store.enforce_retention(5000);
     };
     append(&store, "idle", 0, b"", 0).unwrap();
     fill_to(SEGMENT, 0);
@@ -405,7 +407,7 @@ fn an_idle_queue_keeps_its_next_offset_when_a_deletion_is_undone() {
         if !has_expired_index {
             disk.remove(Path::new(&format!("/s/index/{:020}.idx", 0))).unwrap();
         }
-        store.cut(store.written()).unwrap();
+        store.truncate(store.written()).unwrap();
         assert_eq!(store.queue("idle", 0).map(|queue| queue.next()), Some(1), "{deleted} was deleted");
     }
 }
@@ -421,7 +423,7 @@ fn an_idle_queue_keeps_its_next_offset_after_a_kill_while_the_oldest_index_file_
 /// The deletion is removed before the log is truncated. A restart in between attributes the messages of both topics to
 /// one.
 #[test]
-fn a_kill_in_a_cut_that_undoes_the_deletion_of_a_recreated_topic_leaves_no_trace_of_the_new_one() {
+fn kill_while_undoing_the_deletion_of_a_recreated_topic_leaves_no_trace_of_it() {
     // The truncation point is in the segment with the old topic's messages, or in one without any.
     for (fillers, changes) in
         [0, 30].into_iter().flat_map(|fillers| (0..40).map(move |changes| (fillers, changes)))
@@ -439,12 +441,12 @@ fn a_kill_in_a_cut_that_undoes_the_deletion_of_a_recreated_topic_leaves_no_trace
         drop(store);
         let store = open(&disk);
         disk.die_after(changes);
-        let _ = store.cut(to);
+        let _ = store.truncate(to);
         drop(store);
         disk.heal();
         let store = open(&disk);
-        store.look_after_space(0);
-        store.cut(to).unwrap();
+        store.enforce_retention(0);
+        store.truncate(to).unwrap();
         let found = (numbers(&store, "T", 0), store.queue("T", 0).unwrap().next());
         assert_eq!(found, (vec![0, 1], 2), "{fillers} fillers, after {changes} changes");
     }
@@ -452,22 +454,22 @@ fn a_kill_in_a_cut_that_undoes_the_deletion_of_a_recreated_topic_leaves_no_trace
 
 /// Retention relies on the index files. With one that was shortened, idle queues would lose their next offsets.
 #[test]
-fn a_cut_that_fails_after_it_has_shortened_an_index_file_stops_the_store() {
+fn truncation_failure_after_shortening_an_index_file_stops_the_store() {
     for changes in 0..12 {
         let (memory, disk) = disks();
         let store = open(&disk);
-        full(&store, ALL);
+        populate(&store, ALL);
         store.delete_topic("Other").unwrap();
         let index = || read_all(&memory, Path::new(&format!("/s/index/{:020}.idx", 0))).unwrap().unwrap();
         let before = index();
         disk.die_after(changes);
-        store.cut(end_of(3)).unwrap_err();
+        store.truncate(end_of(3)).unwrap_err();
         assert!(index() == before || store.stopped().borrow().is_some(), "after {changes} changes");
     }
 }
 
 #[test]
-fn a_kill_in_a_cut_leaves_no_gap_before_a_segment_that_was_made_ahead() {
+fn kill_during_truncation_leaves_no_gap_before_the_spare() {
     for changes in 0..8 {
         let disk = FaultyDisk::new(Arc::new(MemoryDisk::new(1 << 30)));
         let store = open(&disk);
@@ -477,7 +479,7 @@ fn a_kill_in_a_cut_leaves_no_gap_before_a_segment_that_was_made_ahead() {
         let spare = format!("/s/commitlog/{SEGMENT:020}");
         disk.open(Path::new(&spare), Create::Fresh).unwrap().allocate(SEGMENT).unwrap();
         disk.die_after(changes);
-        let _ = store.cut(to);
+        let _ = store.truncate(to);
         drop(store);
         disk.heal();
         assert!(numbers(&open(&disk), "T", 0).starts_with(&[0, 1]), "after {changes} changes");

@@ -29,13 +29,13 @@ fn store_times_return_to_the_clock_when_they_are_more_than_a_minute_ahead() {
     let store = store_with(&disk, 3000, &[60_000, 0, YEAR, 5, 4]);
     let times = content(&store, "T", 0).into_iter().map(|(entry, _)| store.store_time(&entry).unwrap() - NOW);
     assert_eq!(times.collect::<Vec<_>>(), [60_000, 60_000, YEAR, 5, 5]);
-    let (follower, mut log) = (open(&MemoryDisk::new(1 << 24)), Vec::new());
+    let (slave, mut log) = (open(&MemoryDisk::new(1 << 24)), Vec::new());
     while (log.len() as u64) < store.written() {
         store.read_log(log.len() as u64, usize::MAX, true, &mut log).unwrap();
     }
-    follower.append_log(0, &log, &mut |_, _| ()).unwrap();
+    slave.append_log(0, &log, &mut |_, _| ()).unwrap();
     drop(store);
-    assert_eq!([follower.last_store_time(), open(&disk).last_store_time()], [NOW + 5; 2]);
+    assert_eq!([slave.last_store_time(), open(&disk).last_store_time()], [NOW + 5; 2]);
 }
 
 #[test]

@@ -7,34 +7,34 @@ use std::sync::{Arc, Mutex};
 use store::disk::memory::MemoryDisk;
 use store::disk::{Create, Disk, File, Space};
 
-type Act = Box<dyn FnOnce() + Send>;
+type Hook = Box<dyn FnOnce() + Send>;
 
 /// An in-memory disk whose next file sync first runs a callback.
 #[derive(Clone)]
-pub struct Meanwhile {
+pub struct SyncHookDisk {
     inner: MemoryDisk,
-    act: Arc<Mutex<Option<Act>>>,
+    hook: Arc<Mutex<Option<Hook>>>,
 }
 
-struct MeanwhileFile(Arc<dyn File>, Arc<Mutex<Option<Act>>>);
+struct SyncHookFile(Arc<dyn File>, Arc<Mutex<Option<Hook>>>);
 
-impl Meanwhile {
-    pub fn new(inner: MemoryDisk) -> Meanwhile {
-        Meanwhile { inner, act: Arc::default() }
+impl SyncHookDisk {
+    pub fn new(inner: MemoryDisk) -> SyncHookDisk {
+        SyncHookDisk { inner, hook: Arc::default() }
     }
 
     /// Sets the callback to run during the next file sync.
-    pub fn in_the_next_sync(&self, act: impl FnOnce() + Send + 'static) {
-        *self.act.lock().unwrap() = Some(Box::new(act));
+    pub fn on_next_sync(&self, hook: impl FnOnce() + Send + 'static) {
+        *self.hook.lock().unwrap() = Some(Box::new(hook));
     }
 }
 
-impl Disk for Meanwhile {
+impl Disk for SyncHookDisk {
     fn create_dir_all(&self, dir: &Path) -> io::Result<()> {
         self.inner.create_dir_all(dir)
     }
     fn open(&self, path: &Path, create: Create) -> io::Result<Arc<dyn File>> {
-        Ok(Arc::new(MeanwhileFile(self.inner.open(path, create)?, self.act.clone())))
+        Ok(Arc::new(SyncHookFile(self.inner.open(path, create)?, self.hook.clone())))
     }
     fn list(&self, dir: &Path) -> io::Result<Vec<String>> {
         self.inner.list(dir)
@@ -56,7 +56,7 @@ impl Disk for Meanwhile {
     }
 }
 
-impl File for MeanwhileFile {
+impl File for SyncHookFile {
     fn write_at(&self, bytes: &[u8], at: u64) -> io::Result<()> {
         self.0.write_at(bytes, at)
     }
@@ -67,8 +67,8 @@ impl File for MeanwhileFile {
         self.0.try_read_at(buffer, at)
     }
     fn sync(&self) -> io::Result<()> {
-        let act = self.1.lock().unwrap().take();
-        act.into_iter().for_each(|act| act());
+        let hook = self.1.lock().unwrap().take();
+        hook.into_iter().for_each(|hook| hook());
         self.0.sync()
     }
     fn allocate(&self, len: u64) -> io::Result<()> {
