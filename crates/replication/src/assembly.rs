@@ -1,9 +1,9 @@
 //! Reassembles whole records from the master's frames, which may be split at any byte. Does no I/O.
 
-use store::{AppendLogError, NoRecord, whole_records};
+use store::{AppendLogError, InvalidRecord, whole_records};
 
-use crate::follower::FollowError;
-use crate::wire::{self, CONFIRMED, Decoded, FrameHead, HEAD};
+use crate::slave::FollowError;
+use crate::wire::{self, CONFIRMED_LEN, Decoded, FrameHeader, HEADER_LEN};
 
 /// The stream of one connection between the socket and the log. Holds at most one record and one read.
 pub(crate) struct Assembly {
@@ -14,11 +14,11 @@ pub(crate) struct Assembly {
     /// Physical offset of the next byte to arrive.
     next: u64,
     /// Whether the first frame may start at any offset.
-    anywhere: bool,
+    accepts_any_offset: bool,
     /// Received bytes that are not appended yet. They end at `next`.
     bytes: Vec<u8>,
     /// Length that `bytes` must reach to hold a whole record.
-    wanted: usize,
+    min_len: usize,
     max_record: usize,
     master_end: u64,
     /// Confirm offset from the latest frame header. `Some` only in controller mode.
@@ -46,13 +46,13 @@ impl Assembly {
     /// # Errors
     /// `Malformed` or `Misplaced`. The caller must close the connection.
     pub fn on_read(&mut self, mut read: &[u8]) -> Result<(), FollowError> {
-        let head_len = HEAD + self.confirmed.map_or(0, |_| CONFIRMED);
+        let head_len = HEADER_LEN + self.confirmed.map_or(0, |_| CONFIRMED_LEN);
         while !read.is_empty() {
             if self.body_left == 0 {
                 let (part, rest) = read.split_at(read.len().min(head_len - self.head.len()));
                 self.head.extend_from_slice(part);
                 read = rest;
-                match wire::decode_head(&self.head) {
+                match wire::decode_header(&self.head) {
                     Decoded::Value(head) if self.head.len() == head_len => self.on_head(head)?,
                     Decoded::Value(_) | Decoded::NeedMore => {}
                     Decoded::Malformed(why) => return Err(why.into()),
@@ -68,14 +68,14 @@ impl Assembly {
         Ok(())
     }
 
-    fn on_head(&mut self, head: FrameHead) -> Result<(), FollowError> {
-        self.confirmed = self.head[HEAD..].first_chunk().map(|at| u64::from_be_bytes(*at));
+    fn on_head(&mut self, head: FrameHeader) -> Result<(), FollowError> {
+        self.confirmed = self.head[HEADER_LEN..].first_chunk().map(|at| u64::from_be_bytes(*at));
         self.head.clear();
-        if self.anywhere && head.size > 0 {
-            self.anywhere = false;
+        if self.accepts_any_offset && head.size > 0 {
+            self.accepts_any_offset = false;
             self.next = head.offset;
         }
-        if head.offset != self.next && !self.anywhere {
+        if head.offset != self.next && !self.accepts_any_offset {
             return Err(FollowError::Misplaced { frame: head.offset, size: head.size, end: self.next });
         }
         self.master_end = self.master_end.max(head.offset + head.size as u64);
@@ -88,15 +88,16 @@ impl Assembly {
     ///
     /// # Errors
     /// `Append` if the bytes are not a record, or the record is too large.
-    pub fn whole(&mut self) -> Result<Option<(u64, &[u8])>, FollowError> {
-        if self.bytes.len() < self.wanted.max(1) {
+    pub fn peek_records(&mut self) -> Result<Option<(u64, &[u8])>, FollowError> {
+        if self.bytes.len() < self.min_len.max(1) {
             return Ok(None);
         }
         let at = self.next - self.bytes.len() as u64;
-        let whole = whole_records(&self.bytes, self.max_record).map_err(|NoRecord { at: inside, why }| {
-            AppendLogError::Malformed { at: at + inside as u64, why }
-        })?;
-        self.wanted = whole.next.unwrap_or(0);
+        let whole =
+            whole_records(&self.bytes, self.max_record).map_err(|InvalidRecord { at: inside, why }| {
+                AppendLogError::Malformed { at: at + inside as u64, why }
+            })?;
+        self.min_len = whole.next.unwrap_or(0);
         Ok((whole.len > 0).then(|| (at, &self.bytes[..whole.len])))
     }
 
@@ -133,28 +134,28 @@ mod tests {
     }
 
     fn frame(offset: u64, body: &[u8]) -> Vec<u8> {
-        let mut frame = wire::encode_head(FrameHead { offset, size: body.len() }).to_vec();
+        let mut frame = wire::encode_header(FrameHeader { offset, size: body.len() }).to_vec();
         frame.extend_from_slice(body);
         frame
     }
 
     /// Feeds `stream` in chunks of `piece` bytes. Returns the assembled log and the peak buffer size.
-    fn feed(assembly: &mut Assembly, stream: &[u8], piece: usize) -> Result<(Vec<u8>, usize), FollowError> {
+    fn feed(assembler: &mut Assembler, stream: &[u8], piece: usize) -> Result<(Vec<u8>, usize), FollowError> {
         let (mut log, mut held) = (Vec::new(), 0);
         for read in stream.chunks(piece) {
-            assembly.on_read(read)?;
-            held = held.max(assembly.bytes.len());
-            if let Some((at, bytes)) = assembly.whole()? {
+            assembler.on_read(read)?;
+            held = held.max(assembler.bytes.len());
+            if let Some((at, bytes)) = assembler.peek_records()? {
                 log.extend_from_slice(bytes);
                 let end = at + bytes.len() as u64;
-                assembly.on_appended(end);
+                assembler.on_appended(end);
             }
         }
         Ok((log, held))
     }
 
     #[test]
-    fn frames_and_reads_cut_anywhere_give_the_same_records() {
+    fn records_are_reassembled_for_any_frame_and_read_size() {
         let log = log(1000, &[0, 1, 500, 20, 3000, 7]);
         for frame_size in [1, 13, 91, 600, 5000] {
             let mut stream = Vec::new();
@@ -166,47 +167,47 @@ mod tests {
                 stream.extend(frame(at, body));
             }
             for piece in [1, 7, 12, 100, 100_000] {
-                let mut assembly = Assembly::new(1000, false, MAX);
-                let (got, held) = feed(&mut assembly, &stream, piece).unwrap();
+                let mut assembler = Assembler::new(1000, false, MAX);
+                let (got, held) = feed(&mut assembler, &stream, piece).unwrap();
                 assert_eq!(got, log, "frames of {frame_size}, reads of {piece}");
                 assert!(held <= 3091 + 2 + piece, "one record and one read, not {held} bytes");
-                assert_eq!(assembly.master_end(), 1000 + log.len() as u64);
-                assert_eq!(assembly.bytes.len(), 0);
+                assert_eq!(assembler.master_end(), 1000 + log.len() as u64);
+                assert_eq!(assembler.bytes.len(), 0);
             }
         }
     }
 
     #[test]
-    fn an_incomplete_record_waits() {
+    fn incomplete_record_is_buffered() {
         let log = log(0, &[10, 20]);
-        let mut assembly = Assembly::new(0, false, MAX);
-        let (got, _) = feed(&mut assembly, &frame(0, &log[..log.len() - 1]), 1000).unwrap();
+        let mut assembler = Assembler::new(0, false, MAX);
+        let (got, _) = feed(&mut assembler, &frame(0, &log[..log.len() - 1]), 1000).unwrap();
         assert_eq!(got, log[..102]);
-        assert_eq!(assembly.wanted, log.len() - 102);
+        assert_eq!(assembler.min_len, log.len() - 102);
         let (got, _) =
-            feed(&mut assembly, &frame(log.len() as u64 - 1, &log[log.len() - 1..]), 1000).unwrap();
+            feed(&mut assembler, &frame(log.len() as u64 - 1, &log[log.len() - 1..]), 1000).unwrap();
         assert_eq!(got, log[102..]);
     }
 
     #[test]
-    fn an_empty_log_begins_where_the_first_bytes_belong() {
+    fn empty_log_starts_at_the_first_data_frame() {
         let log = log(5000, &[10]);
-        let mut assembly = Assembly::new(0, true, MAX);
-        feed(&mut assembly, &frame(5000, &[]), 1000).unwrap();
-        assert_eq!((assembly.master_end(), assembly.next), (5000, 0), "a heartbeat begins nothing");
-        assembly.on_read(&frame(5000, &log)).unwrap();
-        assert_eq!(assembly.whole().unwrap(), Some((5000, &log[..])));
-        assembly.on_appended(5000 + log.len() as u64);
-        let error = assembly.on_read(&frame(5000, &log)).unwrap_err();
+        let mut assembler = Assembler::new(0, true, MAX);
+        feed(&mut assembler, &frame(5000, &[]), 1000).unwrap();
+        assert_eq!((assembler.master_end(), assembler.next), (5000, 0), "a heartbeat does not set the start");
+        assembler.on_read(&frame(5000, &log)).unwrap();
+        assert_eq!(assembler.peek_records().unwrap(), Some((5000, &log[..])));
+        assembler.on_appended(5000 + log.len() as u64);
+        let error = assembler.on_read(&frame(5000, &log)).unwrap_err();
         assert!(matches!(error, FollowError::Misplaced { frame: 5000, .. }), "{error}");
     }
 
     #[test]
-    fn what_does_not_come_next_is_refused() {
+    fn frame_at_unexpected_offset_is_rejected() {
         let log = log(1000, &[10, 20]);
         for (offset, size) in [(999, 0), (1001, 0), (0, 5), (1001, 5), (2000, 50)] {
-            let mut assembly = Assembly::new(1000, false, MAX);
-            match assembly.on_read(&frame(offset, &log[..size])).unwrap_err() {
+            let mut assembler = Assembler::new(1000, false, MAX);
+            match assembler.on_read(&frame(offset, &log[..size])).unwrap_err() {
                 FollowError::Misplaced { frame, size: s, end: 1000 } => {
                     assert_eq!((frame, s), (offset, size))
                 }
@@ -214,27 +215,27 @@ mod tests {
             }
         }
         // After an incomplete record, the next frame must carry its remainder.
-        let mut assembly = Assembly::new(1000, false, MAX);
-        assembly.on_read(&frame(1000, &log[..50])).unwrap();
-        let error = assembly.on_read(&frame(1000, &log)).unwrap_err();
+        let mut assembler = Assembler::new(1000, false, MAX);
+        assembler.on_read(&frame(1000, &log[..50])).unwrap();
+        let error = assembler.on_read(&frame(1000, &log)).unwrap_err();
         assert!(matches!(error, FollowError::Misplaced { frame: 1000, end: 1050, .. }), "{error}");
     }
 
     #[test]
-    fn what_is_no_record_is_refused_before_it_is_complete() {
+    fn invalid_record_is_rejected_before_it_is_complete() {
         let mut huge = (MAX as u32 + 9).to_be_bytes().to_vec();
         huge.extend_from_slice(&MAGIC_BLANK.to_be_bytes());
         for bad in [&b"GET / HTTP/1.1"[..], &[0; 30], &huge] {
             let mut bytes = log(1000, &[10]);
             let at = 1000 + bytes.len() as u64;
             bytes.extend_from_slice(bad);
-            let error = feed(&mut Assembly::new(1000, false, MAX), &frame(1000, &bytes), 1000).unwrap_err();
+            let error = feed(&mut Assembler::new(1000, false, MAX), &frame(1000, &bytes), 1000).unwrap_err();
             match error {
                 FollowError::Append(AppendLogError::Malformed { at: place, .. }) => assert_eq!(place, at),
                 other => panic!("{other}"),
             }
         }
-        let error = Assembly::new(0, false, MAX).on_read(b"HTTP/1.1 400 Bad Request\r\n").unwrap_err();
+        let error = Assembler::new(0, false, MAX).on_read(b"HTTP/1.1 400 Bad Request\r\n").unwrap_err();
         assert!(matches!(error, FollowError::Malformed(_)), "{error}");
     }
 }

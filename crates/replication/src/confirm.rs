@@ -17,7 +17,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn as_many_members_as_required_have_what_is_confirmed() {
+    fn confirmed_offset_is_reached_by_the_required_members() {
         for (own, acks, required, want) in [
             // The master alone is enough.
             (100, &[][..], 0, 100),

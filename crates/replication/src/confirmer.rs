@@ -11,22 +11,22 @@ use tokio::sync::{Notify, watch};
 
 use crate::clock::now;
 use crate::suspension::Clocks;
-use crate::sync_set::{OwnEnd, SyncSet};
+use crate::sync_set::{LocalOffsets, SyncSet};
 
 /// Advances a master's replicated offset based on the sync state set of its epoch.
 pub struct Confirmer {
     store: Arc<Store>,
     /// `Some` from the start of an epoch until the master's role ends.
-    leading: Mutex<Option<Leading>>,
+    active: Mutex<Option<ActiveEpoch>>,
     confirmed: watch::Sender<u64>,
     flushed_acks: AtomicBool,
     /// Not part of the epoch's state, because an epoch's first lease is requested before the epoch begins.
     clocks: Mutex<Clocks>,
     /// Notified when a slave connects or disconnects.
-    pub followers_changed: Notify,
+    pub slaves_changed: Notify,
 }
 
-struct Leading {
+struct ActiveEpoch {
     set: SyncSet,
     confirmed: u64,
     publish: Box<dyn Fn(u64) + Send>,
@@ -36,23 +36,23 @@ impl Confirmer {
     pub(crate) fn new(store: Arc<Store>, confirmed: watch::Sender<u64>) -> Confirmer {
         Confirmer {
             store,
-            leading: Mutex::default(),
+            active: Mutex::default(),
             confirmed,
             flushed_acks: AtomicBool::new(false),
             clocks: Mutex::new(Clocks::read()),
-            followers_changed: Notify::new(),
+            slaves_changed: Notify::new(),
         }
     }
 
     /// Begins an epoch. `publish` gets each new confirm offset before any send is acknowledged up to it, so an
     /// acknowledged message is always readable.
     pub fn begin(&self, set: SyncSet, publish: impl Fn(u64) + Send + 'static) {
-        *self.leading.lock() = Some(Leading { set, confirmed: 0, publish: Box::new(publish) });
+        *self.active.lock() = Some(ActiveEpoch { set, confirmed: 0, publish: Box::new(publish) });
     }
 
     /// Ends the epoch. Nothing more is confirmed after this returns.
     pub fn end(&self) {
-        *self.leading.lock() = None;
+        *self.active.lock() = None;
     }
 
     /// Sets whether the master's own log counts up to its flushed offset instead of its written offset.
@@ -70,21 +70,21 @@ impl Confirmer {
 
     /// Runs `act` on the sync state set, then updates the confirm offset. Returns `None` between epochs.
     pub fn with<T>(&self, act: impl FnOnce(&mut SyncSet, Instant) -> T) -> Option<T> {
-        let mut leading = self.leading.lock();
-        let leading = leading.as_mut()?;
+        let mut active = self.active.lock();
+        let active = active.as_mut()?;
         let written = self.store.written();
         let flushed_acks = self.flushed_acks.load(Ordering::SeqCst);
         let stored = if flushed_acks { self.store.flushed_offset() } else { written };
         // Read the clock after the offsets, so that data confirmed under a lease was written before the lease expired.
         let now = now();
-        let result = act(&mut leading.set, now);
-        if leading.set.needs_lease() && self.clocks.lock().advance(Clocks::read()) {
-            leading.set.on_resumed(crate::clock::now());
+        let result = act(&mut active.set, now);
+        if active.set.needs_lease() && self.clocks.lock().advance(Clocks::read()) {
+            active.set.on_resumed(crate::clock::now());
         }
-        let confirmed = leading.set.confirm(OwnEnd { written, stored }, now);
-        if confirmed > leading.confirmed {
-            leading.confirmed = confirmed;
-            (leading.publish)(confirmed);
+        let confirmed = active.set.confirm(LocalOffsets { written, stored }, now);
+        if confirmed > active.confirmed {
+            active.confirmed = confirmed;
+            (active.publish)(confirmed);
             self.confirmed.send_replace(confirmed);
         }
         Some(result)

@@ -14,44 +14,46 @@ use tokio::time::{Sleep, sleep_until, timeout};
 use tracing::info;
 
 use crate::clock::now;
-use crate::leader::Leader;
+use crate::master::Master;
 use crate::members::Sent;
 use crate::outgoing::Outgoing;
-use crate::wire::{self, Decoded, HELLO, Hello};
+use crate::wire::{self, Decoded, HELLO_LEN, Hello};
 
 /// Size of the read buffer for reports.
-const READ: usize = 1024;
+const READ_BUFFER_BYTES: usize = 1024;
 
 /// Why the connection to a slave ended.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Ended {
+pub(crate) enum DisconnectReason {
     #[error("it closed the connection")]
     Closed,
     #[error("{0}")]
     Io(#[from] io::Error),
-    #[error("we stop")]
+    #[error("replication is stopping")]
     Stopping,
     #[error("it reported nothing for {0:?} (haHousekeepingInterval)")]
-    Silent(Duration),
+    TimedOut(Duration),
     #[error("it reported nothing for {0:?}, while this master cannot acknowledge")]
-    Unheard(Duration),
-    #[error("what it sent is no report: {0}")]
+    TimedOutWhileStalled(Duration),
+    #[error("invalid offset report: {0}")]
     Malformed(#[from] wire::Malformed),
     #[error(
-        "it reports {report}, but this log ends at {written}: it has what this master has lost or never had; it must not go on, see its own log"
+        "it reports {report}, but this log ends at {written}: the slave has data that this master has lost or never had and must not continue; see the slave's log output"
     )]
     Ahead { report: u64, written: u64 },
-    #[error("it reports {report}, but was sent the log up to {sent} only: it does not follow this log alone")]
+    #[error(
+        "it reports {report}, but was sent the log up to {sent} only: the slave has data from another source"
+    )]
     NotSent { report: u64, sent: u64 },
     #[error(
-        "it reports {report}, but this log begins at {begin}: what it needs next was removed; it must start over"
+        "it reports {report}, but this log begins at {begin}: the data it needs was deleted; the slave must reset its log"
     )]
     Removed { report: u64, begin: u64 },
-    #[error("{0}: what it needs next was removed while it was sent; it must start over")]
-    Outrun(ReadError),
+    #[error("{0}: the data it needs was deleted during the transfer; the slave must reset its log")]
+    RemovedWhileSending(ReadError),
     #[error("{0}")]
     Unreadable(ReadError),
-    #[error("it does not follow in this master's epoch")]
+    #[error("its handshake is invalid or for another epoch")]
     OtherEpoch,
 }
 
@@ -66,15 +68,15 @@ enum Event {
 }
 
 /// State of the connection to one slave.
-pub(crate) struct Sending<'a, R, W> {
-    leader: &'a Leader,
+pub(crate) struct SlaveConnection<'a, R, W> {
+    master: &'a Master,
     id: u64,
     addr: SocketAddr,
     /// The slave's handshake, in controller mode.
     hello: Option<Hello>,
     reader: R,
     writer: W,
-    reports: [u8; READ],
+    reports: [u8; READ_BUFFER_BYTES],
     /// Bytes of an incomplete report.
     reports_len: usize,
     out: Outgoing,
@@ -87,16 +89,22 @@ pub(crate) struct Sending<'a, R, W> {
     last_written: Instant,
 }
 
-impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> Sending<'a, R, W> {
-    pub fn new(leader: &'a Leader, id: u64, addr: SocketAddr, reader: R, writer: W) -> Sending<'a, R, W> {
-        Sending {
-            leader,
+impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> SlaveConnection<'a, R, W> {
+    pub fn new(
+        master: &'a Master,
+        id: u64,
+        addr: SocketAddr,
+        reader: R,
+        writer: W,
+    ) -> SlaveConnection<'a, R, W> {
+        SlaveConnection {
+            master,
             id,
             addr,
             hello: None,
             reader,
             writer,
-            reports: [0; READ],
+            reports: [0; READ_BUFFER_BYTES],
             reports_len: 0,
             out: Outgoing::default(),
             next: None,
@@ -108,17 +116,17 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> Sending<'a, R, W> {
     }
 
     /// Returns whether the peer has sent at least one report.
-    pub fn is_follower(&self) -> bool {
+    pub fn has_reported(&self) -> bool {
         self.next.is_some()
     }
 
     /// Runs the connection until it ends.
-    pub async fn drive(&mut self, mut stop: watch::Receiver<bool>) -> Result<Infallible, Ended> {
-        let leader = self.leader;
-        if let Some(confirmer) = leader.confirmer() {
+    pub async fn drive(&mut self, mut stop: watch::Receiver<bool>) -> Result<Infallible, DisconnectReason> {
+        let master = self.master;
+        if let Some(confirmer) = master.confirmer() {
             let epoch = confirmer.with(|set, _| set.epoch());
             let hello = self.read_hello(&mut stop).await?.filter(|hello| Some(hello.epoch) == epoch);
-            self.hello = Some(hello.ok_or(Ended::OtherEpoch)?);
+            self.hello = Some(hello.ok_or(DisconnectReason::OtherEpoch)?);
         }
         let timer = sleep_until(self.next_deadline().into());
         tokio::pin!(timer);
@@ -128,23 +136,25 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> Sending<'a, R, W> {
             self.note_confirmed();
             self.fill()?;
             match self.next_event(appended, timer.as_mut(), &mut stop).await {
-                Event::Stop => return Err(Ended::Stopping),
+                Event::Stop => return Err(DisconnectReason::Stopping),
                 Event::Read(n) => self.on_read(n?)?,
                 Event::Written(n) => self.on_written(n?)?,
-                Event::Released => self.out.held_until = None,
+                Event::Released => self.out.throttled_until = None,
                 Event::Appended => {}
                 Event::Timer => {
                     let silence = leader.config().housekeeping;
                     if now() >= self.last_report + silence {
                         return Err(Ended::Silent(silence));
                     }
-                    let patience = leader.confirmer().and_then(|c| c.with(|set, now| set.patience(now))?);
-                    if let Some(patience) = patience.filter(|patience| now() >= self.last_report + *patience)
+                    let stall_timeout =
+                        master.confirmer().and_then(|c| c.with(|set, now| set.stall_timeout(now))?);
+                    if let Some(stall_timeout) =
+                        stall_timeout.filter(|stall_timeout| now() >= self.last_report + *stall_timeout)
                     {
-                        return Err(Ended::Unheard(patience));
+                        return Err(DisconnectReason::TimedOutWhileStalled(stall_timeout));
                     }
-                    self.note_confirmed();
-                    self.beat_if_due();
+                    self.refresh_confirmed();
+                    self.heartbeat_if_due();
                     // Reset only here, not on every frame. Waking up too early is harmless.
                     timer.as_mut().reset(self.next_deadline().into());
                 }
@@ -155,15 +165,15 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> Sending<'a, R, W> {
     async fn read_hello(&mut self, stop: &mut watch::Receiver<bool>) -> Result<Option<Hello>, Ended> {
         let (mut bytes, silence) = ([0; HELLO], self.leader.config().housekeeping);
         let read = tokio::select! {
-            _ = stop.wait_for(|stop| *stop) => return Err(Ended::Stopping),
-            read = timeout(silence, self.reader.read_exact(&mut bytes)) => read,
+            _ = stop.wait_for(|stop| *stop) => return Err(DisconnectReason::Stopping),
+            read = timeout(idle_timeout, self.reader.read_exact(&mut bytes)) => read,
         };
-        read.map_err(|_| Ended::Silent(silence))??;
+        read.map_err(|_| DisconnectReason::TimedOut(idle_timeout))??;
         Ok(Hello::decode(&bytes))
     }
 
-    fn note_confirmed(&mut self) {
-        self.out.confirmed = self.leader.confirmer().map(|confirmer| confirmer.confirmed());
+    fn refresh_confirmed(&mut self) {
+        self.out.confirmed = self.master.confirmer().map(|confirmer| confirmer.confirmed());
     }
 
     async fn next_event(
@@ -172,9 +182,9 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> Sending<'a, R, W> {
         timer: Pin<&mut Sleep>,
         stop: &mut watch::Receiver<bool>,
     ) -> Event {
-        let held_until = self.out.held_until;
+        let throttled_until = self.out.throttled_until;
         let released = async {
-            match held_until {
+            match throttled_until {
                 Some(at) => sleep_until(at.into()).await,
                 None => std::future::pending().await,
             }
@@ -187,17 +197,17 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> Sending<'a, R, W> {
             n = self.reader.read(&mut self.reports[self.reports_len..]) => Event::Read(n),
             n = self.writer.write(out), if !out.is_empty() => Event::Written(n),
             () = appended, if idle => Event::Appended,
-            () = released, if held_until.is_some() => Event::Released,
-            _ = self.catch_up.changed(), if held_until.is_some() => Event::Released,
+            () = released, if throttled_until.is_some() => Event::Released,
+            _ = self.catch_up.changed(), if throttled_until.is_some() => Event::Released,
             () = timer => Event::Timer,
         }
     }
 
     // ---- reports ----
 
-    fn on_read(&mut self, n: usize) -> Result<(), Ended> {
+    fn on_read(&mut self, n: usize) -> Result<(), DisconnectReason> {
         if n == 0 {
-            return Err(Ended::Closed);
+            return Err(DisconnectReason::Closed);
         }
         self.reports_len += n;
         match wire::decode_last_report(&self.reports[..self.reports_len]) {
@@ -212,12 +222,12 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> Sending<'a, R, W> {
         }
     }
 
-    fn on_report(&mut self, report: u64) -> Result<(), Ended> {
+    fn on_report(&mut self, report: u64) -> Result<(), DisconnectReason> {
         match self.next {
             None => self.start(report),
-            Some(sent) if report > sent => Err(Ended::NotSent { report, sent }),
+            Some(sent) if report > sent => Err(DisconnectReason::NotSent { report, sent }),
             Some(_) => {
-                self.leader.on_report(self.id, report);
+                self.master.on_report(self.id, report);
                 Ok(())
             }
         }
@@ -228,17 +238,17 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> Sending<'a, R, W> {
         // A report of 0 means an empty log, so send everything.
         let start = if report == 0 { begin } else { report };
         if start > written {
-            return Err(Ended::Ahead { report, written });
+            return Err(DisconnectReason::Ahead { report, written });
         }
         if start < begin {
-            return Err(Ended::Removed { report, begin });
+            return Err(DisconnectReason::Removed { report, begin });
         }
-        info!(follower = %self.addr, report, begin, written, "follower connected");
+        info!(follower = %self.addr, report, begin, written, "slave connected");
         self.next = Some(start);
-        self.leader.on_connect(self.id, self.addr, self.hello, start);
+        self.master.on_connect(self.id, self.addr, self.hello, start);
         if start == written {
             // Let the slave know immediately that it is caught up.
-            self.out.beat(start);
+            self.out.queue_heartbeat(start);
         }
         Ok(())
     }
@@ -246,7 +256,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> Sending<'a, R, W> {
     // ---- frames ----
 
     /// Reads the next frame from the log, unless a frame is still buffered.
-    fn fill(&mut self) -> Result<(), Ended> {
+    fn fill(&mut self) -> Result<(), DisconnectReason> {
         let Some(next) = self.next.filter(|_| self.out.is_empty()) else { return Ok(()) };
         let store = self.leader.store();
         let written = store.written();
@@ -262,8 +272,8 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> Sending<'a, R, W> {
             read => read,
         });
         let read = read.map_err(|e| match e {
-            ReadError::Outside { .. } => Ended::Outrun(e),
-            _ => Ended::Unreadable(e),
+            ReadError::Outside { .. } => DisconnectReason::RemovedWhileSending(e),
+            _ => DisconnectReason::Unreadable(e),
         })?;
         let end = next + read.bytes as u64;
         self.next = Some(end);
@@ -272,14 +282,14 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> Sending<'a, R, W> {
         let behind = std::mem::replace(&mut self.from_disk, !read.from_memory);
         if behind && self.from_disk {
             self.catch_up.mark_unchanged();
-            self.out.held_until = self.leader.book(read.bytes);
+            self.out.throttled_until = self.master.reserve(read.bytes);
         }
         let sent = Sent { end, bytes: read.bytes, from_memory: read.from_memory };
-        self.leader.on_sent(self.id, sent, written);
+        self.master.on_sent(self.id, sent, written);
         Ok(())
     }
 
-    fn on_written(&mut self, n: usize) -> Result<(), Ended> {
+    fn on_written(&mut self, n: usize) -> Result<(), DisconnectReason> {
         if n == 0 {
             return Err(io::Error::from(io::ErrorKind::WriteZero).into());
         }
@@ -290,12 +300,12 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin> Sending<'a, R, W> {
 
     /// Queues a heartbeat if nothing was written recently. A frame being written serves as a heartbeat; a throttled one
     /// does not.
-    fn beat_if_due(&mut self) {
-        if self.out.is_quiet()
+    fn heartbeat_if_due(&mut self) {
+        if self.out.is_idle()
             && let Some(next) = self.next
             && now() >= self.last_written + self.leader.config().heartbeat
         {
-            self.out.beat(next);
+            self.out.queue_heartbeat(next);
         }
     }
 
@@ -315,60 +325,62 @@ mod tests {
     use tokio::io::{DuplexStream, duplex};
     use tokio::task::JoinHandle;
 
-    use crate::leader::LeaderConfig;
-    use crate::support::Site;
-    use crate::wire::{HEAD, encode_report};
+    use crate::master::MasterConfig;
+    use crate::support::TestStore;
+    use crate::wire::{HEADER_LEN, encode_report};
     use testkit::wait::asynchronous::until;
 
     /// A master with one connection. The test acts as the slave.
-    struct Rig {
-        site: Site,
-        leader: Arc<Leader>,
+    struct Fixture {
+        site: TestStore,
+        master: Arc<Master>,
         peer: DuplexStream,
-        connection: JoinHandle<Ended>,
+        connection: JoinHandle<DisconnectReason>,
         stop: watch::Sender<bool>,
     }
 
-    fn rig(site: Site, config: LeaderConfig, pipe: usize) -> Rig {
-        let leader = Leader::new(site.store.clone(), config);
+    fn fixture(site: TestStore, config: MasterConfig, pipe: usize) -> Fixture {
+        let master = Master::new(site.store.clone(), config);
         let (near, peer) = duplex(pipe);
         let stop = watch::Sender::new(false);
-        let (serving, stopped) = (leader.clone(), stop.subscribe());
+        let (serving, stopped) = (master.clone(), stop.subscribe());
         let connection = tokio::spawn(async move {
             let (reader, writer) = tokio::io::split(near);
-            let mut sending = Sending::new(&serving, 1, addr(), reader, writer);
+            let mut sending = SlaveConnection::new(&serving, 1, addr(), reader, writer);
             let Err(ended) = sending.drive(stopped).await;
             ended
         });
-        Rig { site, leader, peer, connection, stop }
+        Fixture { site, master, peer, connection, stop }
     }
 
     fn addr() -> SocketAddr {
         "127.0.0.1:9".parse().unwrap()
     }
 
-    impl Rig {
+    impl Fixture {
         async fn report(&mut self, offset: u64) {
             self.peer.write_all(&encode_report(offset)).await.unwrap();
         }
 
         async fn frame(&mut self) -> (u64, Vec<u8>) {
-            let mut head = [0; HEAD];
+            let mut head = [0; HEADER_LEN];
             self.peer.read_exact(&mut head).await.unwrap();
-            let Decoded::Value(head) = wire::decode_head(&head) else { panic!("{head:?} is no head") };
+            let Decoded::Value(head) = wire::decode_header(&head) else {
+                panic!("{head:?} is not a frame header")
+            };
             let mut body = vec![0; head.size];
             self.peer.read_exact(&mut body).await.unwrap();
             (head.offset, body)
         }
     }
 
-    const ROOM: usize = 4 << 20;
+    const PIPE_BYTES: usize = 4 << 20;
 
     #[tokio::test(start_paused = true)]
-    async fn bytes_on_the_wire_are_those_of_the_protocol() {
-        let site = Site::new(4096);
+    async fn wire_format_matches_the_protocol() {
+        let site = TestStore::new(4096);
         let end = site.append([3]);
-        let mut rig = rig(site, LeaderConfig::default(), ROOM);
+        let mut rig = fixture(site, MasterConfig::default(), PIPE_BYTES);
         let begun = now();
         rig.peer.write_all(&[0, 0, 0, 0, 0, 0, 0, 0]).await.unwrap();
         let mut got = vec![0; 12 + end as usize];
@@ -382,21 +394,21 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn nothing_is_sent_before_the_first_report_and_a_late_one_is_no_fault() {
-        let site = Site::new(4096);
+    async fn nothing_is_sent_before_the_first_report() {
+        let site = TestStore::new(4096);
         let end = site.append([10]);
-        let mut rig = rig(site, LeaderConfig::default(), ROOM);
+        let mut rig = fixture(site, MasterConfig::default(), PIPE_BYTES);
         let early = tokio::time::timeout(Duration::from_secs(15), rig.frame()).await;
-        assert!(early.is_err() && rig.leader.followers().is_empty());
+        assert!(early.is_err() && rig.master.slaves().is_empty());
         rig.report(end).await;
-        assert_eq!(rig.frame().await, (end, vec![]), "at once, so that it knows that it has everything");
+        assert_eq!(rig.frame().await, (end, vec![]), "a caught-up slave gets a heartbeat at once");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_idle_follower_gets_a_heartbeat_every_five_seconds() {
-        let site = Site::new(4096);
+    async fn idle_slave_gets_a_heartbeat_every_five_seconds() {
+        let site = TestStore::new(4096);
         let end = site.append([10]);
-        let mut rig = rig(site, LeaderConfig::default(), ROOM);
+        let mut rig = fixture(site, MasterConfig::default(), PIPE_BYTES);
         let begun = now();
         rig.report(end).await;
         for beat in 0..10 {
@@ -406,75 +418,73 @@ mod tests {
         }
         let end = rig.site.append([20]);
         let (at, body) = rig.frame().await;
-        assert_eq!(at + body.len() as u64, end, "what is appended goes at once");
+        assert_eq!(at + body.len() as u64, end, "appends are sent immediately");
         assert_eq!(now() - begun, Duration::from_secs(45));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_follower_that_falls_silent_is_closed() {
-        let site = Site::new(4096);
-        let mut rig = rig(site, LeaderConfig::default(), ROOM);
+    async fn silent_slave_times_out() {
+        let site = TestStore::new(4096);
+        let mut rig = fixture(site, MasterConfig::default(), PIPE_BYTES);
         let begun = now();
         rig.report(0).await;
         tokio::time::sleep(Duration::from_secs(15)).await;
         rig.report(0).await;
         let ended = rig.connection.await.unwrap();
-        assert!(matches!(ended, Ended::Silent(_)), "{ended}");
+        assert!(matches!(ended, DisconnectReason::TimedOut(_)), "{ended}");
         assert_eq!(now() - begun, Duration::from_secs(35));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn who_connects_and_says_nothing_is_closed() {
-        let rig = rig(Site::new(4096), LeaderConfig::default(), ROOM);
+    async fn peer_that_never_reports_times_out() {
+        let rig = fixture(TestStore::new(4096), MasterConfig::default(), PIPE_BYTES);
         let begun = now();
         let ended = rig.connection.await.unwrap();
-        assert!(matches!(ended, Ended::Silent(_)), "{ended}");
+        assert!(matches!(ended, DisconnectReason::TimedOut(_)), "{ended}");
         assert_eq!(now() - begun, Duration::from_secs(20));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_report_that_does_not_fit_the_log_ends_the_connection_with_its_numbers() {
+    async fn invalid_report_ends_the_connection_with_a_reason() {
         for (reports, want) in [
             (
                 &[501][..],
-                "it reports 501, but this log ends at 500: it has what this master has lost or never had; it must not go on, see its own log",
+                "it reports 501, but this log ends at 500: the slave has data that this master has lost or never had and must not continue; see the slave's log output",
             ),
             (
                 &[399],
-                "it reports 399, but this log begins at 400: what it needs next was removed; it must start over",
+                "it reports 399, but this log begins at 400: the data it needs was deleted; the slave must reset its log",
             ),
             (
                 &[1],
-                "it reports 1, but this log begins at 400: what it needs next was removed; it must start over",
+                "it reports 1, but this log begins at 400: the data it needs was deleted; the slave must reset its log",
             ),
             (
                 &[500, 501],
-                "it reports 501, but was sent the log up to 500 only: it does not follow this log alone",
+                "it reports 501, but was sent the log up to 500 only: the slave has data from another source",
             ),
             (
                 &[0, 450, 501],
-                "it reports 501, but was sent the log up to 500 only: it does not follow this log alone",
+                "it reports 501, but was sent the log up to 500 only: the slave has data from another source",
             ),
-            (&[1 << 63], "what it sent is no report: offset -9223372036854775808 is negative"),
+            (&[1 << 63], "invalid offset report: offset -9223372036854775808 is negative"),
             (
                 &[0, u64::from_be_bytes(*b"GET / HT")],
-                "it reports 5135603447292250196, but was sent the log up to 500 only: it does not follow this log alone",
+                "it reports 5135603447292250196, but was sent the log up to 500 only: the slave has data from another source",
             ),
         ] {
-            let site = Site::new(4096);
-            site.store.start_over(400).unwrap();
+            let site = TestStore::new(4096);
+            site.store.reset(400).unwrap();
             // A record without a body and with a topic of one byte has 92 bytes.
             assert_eq!(site.append([8]), 500);
-            let mut rig = rig(site, LeaderConfig::default(), ROOM);
+            let mut rig = fixture(site, MasterConfig::default(), PIPE_BYTES);
             let (last, first) = reports.split_last().unwrap();
             for report in first {
                 rig.report(*report).await;
                 // Wait until it is processed: of several buffered reports only the last one counts.
                 let acked = (*report).max(400);
-                until("the report", async || {
-                    rig.leader.followers().first().is_some_and(|f| f.acked == acked)
-                })
-                .await;
+                until("the report", async || rig.master.slaves().first().is_some_and(|f| f.acked == acked))
+                    .await;
             }
             rig.report(*last).await;
             assert_eq!(rig.connection.await.unwrap().to_string(), want);
@@ -482,35 +492,35 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn reports_cut_anywhere_are_understood() {
-        let site = Site::new(4096);
+    async fn reports_split_across_reads_are_decoded() {
+        let site = TestStore::new(4096);
         let end = site.append([1, 2, 3]);
-        let mut rig = rig(site, LeaderConfig::default(), ROOM);
+        let mut rig = fixture(site, MasterConfig::default(), PIPE_BYTES);
         rig.peer.write_all(&[0; 5]).await.unwrap();
         tokio::time::sleep(Duration::from_secs(1)).await;
-        assert!(rig.leader.followers().is_empty());
+        assert!(rig.master.slaves().is_empty());
         rig.peer.write_all(&[&[0; 3][..], &encode_report(93)[..7]].concat()).await.unwrap();
         assert_eq!(rig.frame().await, (0, rig.site.log()));
-        assert_eq!(rig.leader.followers()[0].acked, 0);
+        assert_eq!(rig.master.slaves()[0].acked, 0);
         rig.peer.write_all(&[&encode_report(93)[7..], &encode_report(end)].concat()).await.unwrap();
-        until("the last report", async || rig.leader.followers()[0].acked == end).await;
+        until("the last report", async || rig.master.slaves()[0].acked == end).await;
     }
 
     #[tokio::test(start_paused = true)]
-    async fn reports_are_taken_while_a_frame_does_not_go_out() {
-        let site = Site::new(1 << 20);
+    async fn reports_are_read_while_a_frame_is_blocked() {
+        let site = TestStore::new(1 << 20);
         let end = site.append([1000; 100]);
-        let mut rig = rig(site, LeaderConfig::default(), 100);
+        let mut rig = fixture(site, MasterConfig::default(), 100);
         rig.report(0).await;
         // The pipe holds 100 bytes, and the test does not read them.
-        until("a frame to be stuck", async || rig.leader.followers().first().is_some_and(|f| f.sent == end))
+        until("a frame to be stuck", async || rig.master.slaves().first().is_some_and(|f| f.sent == end))
             .await;
         for acked in [1, 500, 70_000] {
             tokio::time::sleep(Duration::from_secs(15)).await;
             rig.report(acked).await;
-            until("the report", async || rig.leader.followers()[0].acked == acked).await;
+            until("the report", async || rig.master.slaves()[0].acked == acked).await;
         }
-        let status = rig.leader.followers().remove(0);
+        let status = rig.master.slaves().remove(0);
         assert_eq!(
             (status.lag_bytes, status.lag_time, status.in_sync),
             (end - 70_000, Duration::from_secs(45), false)
@@ -519,11 +529,11 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_frame_holds_all_that_came_meanwhile_up_to_a_bound_and_ends_with_a_segment() {
-        let site = Site::new(64 << 10);
+    async fn frames_are_bounded_by_max_size_and_segment_end() {
+        let site = TestStore::new(64 << 10);
         let end = site.append((0..200).map(|n| 1000 + n));
-        let config = LeaderConfig { max_transfer_bytes: 24 << 10, ..LeaderConfig::default() };
-        let mut rig = rig(site, config, ROOM);
+        let config = MasterConfig { max_transfer_bytes: 24 << 10, ..MasterConfig::default() };
+        let mut rig = fixture(site, config, PIPE_BYTES);
         rig.report(0).await;
         let (mut next, mut got, mut sizes) = (0, Vec::new(), Vec::new());
         while next < end {
@@ -540,33 +550,36 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_log_that_is_removed_under_a_follower_ends_the_connection() {
-        let site = Site::new(4096);
+    async fn deleting_the_log_during_a_transfer_ends_the_connection() {
+        let site = TestStore::new(4096);
         site.append([100; 100]);
-        let mut rig = rig(site, LeaderConfig::default(), 100);
+        let mut rig = fixture(site, MasterConfig::default(), 100);
         rig.report(0).await;
-        until("a frame to be stuck", async || !rig.leader.followers().is_empty()).await;
-        rig.site.store.start_over(1 << 20).unwrap();
+        until("a frame to be stuck", async || !rig.master.slaves().is_empty()).await;
+        rig.site.store.reset(1 << 20).unwrap();
         rig.frame().await;
         let ended = rig.connection.await.unwrap();
-        assert!(matches!(ended, Ended::Outrun(ReadError::Outside { .. })), "{ended}");
+        assert!(matches!(ended, DisconnectReason::RemovedWhileSending(ReadError::Outside { .. })), "{ended}");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn stopping_and_closing_end_the_connection() {
-        let mut stopped = rig(Site::new(4096), LeaderConfig::default(), ROOM);
+    async fn stop_and_close_end_the_connection() {
+        let mut stopped = fixture(TestStore::new(4096), MasterConfig::default(), PIPE_BYTES);
         stopped.report(0).await;
         stopped.stop.send_replace(true);
-        assert!(matches!(stopped.connection.await.unwrap(), Ended::Stopping));
-        let mut closed = rig(Site::new(4096), LeaderConfig::default(), ROOM);
+        assert!(matches!(stopped.connection.await.unwrap(), DisconnectReason::Stopping));
+        let mut closed = fixture(TestStore::new(4096), MasterConfig::default(), PIPE_BYTES);
         closed.report(0).await;
         drop(closed.peer);
-        assert!(matches!(closed.connection.await.unwrap(), Ended::Closed | Ended::Io(_)));
+        assert!(matches!(
+            closed.connection.await.unwrap(),
+            DisconnectReason::Closed | DisconnectReason::Io(_)
+        ));
     }
 
     /// Creates a log of which at most the last MiB is cached.
-    fn cold() -> Site {
-        let site = Site::with(StoreConfig {
+    fn cold() -> TestStore {
+        let site = TestStore::with(StoreConfig {
             segment_bytes: 16 << 20,
             cache_bytes: 1 << 20,
             ..StoreConfig::new("/s")
@@ -575,17 +588,17 @@ mod tests {
         site
     }
 
-    fn throttled(bytes_per_second: u64) -> LeaderConfig {
-        LeaderConfig {
+    fn throttled(bytes_per_second: u64) -> MasterConfig {
+        MasterConfig {
             catch_up_bytes_per_second: Some(bytes_per_second),
             max_transfer_bytes: 64 << 10,
-            ..LeaderConfig::default()
+            ..MasterConfig::default()
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn catching_up_from_the_disk_keeps_the_rate_and_the_tail_is_free_of_it() {
-        let mut rig = rig(cold(), throttled(256 << 10), ROOM);
+    async fn disk_reads_are_throttled_and_cached_reads_are_not() {
+        let mut rig = fixture(cold(), throttled(256 << 10), PIPE_BYTES);
         let store = rig.site.store.clone();
         let in_memory = |at: u64| store.read_log(at, 1, false, &mut Vec::new()).unwrap().from_memory;
         let begun = now();
@@ -603,13 +616,13 @@ mod tests {
         let want = (slow - (128 << 10)) as f64 / (256 << 10) as f64 - 0.1;
         let took = (slow_until - begun).as_secs_f64();
         assert!((want..want + 0.3).contains(&took), "{slow} bytes took {took} s, not {want}");
-        assert_eq!(now(), slow_until, "what is in memory is not held back");
+        assert_eq!(now(), slow_until, "cached data is not throttled");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn while_a_frame_is_held_back_heartbeats_and_reports_flow() {
+    async fn heartbeats_and_reports_continue_while_a_frame_is_throttled() {
         // A frame takes 64 seconds.
-        let mut rig = rig(cold(), throttled(1 << 10), ROOM);
+        let mut rig = fixture(cold(), throttled(1 << 10), PIPE_BYTES);
         rig.report(0).await;
         rig.frame().await;
         let (at, body) = rig.frame().await;
@@ -618,22 +631,22 @@ mod tests {
             assert_eq!(rig.frame().await, (next, vec![]));
             assert_eq!((now() - begun).as_secs(), 5 * beat);
             rig.report(beat).await;
-            until("the report", async || rig.leader.followers()[0].acked == beat).await;
+            until("the report", async || rig.master.slaves()[0].acked == beat).await;
         }
         let (at, body) = rig.frame().await;
         assert_eq!((at, body.len()), (next, 64 << 10));
-        assert_eq!((now() - begun).as_secs(), 63, "64 and a tenth of credit");
+        assert_eq!((now() - begun).as_secs(), 63, "64 s minus the 100 ms burst");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_new_rate_counts_for_what_is_held_back() {
-        let mut rig = rig(cold(), throttled(1), ROOM);
+    async fn rate_change_releases_a_throttled_frame() {
+        let mut rig = fixture(cold(), throttled(1), PIPE_BYTES);
         let begun = now();
         rig.report(0).await;
         rig.frame().await;
         rig.frame().await;
-        until("the next frame to be held", async || rig.leader.followers()[0].sent > 128 << 10).await;
-        rig.leader.set_catch_up_bytes_per_second(None);
+        until("the next frame to be throttled", async || rig.master.slaves()[0].sent > 128 << 10).await;
+        rig.master.set_catch_up_bytes_per_second(None);
         let mut next = 0;
         while next < rig.site.store.written() {
             let (at, body) = rig.frame().await;
@@ -643,9 +656,9 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_blank_at_the_end_of_a_segment_is_not_held_back() {
-        let site = Site::new(8192);
-        let mut rig = rig(site, throttled(1), ROOM);
+    async fn end_of_segment_blank_is_not_throttled() {
+        let site = TestStore::new(8192);
+        let mut rig = fixture(site, throttled(1), PIPE_BYTES);
         let begun = now();
         rig.report(0).await;
         rig.frame().await;

@@ -19,9 +19,9 @@ pub struct History {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rejoin {
     /// Truncate the log to this offset, which may be its end.
-    CutBack(u64),
+    Truncate(u64),
     /// Discard the whole log: no common part connects to what the master still has.
-    StartOver,
+    Reset,
 }
 
 impl History {
@@ -57,14 +57,14 @@ impl History {
 /// Decides how much of its log a slave keeps.
 pub fn decide_rejoin(own: &History, master: &History) -> Rejoin {
     match own.common_end(master) {
-        to if to < own.begin.max(master.begin) => Rejoin::StartOver,
-        to => Rejoin::CutBack(to),
+        to if to < own.begin.max(master.begin) => Rejoin::Reset,
+        to => Rejoin::Truncate(to),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::Rejoin::{CutBack, StartOver};
+    use super::Rejoin::{Reset, Truncate};
     use super::*;
 
     fn log(begin: u64, epochs: &[(u64, u64)], end: u64) -> History {
@@ -72,24 +72,28 @@ mod tests {
     }
 
     #[test]
-    fn a_follower_keeps_what_the_same_master_wrote_in_both_logs() {
+    fn slave_keeps_the_common_prefix() {
         let master = log(0, &[(1, 50), (3, 100), (4, 200)], 300);
         for (what, own, want) in [
-            ("empty", log(0, &[], 0), CutBack(0)),
-            ("from a fixed mode", log(0, &[], 40), CutBack(40)),
-            ("behind", log(0, &[(1, 50), (3, 100)], 150), CutBack(150)),
-            ("a deposed master", log(0, &[(1, 50), (3, 100)], 250), CutBack(200)),
-            ("led an epoch that nobody copied", log(0, &[(1, 50), (2, 80)], 90), CutBack(80)),
-            ("which began behind the master's", log(0, &[(1, 50), (2, 120)], 400), CutBack(100)),
-            ("has dropped the common part", log(150, &[(2, 120)], 400), StartOver),
+            ("empty", log(0, &[], 0), Truncate(0)),
+            ("written with fixed roles", log(0, &[], 40), Truncate(40)),
+            ("behind", log(0, &[(1, 50), (3, 100)], 150), Truncate(150)),
+            ("a former master", log(0, &[(1, 50), (3, 100)], 250), Truncate(200)),
+            ("master of an unreplicated epoch", log(0, &[(1, 50), (2, 80)], 90), Truncate(80)),
+            (
+                "unreplicated epoch starts after the master's next one",
+                log(0, &[(1, 50), (2, 120)], 400),
+                Truncate(100),
+            ),
+            ("has dropped the common part", log(150, &[(2, 120)], 400), Reset),
         ] {
             assert_eq!(decide_rejoin(&own, &master), want, "{what}");
         }
-        assert_eq!(decide_rejoin(&log(0, &[(1, 0)], 90), &log(100, &[(1, 0)], 300)), StartOver);
+        assert_eq!(decide_rejoin(&log(0, &[(1, 0)], 90), &log(100, &[(1, 0)], 300)), Reset);
     }
 
     #[test]
-    fn an_epoch_without_a_record_owns_no_byte() {
+    fn empty_epochs_are_ignored() {
         let history = log(0, &[(1, 0), (2, 100), (3, 100), (4, 200)], 200);
         assert_eq!(history.epoch_at(100), (Some(Epoch { epoch: 3, begin: 100 }), Some(200)));
         assert_eq!(history.log_end(), LogEnd { epoch: 3, physical: 200 });

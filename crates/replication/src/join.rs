@@ -3,7 +3,7 @@
 
 /// The slave's log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct OwnLog {
+pub struct LocalLog {
     /// First physical offset.
     pub begin: u64,
     /// Physical offset after the last record.
@@ -17,7 +17,7 @@ pub struct OwnLog {
 
 /// The master's log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct LeaderLog {
+pub struct MasterLog {
     /// First physical offset.
     pub begin: u64,
     /// Physical offset after the last record.
@@ -30,44 +30,44 @@ pub enum Join {
     /// Continue from the end of the local log.
     Continue,
     /// Discard the local log and copy the master's entire log.
-    StartOver {
+    Reset {
         /// The reason, with the offsets of both logs.
         why: String,
     },
     /// Do not replicate. An administrator must intervene.
-    Refuse {
+    Reject {
         /// The reason, with the offsets of both logs and the remedy.
         why: String,
     },
 }
 
 /// Decides whether a slave may replicate from a master.
-pub fn decide_join(own: OwnLog, leader: LeaderLog) -> Join {
+pub fn decide_join(own: LocalLog, master: MasterLog) -> Join {
     if own.empty {
         return Join::Continue;
     }
-    let (ours, theirs) =
-        (format!("{} to {}", own.begin, own.end), format!("{} to {}", leader.begin, leader.end));
-    if own.end > leader.end {
-        return Join::Refuse {
+    let (own_range, master_range) =
+        (format!("{} to {}", own.begin, own.end), format!("{} to {}", master.begin, master.end));
+    if own.end > master.end {
+        return Join::Reject {
             why: format!(
-                "this slave's log holds {ours}, its master's only {theirs}: the slave has {} bytes that the master has lost or never had; either bring back the master's data, or make the slave's store empty and restart it to give them up",
-                own.end - leader.end
+                "this slave's log holds {own_range}, its master's only {master_range}: the slave has {} bytes that the master has lost or never had; either restore the master's data, or empty the slave's store and restart it to discard them",
+                own.end - master.end
             ),
         };
     }
-    if own.end < leader.begin {
-        return Join::StartOver {
+    if own.end < master.begin {
+        return Join::Reset {
             why: format!(
-                "this slave's log holds {ours}, its master's {theirs}: the master has dropped the {} bytes in between",
-                leader.begin - own.end
+                "this slave's log holds {own_range}, its master's {master_range}: the master has dropped the {} bytes in between",
+                master.begin - own.end
             ),
         };
     }
     if own.tail_matches == Some(false) {
-        return Join::Refuse {
+        return Join::Reject {
             why: format!(
-                "this slave's log holds {ours}, its master's {theirs}, but the slave's last record is not what the master has there: the logs have parted; compare them, then make the store of the one to give up empty and restart it"
+                "this slave's log holds {own_range}, its master's {master_range}, but the slave's last record differs from the master's: the logs have diverged; compare them, then empty the store of the broker whose log you discard and restart it"
             ),
         };
     }
@@ -81,15 +81,15 @@ mod tests {
     #[derive(Debug, PartialEq)]
     enum Kind {
         Continue,
-        StartOver,
-        Refuse,
+        Reset,
+        Reject,
     }
 
     #[test]
-    fn a_slave_follows_only_a_master_whose_log_begins_with_its_own() {
-        let leader = LeaderLog { begin: 1000, end: 5000 };
-        let own = |begin, end, tail_matches| OwnLog { begin, end, empty: false, tail_matches };
-        let empty = |end| OwnLog { begin: end, end, empty: true, tail_matches: None };
+    fn slave_continues_only_if_its_log_is_a_prefix_of_the_masters() {
+        let master = MasterLog { begin: 1000, end: 5000 };
+        let own = |begin, end, tail_matches| LocalLog { begin, end, empty: false, tail_matches };
+        let empty = |end| LocalLog { begin: end, end, empty: true, tail_matches: None };
         for (own, want) in [
             (empty(0), Kind::Continue),
             (empty(1000), Kind::Continue),
@@ -97,32 +97,32 @@ mod tests {
             (own(0, 3000, Some(true)), Kind::Continue),
             (own(2000, 5000, Some(true)), Kind::Continue),
             (own(0, 1000, None), Kind::Continue),
-            (own(0, 999, None), Kind::StartOver),
-            (own(0, 5001, Some(true)), Kind::Refuse),
-            (own(0, 5001, None), Kind::Refuse),
-            (own(6000, 7000, None), Kind::Refuse),
-            (own(0, 3000, Some(false)), Kind::Refuse),
-            (own(0, 5000, Some(false)), Kind::Refuse),
+            (own(0, 999, None), Kind::Reset),
+            (own(0, 5001, Some(true)), Kind::Reject),
+            (own(0, 5001, None), Kind::Reject),
+            (own(6000, 7000, None), Kind::Reject),
+            (own(0, 3000, Some(false)), Kind::Reject),
+            (own(0, 5000, Some(false)), Kind::Reject),
         ] {
-            let got = match decide_join(own, leader) {
+            let got = match decide_join(own, master) {
                 Join::Continue => Kind::Continue,
-                Join::StartOver { .. } => Kind::StartOver,
-                Join::Refuse { .. } => Kind::Refuse,
+                Join::Reset { .. } => Kind::Reset,
+                Join::Reject { .. } => Kind::Reject,
             };
             assert_eq!(got, want, "{own:?}");
         }
     }
 
     #[test]
-    fn reasons_carry_both_sides_numbers() {
-        let leader = LeaderLog { begin: 1000, end: 5000 };
+    fn reasons_include_both_offset_ranges() {
+        let master = MasterLog { begin: 1000, end: 5000 };
         for own in [
-            OwnLog { begin: 100, end: 700, empty: false, tail_matches: None },
-            OwnLog { begin: 100, end: 7000, empty: false, tail_matches: None },
-            OwnLog { begin: 100, end: 3000, empty: false, tail_matches: Some(false) },
+            LocalLog { begin: 100, end: 700, empty: false, tail_matches: None },
+            LocalLog { begin: 100, end: 7000, empty: false, tail_matches: None },
+            LocalLog { begin: 100, end: 3000, empty: false, tail_matches: Some(false) },
         ] {
-            let (Join::StartOver { why } | Join::Refuse { why }) = decide_join(own, leader) else {
-                panic!("{own:?} may not follow")
+            let (Join::Reset { why } | Join::Reject { why }) = decide_join(own, master) else {
+                panic!("{own:?} must not continue")
             };
             assert!(why.contains(&format!("100 to {}", own.end)) && why.contains("1000 to 5000"), "{why}");
         }

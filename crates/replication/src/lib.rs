@@ -26,7 +26,7 @@ pub mod epochs;
 pub mod follower;
 mod following;
 pub mod join;
-pub mod leader;
+pub mod master;
 mod members;
 mod outgoing;
 mod rate;

@@ -27,7 +27,7 @@ use crate::wire::Hello;
 
 /// Replication settings of a master. Names in parentheses are broker configuration keys.
 #[derive(Debug, Clone)]
-pub struct LeaderConfig {
+pub struct MasterConfig {
     /// Maximum log bytes per frame (`haTransferBatchSize`).
     pub max_transfer_bytes: usize,
     /// Maximum interval between frames to a slave (`haSendHeartbeatInterval`).
@@ -35,7 +35,7 @@ pub struct LeaderConfig {
     /// A slave that reports nothing for this long is disconnected (`haHousekeepingInterval`).
     pub housekeeping: Duration,
     /// Maximum number of connected slaves (`maxHaConnections`).
-    pub max_followers: usize,
+    pub max_slaves: usize,
     /// A slave that was caught up within this time is in sync (`haMaxTimeSlaveNotCatchup`). Live setting.
     pub max_lag: Duration,
     /// Number of members, including the master, that must have a record to confirm it (`inSyncReplicas`). Live setting.
@@ -46,13 +46,13 @@ pub struct LeaderConfig {
     pub elected: bool,
 }
 
-impl Default for LeaderConfig {
-    fn default() -> LeaderConfig {
-        LeaderConfig {
+impl Default for MasterConfig {
+    fn default() -> MasterConfig {
+        MasterConfig {
             max_transfer_bytes: 256 * 1024,
             heartbeat: Duration::from_secs(5),
             housekeeping: Duration::from_secs(20),
-            max_followers: 16,
+            max_slaves: 16,
             max_lag: Duration::from_secs(15),
             required_acks: 1,
             catch_up_bytes_per_second: None,
@@ -63,7 +63,7 @@ impl Default for LeaderConfig {
 
 /// Status of a connected slave, for metrics and admin requests.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct FollowerStatus {
+pub struct SlaveStatus {
     /// Remote address of the connection.
     pub addr: SocketAddr,
     /// Offset that the slave has acknowledged.
@@ -98,11 +98,11 @@ pub struct Leader {
     next_id: AtomicU64,
 }
 
-impl Leader {
+impl Master {
     /// Creates the server. It accepts slaves once [`Master::serve`] is called.
-    pub fn new(store: Arc<Store>, config: LeaderConfig) -> Arc<Leader> {
+    pub fn new(store: Arc<Store>, config: MasterConfig) -> Arc<Master> {
         let replicated = watch::Sender::new(0);
-        Arc::new(Leader {
+        Arc::new(Master {
             confirmer: config.elected.then(|| Confirmer::new(store.clone(), replicated.clone())),
             store,
             members: Mutex::new(Members::new(config.required_acks, now())),
@@ -110,7 +110,7 @@ impl Leader {
             max_lag: Mutex::new(config.max_lag),
             throttle: Mutex::new(Throttle::new(config.catch_up_bytes_per_second)),
             catch_up: watch::Sender::new(config.catch_up_bytes_per_second),
-            moved: Notify::new(),
+            progressed: Notify::new(),
             next_id: AtomicU64::new(0),
             config,
         })
@@ -126,11 +126,11 @@ impl Leader {
     ///
     /// `authorize` is called for slaves without a certificate. It returns `None` to reject the slave, or a future that
     /// resolves when the permission is revoked.
-    pub async fn serve_with<Expelled: Future<Output = ()> + Send + 'static>(
+    pub async fn serve_with<Revoked: Future<Output = ()> + Send + 'static>(
         self: Arc<Self>,
         listener: Arc<TcpListener>,
         acceptor: Acceptor,
-        admits: impl Fn(IpAddr) -> Option<Expelled> + Clone + Send + 'static,
+        authorize: impl Fn(IpAddr) -> Option<Revoked> + Clone + Send + 'static,
         mut stop: watch::Receiver<bool>,
     ) {
         let mut connections = JoinSet::new();
@@ -143,24 +143,24 @@ impl Leader {
             };
             while connections.try_join_next().is_some() {}
             match accepted {
-                Ok((stream, addr)) if connections.len() < self.config.max_followers => {
+                Ok((stream, addr)) if connections.len() < self.config.max_slaves => {
                     let addr = SocketAddr::new(addr.ip().to_canonical(), addr.port());
                     connections.spawn(self.clone().send_to(
                         stream,
                         acceptor.clone(),
-                        admits.clone(),
+                        authorize.clone(),
                         addr,
                         stop.clone(),
                     ));
                 }
                 Ok((_, addr)) => warn!(
                     follower = %addr,
-                    "follower refused: maxHaConnections={} are connected; raise it, or find out who else connects here",
-                    self.config.max_followers
+                    "slave rejected: maxHaConnections={} reached; raise it, or check for unexpected connections",
+                    self.config.max_slaves
                 ),
                 Err(e) => {
                     // Usually out of file descriptors. Back off until some are free.
-                    warn!("accept a follower: {e}");
+                    warn!("accept a slave: {e}");
                     tokio::time::sleep(Duration::from_millis(100)).await;
                 }
             }
@@ -170,22 +170,22 @@ impl Leader {
 
     /// Discards all slave reports, because the log may have been replaced, and notifies the watchers of
     /// [`Master::replicated`]. Call only while no slaves are served.
-    pub fn begin_anew(&self) {
+    pub fn reset(&self) {
         if let Some(confirmer) = self.confirmer() {
             confirmer.end();
         }
         let mut members = self.members.lock();
-        members.begin_anew(now());
+        members.reset(now());
         self.replicated.send_replace(members.confirmed());
         drop(members);
-        self.moved.notify_waiters();
+        self.progressed.notify_waiters();
     }
 
-    async fn send_to<Expelled: Future<Output = ()>>(
+    async fn send_to<Revoked: Future<Output = ()>>(
         self: Arc<Self>,
         stream: TcpStream,
         acceptor: Acceptor,
-        admits: impl Fn(IpAddr) -> Option<Expelled>,
+        authorize: impl Fn(IpAddr) -> Option<Revoked>,
         addr: SocketAddr,
         mut stop: watch::Receiver<bool>,
     ) {
@@ -199,7 +199,7 @@ impl Leader {
         let socket = match admitted {
             Ok(socket) => socket,
             Err(e) if e.kind() == ErrorKind::PermissionDenied => {
-                return warn!(follower = %addr, "follower refused: {e}");
+                return warn!(follower = %addr, "slave rejected: {e}");
             }
             Err(e) => return debug!(peer = %addr, "connection ended: {e}"),
         };
@@ -209,14 +209,14 @@ impl Leader {
         if !is_plain {
             return sending.await;
         }
-        let Some(expelled) = admits(addr.ip()) else { return };
+        let Some(revoked) = authorize(addr.ip()) else { return };
         tokio::select! {
             biased;
-            () = acceptor.expels(Kind::Plain) => {
-                warn!(follower = %addr, "follower closed: it does not use TLS, and tls.internal.mode is enforcing");
+            () = acceptor.until_disallowed(Kind::Plain) => {
+                warn!(follower = %addr, "closing slave connection: it does not use TLS, and tls.internal.mode is enforcing");
             }
-            () = expelled => {
-                warn!(follower = %addr, "follower closed: rights are enforced, and it does not sign as the inner user");
+            () = revoked => {
+                warn!(follower = %addr, "closing slave connection: ACL is enforced, and it does not sign as the inner user");
             }
             () = sending => {}
         }
@@ -281,7 +281,7 @@ impl Leader {
     }
 
     /// Returns the connected slaves that have reported, in connection order.
-    pub fn followers(&self) -> Vec<FollowerStatus> {
+    pub fn slaves(&self) -> Vec<SlaveStatus> {
         let max_lag = *self.max_lag.lock();
         self.members.lock().statuses(self.store.written(), max_lag, now())
     }
@@ -300,21 +300,21 @@ impl Leader {
 
     /// Resolves on the next slave report or disconnect, even if [`Master::replicated`] does not change. To avoid a
     /// missed wakeup, enable the future before reading [`Master::confirmed_by`] or [`Master::slaves`].
-    pub fn moved(&self) -> Notified<'_> {
-        self.moved.notified()
+    pub fn progressed(&self) -> Notified<'_> {
+        self.progressed.notified()
     }
 
     /// Resolves when every connected in-sync slave has the whole log, or immediately if there is none. Used at
     /// shutdown, after appends have stopped.
     pub async fn drained(&self) {
         loop {
-            let mut moved = pin!(self.moved.notified());
-            moved.as_mut().enable();
+            let mut progressed = pin!(self.progressed.notified());
+            progressed.as_mut().enable();
             let written = self.store.written();
-            if self.followers().iter().all(|follower| !follower.in_sync || follower.acked >= written) {
+            if self.slaves().iter().all(|slave| !slave.in_sync || slave.acked >= written) {
                 return;
             }
-            moved.await;
+            progressed.await;
         }
     }
 
@@ -340,7 +340,7 @@ impl Leader {
     pub(crate) fn on_connect(&self, id: u64, addr: SocketAddr, hello: Option<Hello>, start: u64) {
         if let Some((confirmer, hello)) = self.confirmer().zip(hello) {
             confirmer.with(|set, now| set.on_connect(id, hello, start, now));
-            confirmer.followers_changed.notify_one();
+            confirmer.slaves_changed.notify_one();
         }
         self.change_members(|all, written| all.on_connect(id, addr, start, written, now()));
     }
@@ -365,23 +365,23 @@ impl Leader {
                 .send_if_modified(|replicated| std::mem::replace(replicated, confirmed) != confirmed);
         }
         drop(members);
-        self.moved.notify_waiters();
+        self.progressed.notify_waiters();
     }
 }
 
 /// Unregisters a slave on drop, which covers task cancellation.
-struct Closing<'a> {
-    leader: &'a Leader,
+struct DisconnectGuard<'a> {
+    master: &'a Master,
     id: u64,
 }
 
-impl Drop for Closing<'_> {
+impl Drop for DisconnectGuard<'_> {
     fn drop(&mut self) {
-        if let Some(confirmer) = self.leader.confirmer() {
+        if let Some(confirmer) = self.master.confirmer() {
             confirmer.with(|set, _| set.on_close(self.id));
-            confirmer.followers_changed.notify_one();
+            confirmer.slaves_changed.notify_one();
         }
-        self.leader.members.lock().on_close(self.id, now());
-        self.leader.moved.notify_waiters();
+        self.master.members.lock().on_close(self.id, now());
+        self.master.progressed.notify_waiters();
     }
 }

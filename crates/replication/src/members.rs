@@ -6,12 +6,12 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use crate::confirm::confirmed;
-use crate::leader::FollowerStatus;
+use crate::master::SlaveStatus;
 use crate::rate::Rate;
 use crate::sync_state::SyncState;
 
 pub(crate) struct Members {
-    followers: BTreeMap<u64, Member>,
+    slaves: BTreeMap<u64, Member>,
     required: usize,
     confirmed: u64,
     missing_since: Option<Instant>,
@@ -25,7 +25,7 @@ struct Member {
     sent: u64,
     /// The offset sent when another connection arrived from the same host. That may be the same slave after a
     /// reconnect, so this connection is suspect until it acknowledges a higher offset.
-    in_doubt: Option<u64>,
+    maybe_stale_at: Option<u64>,
     from_memory: bool,
     rate: Rate,
 }
@@ -52,7 +52,7 @@ impl Members {
     }
 
     /// Discards all reports and restarts the time for which slaves have been missing.
-    pub fn begin_anew(&mut self, now: Instant) {
+    pub fn reset(&mut self, now: Instant) {
         *self = Members::new(self.required, now);
     }
 
@@ -60,16 +60,16 @@ impl Members {
     pub fn on_connect(&mut self, id: u64, addr: SocketAddr, start: u64, written: u64, now: Instant) {
         let state = SyncState::on_connect(start, written, now);
         let rate = Rate::new(now);
-        let same_host = self.followers.values_mut().filter(|member| member.addr.ip() == addr.ip());
-        same_host.for_each(|member| member.in_doubt = Some(member.sent));
-        let member = Member { addr, state, sent: start, in_doubt: None, from_memory: true, rate };
-        self.followers.insert(id, member);
-        self.look_for_missing(now);
+        let same_host = self.slaves.values_mut().filter(|member| member.addr.ip() == addr.ip());
+        same_host.for_each(|member| member.maybe_stale_at = Some(member.sent));
+        let member = Member { addr, state, sent: start, maybe_stale_at: None, from_memory: true, rate };
+        self.slaves.insert(id, member);
+        self.update_missing(now);
         self.confirm(written);
     }
 
     pub fn on_sent(&mut self, id: u64, sent: Sent, written: u64, now: Instant) {
-        if let Some(member) = self.followers.get_mut(&id) {
+        if let Some(member) = self.slaves.get_mut(&id) {
             member.state.on_written(written, now);
             member.sent = sent.end;
             member.from_memory = sent.from_memory;
@@ -78,8 +78,8 @@ impl Members {
     }
 
     pub fn on_report(&mut self, id: u64, acked: u64, written: u64) {
-        if let Some(member) = self.followers.get_mut(&id) {
-            member.in_doubt.take_if(|sent| acked > *sent);
+        if let Some(member) = self.slaves.get_mut(&id) {
+            member.maybe_stale_at.take_if(|sent| acked > *sent);
             member.state.on_report(acked);
             self.confirm(written);
         }
@@ -87,8 +87,8 @@ impl Members {
 
     /// Unregisters a slave. Has no effect if it never reported.
     pub fn on_close(&mut self, id: u64, now: Instant) {
-        self.followers.remove(&id);
-        self.look_for_missing(now);
+        self.slaves.remove(&id);
+        self.update_missing(now);
     }
 
     pub fn set_required(&mut self, required: usize, written: u64, now: Instant) {
@@ -97,7 +97,7 @@ impl Members {
             self.confirmed = 0;
         }
         self.required = required;
-        self.look_for_missing(now);
+        self.update_missing(now);
         self.confirm(written);
     }
 
@@ -112,10 +112,10 @@ impl Members {
         self.missing_since
     }
 
-    pub fn statuses(&self, written: u64, max_lag: Duration, now: Instant) -> Vec<FollowerStatus> {
+    pub fn statuses(&self, written: u64, max_lag: Duration, now: Instant) -> Vec<SlaveStatus> {
         let status = |member: &Member| {
             let lag = member.state.lag(written, max_lag, now);
-            FollowerStatus {
+            SlaveStatus {
                 addr: member.addr,
                 acked: member.state.acked(),
                 sent: member.sent,
@@ -126,13 +126,13 @@ impl Members {
                 bytes_per_second: member.rate.bytes_per_second(now),
             }
         };
-        self.followers.values().map(status).collect()
+        self.slaves.values().map(status).collect()
     }
 
     /// Returns the offset up to which `required` members currently have the log.
     pub fn confirmed_by(&mut self, required: usize, written: u64) -> u64 {
         // A duplicate connection cannot inflate the count if one slave is enough.
-        let counted = self.followers.values().filter(|member| required <= 2 || member.in_doubt.is_none());
+        let counted = self.slaves.values().filter(|member| required <= 2 || member.maybe_stale_at.is_none());
         self.acks.clear();
         self.acks.extend(counted.map(|member| member.state.acked()));
         confirmed(written, &mut self.acks, required)
@@ -142,8 +142,8 @@ impl Members {
         self.confirmed = self.confirmed.max(self.confirmed_by(self.required, written));
     }
 
-    fn look_for_missing(&mut self, now: Instant) {
-        if self.followers.len() + 1 >= self.required {
+    fn update_missing(&mut self, now: Instant) {
+        if self.slaves.len() + 1 >= self.required {
             self.missing_since = None;
         } else {
             self.missing_since.get_or_insert(now);
@@ -163,14 +163,14 @@ mod tests {
     enum Event {
         Connect(u64, u64),
         /// Connects from the address of slave 1.
-        Again(u64, u64),
+        Reconnect(u64, u64),
         SentTo(u64, u64),
         Report(u64, u64),
         Close(u64),
         Required(usize),
-        Anew,
+        Reset,
     }
-    use Event::{Again, Anew, Close, Connect, Report, Required, SentTo};
+    use Event::{Close, Connect, Reconnect, Report, Required, Reset, SentTo};
 
     /// Applies events one second apart to a log that ends at 1000. Returns, after each event, the confirmed offset and
     /// the second since which slaves have been missing.
@@ -182,7 +182,7 @@ mod tests {
             let now = begin + Duration::from_secs(second as u64 + 1);
             match event {
                 Connect(id, report) => members.on_connect(*id, addr(*id as u8), *report, 1000, now),
-                Again(id, report) => members.on_connect(*id, addr(1), *report, 1000, now),
+                Reconnect(id, report) => members.on_connect(*id, addr(1), *report, 1000, now),
                 SentTo(id, end) => {
                     let sent = Sent { end: *end, bytes: 0, from_memory: true };
                     members.on_sent(*id, sent, 1000, now);
@@ -190,7 +190,7 @@ mod tests {
                 Report(id, acked) => members.on_report(*id, *acked, 1000),
                 Close(id) => members.on_close(*id, now),
                 Required(n) => members.set_required(*n, 1000, now),
-                Anew => members.begin_anew(now),
+                Reset => members.reset(now),
             }
             let missing = members.missing_since().map(|at| at.duration_since(begin).as_secs());
             after.push((members.confirmed(), missing));
@@ -199,13 +199,13 @@ mod tests {
     }
 
     #[test]
-    fn alone_nobody_is_missing() {
+    fn no_slave_is_missing_if_the_master_is_enough() {
         assert_eq!(play(1, &[Connect(1, 10), Close(1)]), [(1000, None), (1000, None)]);
         assert_eq!(play(0, &[Close(1)]), [(0, None)]);
     }
 
     #[test]
-    fn two_of_three_confirm_with_the_faster_follower() {
+    fn two_of_three_confirm_with_the_faster_slave() {
         let events = [
             Connect(1, 10),
             Report(1, 100),
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn an_ack_of_one_who_left_does_not_confirm() {
+    fn ack_of_a_disconnected_slave_does_not_count() {
         let events =
             [Connect(1, 900), Close(1), Connect(2, 10), Connect(3, 20), Report(2, 500), Report(3, 400)];
         let want = [(0, Some(0)), (0, Some(0)), (0, Some(0)), (10, None), (20, None), (400, None)];
@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn a_follower_that_comes_again_before_its_old_connection_has_gone_counts_once() {
+    fn slave_that_reconnects_before_its_old_connection_closes_counts_once() {
         let confirmed = |required, events: &[Event]| {
             play(required, events).into_iter().map(|(end, _)| end).collect::<Vec<_>>()
         };
@@ -254,7 +254,7 @@ mod tests {
             SentTo(1, 920),
             Connect(2, 200),
             Report(1, 900),
-            Again(3, 920),
+            Reconnect(3, 920),
             Report(1, 920),
             Report(3, 950),
             Close(1),
@@ -263,7 +263,7 @@ mod tests {
         // Two connections from one host both count once the older one acknowledges newly sent data.
         let events = [
             Connect(1, 500),
-            Again(2, 100),
+            Reconnect(2, 100),
             Report(2, 300),
             Report(1, 500),
             SentTo(1, 600),
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_number_of_members_counts_at_once() {
+    fn change_of_required_members_applies_immediately() {
         let events =
             [Connect(1, 500), Required(3), Connect(2, 300), Required(4), Required(2), Close(1), Required(1)];
         let want =
@@ -288,13 +288,13 @@ mod tests {
     }
 
     #[test]
-    fn what_an_earlier_log_had_confirmed_says_nothing_of_the_next() {
-        let events = [Connect(1, 500), Close(1), Anew, Connect(2, 300)];
+    fn reset_clears_the_confirmed_offset() {
+        let events = [Connect(1, 500), Close(1), Reset, Connect(2, 300)];
         assert_eq!(play(2, &events), [(500, None), (500, Some(2)), (0, Some(3)), (300, None)]);
     }
 
     #[test]
-    fn a_status_tells_what_was_sent_and_what_is_missing() {
+    fn status_reports_offsets_and_lag() {
         let begin = Instant::now();
         let at = |s| begin + Duration::from_secs(s);
         let mut members = Members::new(1, begin);
@@ -303,7 +303,7 @@ mod tests {
         members.on_sent(1, Sent { end: 600, bytes: 500, from_memory: false }, 1000, at(1));
         members.on_report(1, 400, 1000);
         let want = [
-            FollowerStatus {
+            SlaveStatus {
                 addr: addr(1),
                 acked: 400,
                 sent: 600,
@@ -313,7 +313,7 @@ mod tests {
                 catching_up: true,
                 bytes_per_second: 500,
             },
-            FollowerStatus {
+            SlaveStatus {
                 addr: addr(2),
                 acked: 1000,
                 sent: 1000,

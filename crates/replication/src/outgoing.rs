@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use crate::wire::{self, CONFIRMED, FrameHead, HEAD};
+use crate::wire::{self, CONFIRMED_LEN, FrameHeader, HEADER_LEN};
 
 /// Holds at most one frame and, ahead of it, at most one heartbeat.
 #[derive(Default)]
@@ -12,7 +12,7 @@ pub(crate) struct Outgoing {
     /// Bytes already written of the heartbeat or, if there is none, of the frame.
     written: usize,
     /// The frame is throttled until this time. Heartbeats may still be sent.
-    pub held_until: Option<Instant>,
+    pub throttled_until: Option<Instant>,
     /// Confirm offset for the next frame header. `Some` only in controller mode.
     pub confirmed: Option<u64>,
 }
@@ -23,7 +23,7 @@ impl Outgoing {
     }
 
     /// Returns whether there is nothing to write right now. A throttled frame may still be buffered.
-    pub fn is_quiet(&self) -> bool {
+    pub fn is_idle(&self) -> bool {
         self.unwritten().is_empty()
     }
 
@@ -33,30 +33,32 @@ impl Outgoing {
         offset: u64,
         read: impl FnOnce(&mut Vec<u8>) -> Result<store::LogRead, E>,
     ) -> Result<store::LogRead, E> {
-        self.frame.resize(HEAD, 0);
+        self.frame.resize(HEADER_LEN, 0);
         self.frame.extend(self.confirmed.iter().flat_map(|at| at.to_be_bytes()));
         let result = read(&mut self.frame);
         match &result {
             Ok(read) => {
-                let head = wire::encode_head(FrameHead { offset, size: read.bytes });
-                self.frame[..HEAD].copy_from_slice(&head);
+                let head = wire::encode_header(FrameHeader { offset, size: read.bytes });
+                self.frame[..HEADER_LEN].copy_from_slice(&head);
             }
             Err(_) => self.frame.clear(),
         }
         result
     }
 
-    /// Puts a heartbeat before a frame that has not begun to go out. `next` is the end of that frame, or of the last.
-    pub fn beat(&mut self, next: u64) {
-        let body = self.frame.len().saturating_sub(HEAD + self.confirmed.map_or(0, |_| CONFIRMED)) as u64;
-        self.heartbeat.extend_from_slice(&wire::encode_head(FrameHead { offset: next - body, size: 0 }));
+    /// Queues a heartbeat ahead of the buffered frame, which must not be partly written. `next` is the end of that
+    /// frame, or of the previous one if none is buffered.
+    pub fn queue_heartbeat(&mut self, next: u64) {
+        let body =
+            self.frame.len().saturating_sub(HEADER_LEN + self.confirmed.map_or(0, |_| CONFIRMED_LEN)) as u64;
+        self.heartbeat.extend_from_slice(&wire::encode_header(FrameHeader { offset: next - body, size: 0 }));
         self.heartbeat.extend(self.confirmed.iter().flat_map(|at| at.to_be_bytes()));
     }
 
     pub fn unwritten(&self) -> &[u8] {
         if !self.heartbeat.is_empty() {
             &self.heartbeat[self.written..]
-        } else if self.held_until.is_none() {
+        } else if self.throttled_until.is_none() {
             &self.frame[self.written..]
         } else {
             &[]

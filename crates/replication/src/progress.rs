@@ -11,11 +11,11 @@ use crate::sync_state::SyncState;
 
 /// Replication progress of a slave, shared between the replication task and its observers.
 #[derive(Debug, Default)]
-pub struct Following(Mutex<Inner>);
+pub struct SlaveProgress(Mutex<Inner>);
 
 #[derive(Debug, Default)]
 struct Inner {
-    state: FollowingState,
+    state: ProgressSnapshot,
     /// Lag and rate are tracked for the latest connection only.
     sync: Option<SyncState>,
     rate: Option<Rate>,
@@ -23,7 +23,7 @@ struct Inner {
 
 /// Snapshot of a slave's replication progress.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct FollowingState {
+pub struct ProgressSnapshot {
     /// Whether the slave is connected and has sent its first report.
     pub connected: bool,
     /// Local address of the latest connection. The master identifies the slave by it.
@@ -44,17 +44,17 @@ pub struct FollowingState {
     pub bytes_per_second: u64,
 }
 
-impl Following {
+impl SlaveProgress {
     /// Creates the progress of a slave that has not connected yet.
-    pub fn new() -> Arc<Following> {
+    pub fn new() -> Arc<SlaveProgress> {
         Arc::default()
     }
 
     /// Returns a snapshot as of `now`.
-    pub fn state(&self, now: Instant) -> FollowingState {
+    pub fn state(&self, now: Instant) -> ProgressSnapshot {
         let inner = self.0.lock();
         let bytes_per_second = inner.rate.map_or(0, |rate| rate.bytes_per_second(now));
-        FollowingState { bytes_per_second, ..inner.state }
+        ProgressSnapshot { bytes_per_second, ..inner.state }
     }
 
     /// Records an end of the master's log that was learned outside the stream, before or during replication.
@@ -110,23 +110,23 @@ mod tests {
     use std::time::Duration;
 
     #[test]
-    fn it_has_caught_up_when_it_has_what_the_master_had_at_some_time() {
+    fn caught_up_time_is_when_the_master_had_the_replicated_offset() {
         let begin = Instant::now();
         let at = |s| begin + Duration::from_secs(s);
-        let following = Following::new();
-        following.on_master_end(1000);
-        following.on_connect(100, at(0));
-        let caught_up = |s| following.state(at(s)).caught_up_at.map(|at| at.duration_since(begin).as_secs());
-        following.on_read(500, 600, 600, at(1));
+        let progress = SlaveProgress::new();
+        progress.on_master_end(1000);
+        progress.on_connect(100, at(0));
+        let caught_up = |s| progress.state(at(s)).caught_up_at.map(|at| at.duration_since(begin).as_secs());
+        progress.on_read(500, 600, 600, at(1));
         assert_eq!(caught_up(1), None, "the master has 1000");
-        following.on_read(600, 1200, 1100, at(3));
-        assert_eq!(caught_up(3), Some(0), "it has what the master had at its coming");
-        following.on_read(100, 1200, 1200, at(4));
+        progress.on_read(600, 1200, 1100, at(3));
+        assert_eq!(caught_up(3), Some(0), "reached the master's end at connect time");
+        progress.on_read(100, 1200, 1200, at(4));
         assert_eq!(caught_up(4), Some(3));
-        following.on_read(12, 1200, 1200, at(9));
+        progress.on_read(12, 1200, 1200, at(9));
         assert_eq!(caught_up(9), Some(9), "a heartbeat when there is nothing to send");
-        let state = following.state(at(9));
-        let want = FollowingState {
+        let state = progress.state(at(9));
+        let want = ProgressSnapshot {
             connected: false,
             local_addr: None,
             end: 1200,
@@ -141,19 +141,19 @@ mod tests {
     }
 
     #[test]
-    fn a_new_connection_does_not_forget_when_the_last_one_had_caught_up() {
+    fn caught_up_time_survives_a_reconnect() {
         let begin = Instant::now();
-        let following = Following::new();
-        following.on_connect(0, begin);
-        following.on_read(12, 0, 0, begin);
-        following.on_reported(begin);
-        assert!(following.state(begin).connected);
-        following.on_close();
-        following.on_master_end(500);
+        let progress = SlaveProgress::new();
+        progress.on_connect(0, begin);
+        progress.on_read(12, 0, 0, begin);
+        progress.on_reported(begin);
+        assert!(progress.state(begin).connected);
+        progress.on_close();
+        progress.on_master_end(500);
         let later = begin + Duration::from_secs(60);
-        following.on_connect(0, later);
-        following.on_read(100, 100, 100, later);
-        let state = following.state(later);
+        progress.on_connect(0, later);
+        progress.on_read(100, 100, 100, later);
+        let state = progress.state(later);
         assert!(!state.connected);
         assert_eq!((state.caught_up_at, state.master_end, state.end), (Some(begin), 500, 100));
     }

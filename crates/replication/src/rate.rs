@@ -21,17 +21,17 @@ impl Rate {
 
     /// Adds bytes to the current window.
     pub fn on_bytes(&mut self, bytes: usize, now: Instant) {
-        self.turn(now);
+        self.roll_window(now);
         self.bytes += bytes as u64;
     }
 
     /// Returns the bytes per second of the last whole window.
     pub fn bytes_per_second(mut self, now: Instant) -> u64 {
-        self.turn(now);
+        self.roll_window(now);
         self.last
     }
 
-    fn turn(&mut self, now: Instant) {
+    fn roll_window(&mut self, now: Instant) {
         let passed = now.saturating_duration_since(self.since);
         if passed >= WINDOW {
             self.last = (self.bytes as f64 / passed.as_secs_f64()) as u64;
@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_rate_is_that_of_the_last_whole_window() {
+    fn rate_covers_the_last_complete_window() {
         let begin = Instant::now();
         let ms = |n| begin + Duration::from_millis(n);
         let mut rate = Rate::new(begin);
@@ -58,6 +58,6 @@ mod tests {
         assert_eq!(rate.bytes_per_second(ms(1500)), 1000);
         rate.on_bytes(9, ms(3000));
         assert_eq!(rate.bytes_per_second(ms(3100)), 0, "one byte in two seconds");
-        assert_eq!(rate.bytes_per_second(ms(13_000)), 0, "nothing for long is nothing");
+        assert_eq!(rate.bytes_per_second(ms(13_000)), 0, "an idle connection has rate 0");
     }
 }

@@ -2,11 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use crate::wire::{self, REPORT};
+use crate::wire::{self, REPORT_LEN};
 
 /// Buffers one report at a time. Offsets offered while it is being written are skipped.
 pub(crate) struct Reports {
-    bytes: [u8; REPORT],
+    bytes: [u8; REPORT_LEN],
     /// Bytes already written; the full length if there is nothing to write.
     written: usize,
     last: Option<(u64, Instant)>,
@@ -14,7 +14,7 @@ pub(crate) struct Reports {
 
 impl Reports {
     pub fn new() -> Reports {
-        Reports { bytes: [0; REPORT], written: REPORT, last: None }
+        Reports { bytes: [0; REPORT_LEN], written: REPORT_LEN, last: None }
     }
 
     pub fn is_first(&self) -> bool {
@@ -24,7 +24,7 @@ impl Reports {
     /// Queues a report if `offset` has changed or a heartbeat is due, unless the previous report is still being
     /// written.
     pub fn offer(&mut self, offset: Option<u64>, heartbeat: Duration, now: Instant) {
-        let Some(offset) = offset.filter(|_| self.written == REPORT) else { return };
+        let Some(offset) = offset.filter(|_| self.written == REPORT_LEN) else { return };
         if self.last.is_none_or(|(last, at)| last != offset || now >= at + heartbeat) {
             self.bytes = wire::encode_report(offset);
             self.written = 0;
@@ -39,12 +39,12 @@ impl Reports {
     /// Advances by `n` written bytes and returns whether the report is complete.
     pub fn on_written(&mut self, n: usize) -> bool {
         self.written += n;
-        self.written == REPORT
+        self.written == REPORT_LEN
     }
 
     /// Returns when the next heartbeat report is due.
     pub fn next(&self, heartbeat: Duration, now: Instant) -> Instant {
-        let last = self.last.filter(|_| self.written == REPORT);
+        let last = self.last.filter(|_| self.written == REPORT_LEN);
         last.map_or(now, |(_, at)| at).max(now.checked_sub(heartbeat).unwrap_or(now)) + heartbeat
     }
 }

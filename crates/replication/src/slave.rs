@@ -11,15 +11,15 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::watch;
 use tokio::time::{Sleep, sleep_until};
 
-use crate::assembly::Assembly;
+use crate::assembly::Assembler;
 use crate::clock::now;
-use crate::following::Following;
+use crate::progress::SlaveProgress;
 use crate::reports::Reports;
 use crate::wire;
 
 /// Replication settings of a slave. Names in parentheses are broker configuration keys.
 #[derive(Debug, Clone)]
-pub struct FollowerConfig {
+pub struct SlaveConfig {
     /// Maximum interval between offset reports (`haSendHeartbeatInterval`).
     pub heartbeat: Duration,
     /// The connection is closed if the master sends nothing for this long (`haHousekeepingInterval`).
@@ -30,9 +30,9 @@ pub struct FollowerConfig {
     pub hello: Option<wire::Hello>,
 }
 
-impl Default for FollowerConfig {
-    fn default() -> FollowerConfig {
-        FollowerConfig {
+impl Default for SlaveConfig {
+    fn default() -> SlaveConfig {
+        SlaveConfig {
             heartbeat: Duration::from_secs(5),
             housekeeping: Duration::from_secs(20),
             max_record_bytes: 16 * 1024 * 1024 + 64 * 1024,
@@ -51,7 +51,7 @@ pub trait FollowedLog: Sync {
     ///
     /// A Java master responds to 0 with its last segment only. To follow one, make the log end at an offset other than
     /// 0 and return `false`.
-    fn asks_for_everything(&self) -> bool;
+    fn needs_full_sync(&self) -> bool;
 
     /// Moves the start of an empty log to `begin`, the offset of the first bytes from the master.
     ///
@@ -84,24 +84,24 @@ pub trait FollowedLog: Sync {
 #[derive(Debug, thiserror::Error)]
 pub enum FollowError {
     /// The connection failed.
-    #[error("follow: {doing}: {source}")]
+    #[error("follow: {operation}: {source}")]
     Io {
         /// The operation that failed.
-        doing: &'static str,
+        operation: &'static str,
         /// The underlying error.
         source: io::Error,
     },
     /// The master closed the connection.
-    #[error("follow: the master closed the connection at {end}; its log tells why")]
+    #[error("follow: the master closed the connection at {end}; see the master's log output for the reason")]
     Closed {
         /// End of the local log.
         end: u64,
     },
     /// The master sent nothing for too long.
     #[error("follow: the master sent nothing for {0:?} (haHousekeepingInterval)")]
-    Silent(Duration),
+    TimedOut(Duration),
     /// A frame does not start at the expected offset.
-    #[error("follow: the master sends {size} bytes from {frame}, but {end} comes next here")]
+    #[error("follow: the master sent {size} bytes at offset {frame}, expected offset {end}")]
     Misplaced {
         /// Physical offset of the frame.
         frame: u64,
@@ -129,19 +129,22 @@ pub enum FollowError {
 pub async fn follow(
     stream: impl Into<Socket>,
     log: &impl FollowedLog,
-    config: &FollowerConfig,
-    following: &Following,
+    config: &SlaveConfig,
+    progress: &SlaveProgress,
     stop: watch::Receiver<bool>,
 ) -> Result<Infallible, FollowError> {
     let stream = stream.into();
-    stream.tcp().set_nodelay(true).map_err(|source| FollowError::Io { doing: "set TCP_NODELAY", source })?;
-    following.on_local_addr(stream.tcp().local_addr().ok());
+    stream
+        .tcp()
+        .set_nodelay(true)
+        .map_err(|source| FollowError::Io { operation: "set TCP_NODELAY", source })?;
+    progress.on_local_addr(stream.tcp().local_addr().ok());
     let (reader, writer) = tokio::io::split(stream);
-    Connection::new(reader, writer, log, config, following).drive(stop).await
+    Connection::new(reader, writer, log, config, progress).drive(stop).await
 }
 
 /// Size of the read buffer.
-const READ: usize = 256 * 1024;
+const READ_BUFFER_BYTES: usize = 256 * 1024;
 
 enum Event {
     Read(io::Result<usize>),
@@ -155,21 +158,21 @@ struct Connection<'a, R, W, L> {
     reader: R,
     writer: W,
     log: &'a L,
-    config: &'a FollowerConfig,
-    following: &'a Following,
+    config: &'a SlaveConfig,
+    progress: &'a SlaveProgress,
     flushed: watch::Receiver<u64>,
     /// The entire log was requested, and no record has arrived yet.
-    asks_for_everything: bool,
+    needs_full_sync: bool,
     read: Vec<u8>,
-    assembly: Assembly,
+    assembler: Assembler,
     reports: Reports,
     last_contact: Instant,
 }
 
 /// Marks the slave as disconnected on drop, which covers cancellation.
-struct Closing<'a>(&'a Following);
+struct DisconnectGuard<'a>(&'a SlaveProgress);
 
-impl Drop for Closing<'_> {
+impl Drop for DisconnectGuard<'_> {
     fn drop(&mut self) {
         self.0.on_close();
     }
@@ -180,37 +183,37 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin, L: FollowedLog> Connection
         reader: R,
         writer: W,
         log: &'a L,
-        config: &'a FollowerConfig,
-        following: &'a Following,
+        config: &'a SlaveConfig,
+        progress: &'a SlaveProgress,
     ) -> Connection<'a, R, W, L> {
         // Query only once: retention may delete the log's last record at any time.
-        let asks_for_everything = log.asks_for_everything();
+        let needs_full_sync = log.needs_full_sync();
         Connection {
             reader,
             writer,
             log,
             config,
-            following,
+            progress,
             flushed: log.flushed(),
-            asks_for_everything,
-            read: vec![0; READ],
-            assembly: Assembly::new(log.end(), asks_for_everything, config.max_record_bytes),
+            needs_full_sync,
+            read: vec![0; READ_BUFFER_BYTES],
+            assembler: Assembler::new(log.end(), needs_full_sync, config.max_record_bytes),
             reports: Reports::new(),
             last_contact: now(),
         }
     }
 
     async fn drive(mut self, mut stop: watch::Receiver<bool>) -> Result<Infallible, FollowError> {
-        let _closing = Closing(self.following);
+        let _closing = DisconnectGuard(self.progress);
         if let Some(hello) = self.config.hello {
-            let doing = "say who follows";
+            let operation = "send the handshake";
             self.writer
                 .write_all(&hello.encode())
                 .await
-                .map_err(|source| FollowError::Io { doing, source })?;
-            self.assembly.confirmed = Some(0);
+                .map_err(|source| FollowError::Io { operation, source })?;
+            self.assembler.confirmed = Some(0);
         }
-        self.following.on_connect(self.log.end(), now());
+        self.progress.on_connect(self.log.end(), now());
         if self.log.flushed_acks() {
             self.log.request_flush(self.log.end());
         }
@@ -226,7 +229,7 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin, L: FollowedLog> Connection
                 Event::Flushed => {}
                 Event::Timer => {
                     if now() >= self.last_contact + self.config.housekeeping {
-                        return Err(FollowError::Silent(self.config.housekeeping));
+                        return Err(FollowError::TimedOut(self.config.housekeeping));
                     }
                     // Reset only here, not on every read. Waking up too early is harmless.
                     timer.as_mut().reset(self.next_deadline().into());
@@ -249,42 +252,42 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin, L: FollowedLog> Connection
     }
 
     fn on_read(&mut self, read: io::Result<usize>) -> Result<(), FollowError> {
-        let n = read.map_err(|source| FollowError::Io { doing: "read from the master", source })?;
+        let n = read.map_err(|source| FollowError::Io { operation: "read from the master", source })?;
         if n == 0 {
             return Err(FollowError::Closed { end: self.log.end() });
         }
-        self.assembly.on_read(&self.read[..n])?;
-        if let Some((at, bytes)) = self.assembly.whole()? {
-            if std::mem::take(&mut self.asks_for_everything) && at != self.log.end() {
-                let doing = "begin the log where the master's begins";
-                self.log.start_at(at).map_err(|source| FollowError::Io { doing, source })?;
+        self.assembler.on_read(&self.read[..n])?;
+        if let Some((at, bytes)) = self.assembler.peek_records()? {
+            if std::mem::take(&mut self.needs_full_sync) && at != self.log.end() {
+                let operation = "move the log's start to the master's";
+                self.log.start_at(at).map_err(|source| FollowError::Io { operation, source })?;
             }
             let end = self.log.append(at, bytes)?;
-            self.assembly.on_appended(end);
+            self.assembler.on_appended(end);
             if self.log.flushed_acks() {
                 self.log.request_flush(end);
             }
         }
-        if let Some(confirmed) = self.assembly.confirmed {
+        if let Some(confirmed) = self.assembler.confirmed {
             self.log.confirm(confirmed);
         }
         // Taken after the append, so that a slow append does not count towards the master's timeout.
         self.last_contact = now();
-        self.following.on_read(n, self.assembly.master_end(), self.log.end(), self.last_contact);
+        self.progress.on_read(n, self.assembler.master_end(), self.log.end(), self.last_contact);
         Ok(())
     }
 
     fn on_written(&mut self, written: io::Result<usize>) -> Result<(), FollowError> {
-        let n = written.map_err(|source| FollowError::Io { doing: "report to the master", source })?;
+        let n = written.map_err(|source| FollowError::Io { operation: "report to the master", source })?;
         if self.reports.on_written(n) {
-            self.following.on_reported(now());
+            self.progress.on_reported(now());
         }
         Ok(())
     }
 
     /// Returns the offset to report, or `None` if the report has to wait for a flush.
     fn report(&mut self) -> Option<u64> {
-        if self.asks_for_everything {
+        if self.needs_full_sync {
             return Some(0);
         }
         let end = self.log.end();
@@ -297,8 +300,8 @@ impl<'a, R: AsyncRead + Unpin, W: AsyncWrite + Unpin, L: FollowedLog> Connection
     }
 
     fn next_deadline(&self) -> Instant {
-        let silent = self.last_contact + self.config.housekeeping;
-        silent.min(self.reports.next(self.config.heartbeat, now()))
+        let idle_deadline = self.last_contact + self.config.housekeeping;
+        idle_deadline.min(self.reports.next(self.config.heartbeat, now()))
     }
 }
 
@@ -313,62 +316,62 @@ mod tests {
     use tokio::io::{DuplexStream, duplex};
     use tokio::task::JoinHandle;
 
-    use crate::support::{Site, StoreLog};
-    use crate::wire::{FrameHead, REPORT, encode_head};
+    use crate::support::{StoreLog, TestStore};
+    use crate::wire::{FrameHeader, REPORT_LEN, encode_header};
     use testkit::wait::asynchronous::until;
 
     /// A slave with one connection. The test acts as the master.
-    struct Rig {
-        site: Site,
+    struct Fixture {
+        site: TestStore,
         log: Arc<StoreLog>,
-        following: Arc<Following>,
+        progress: Arc<SlaveProgress>,
         master: DuplexStream,
         connection: JoinHandle<FollowError>,
         stop: watch::Sender<bool>,
     }
 
-    fn rig(site: Site, flushed_acks: bool, pipe: usize) -> Rig {
+    fn fixture(site: TestStore, flushed_acks: bool, pipe: usize) -> Fixture {
         let log = Arc::new(StoreLog::new(&site.store));
         log.flushed_acks.store(flushed_acks, Ordering::Relaxed);
-        let following = Following::new();
+        let progress = SlaveProgress::new();
         let (near, master) = duplex(pipe);
         let stop = watch::Sender::new(false);
-        let (own, shown, stopped) = (log.clone(), following.clone(), stop.subscribe());
+        let (own, shown, stopped) = (log.clone(), progress.clone(), stop.subscribe());
         let connection = tokio::spawn(async move {
             let (reader, writer) = tokio::io::split(near);
-            let config = FollowerConfig::default();
+            let config = SlaveConfig::default();
             let Err(ended) = Connection::new(reader, writer, &*own, &config, &shown).drive(stopped).await;
             ended
         });
-        Rig { site, log, following, master, connection, stop }
+        Fixture { site, log, progress, master, connection, stop }
     }
 
-    impl Rig {
+    impl Fixture {
         async fn report(&mut self) -> u64 {
-            let mut bytes = [0; REPORT];
+            let mut bytes = [0; REPORT_LEN];
             self.master.read_exact(&mut bytes).await.unwrap();
             u64::from_be_bytes(bytes)
         }
 
         async fn send(&mut self, offset: u64, body: &[u8]) {
-            let head = encode_head(FrameHead { offset, size: body.len() });
+            let head = encode_header(FrameHeader { offset, size: body.len() });
             self.master.write_all(&[&head[..], body].concat()).await.unwrap();
         }
     }
 
     /// Builds a master's log with one record per body size.
     fn log(bodies: impl IntoIterator<Item = usize>) -> Vec<u8> {
-        let site = Site::new(4096);
+        let site = TestStore::new(4096);
         site.append(bodies);
         site.log()
     }
 
-    const ROOM: usize = 4 << 20;
+    const PIPE_BYTES: usize = 4 << 20;
 
     #[tokio::test(start_paused = true)]
-    async fn bytes_on_the_wire_are_those_of_the_protocol() {
+    async fn wire_format_matches_the_protocol() {
         let bytes = log([3]);
-        let mut rig = rig(Site::new(4096), false, ROOM);
+        let mut rig = fixture(TestStore::new(4096), false, PIPE_BYTES);
         let mut report = [9; 8];
         rig.master.read_exact(&mut report).await.unwrap();
         assert_eq!(report, [0; 8]);
@@ -380,12 +383,12 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn it_reports_after_what_it_appends_and_every_five_seconds() {
+    async fn reports_after_appends_and_every_five_seconds() {
         let bytes = log([10, 20]);
-        let site = Site::new(4096);
+        let site = TestStore::new(4096);
         site.append([10]);
         let first = site.store.written();
-        let mut rig = rig(site, false, ROOM);
+        let mut rig = fixture(site, false, PIPE_BYTES);
         let begun = now();
         assert_eq!(rig.report().await, first);
         assert_eq!(rig.report().await, first);
@@ -395,8 +398,8 @@ mod tests {
         assert_eq!(now() - begun, Duration::from_secs(5));
         rig.send(bytes.len() as u64, &[]).await;
         assert_eq!(rig.report().await, bytes.len() as u64);
-        assert_eq!(now() - begun, Duration::from_secs(10), "a heartbeat brings nothing to report");
-        let state = rig.following.state(now());
+        assert_eq!(now() - begun, Duration::from_secs(10), "a heartbeat triggers no report");
+        let state = rig.progress.state(now());
         assert!(state.connected);
         assert_eq!((state.end, state.master_end), (bytes.len() as u64, bytes.len() as u64));
         assert_eq!(state.received_bytes, 24 + bytes.len() as u64 - first);
@@ -405,10 +408,10 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_record_that_is_not_complete_is_not_reported() {
+    async fn incomplete_record_is_not_reported() {
         let bytes = log([10, 20]);
         let first = 102;
-        let mut rig = rig(Site::new(4096), false, ROOM);
+        let mut rig = fixture(TestStore::new(4096), false, PIPE_BYTES);
         assert_eq!(rig.report().await, 0);
         rig.send(0, &bytes[..150]).await;
         assert_eq!(rig.report().await, first);
@@ -421,8 +424,8 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_master_that_falls_silent_is_given_up() {
-        let mut rig = rig(Site::new(4096), false, ROOM);
+    async fn silent_master_times_out() {
+        let mut rig = fixture(TestStore::new(4096), false, PIPE_BYTES);
         let begun = now();
         rig.report().await;
         tokio::time::sleep(Duration::from_secs(7)).await;
@@ -430,46 +433,42 @@ mod tests {
         let ended = rig.connection.await.unwrap();
         assert_eq!(ended.to_string(), "follow: the master sent nothing for 20s (haHousekeepingInterval)");
         assert_eq!(now() - begun, Duration::from_secs(27));
-        assert!(!rig.following.state(now()).connected);
+        assert!(!rig.progress.state(now()).connected);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn stopping_and_closing_end_it() {
-        let rig_1 = rig(Site::new(4096), false, ROOM);
-        rig_1.stop.send_replace(true);
-        assert!(matches!(rig_1.connection.await.unwrap(), FollowError::Stopped));
-        let mut rig_2 = rig(Site::new(4096), false, ROOM);
-        rig_2.report().await;
-        drop(rig_2.master);
-        assert!(matches!(rig_2.connection.await.unwrap(), FollowError::Closed { end: 0 }));
+    async fn stop_and_close_end_the_connection() {
+        let stopped_slave = fixture(TestStore::new(4096), false, PIPE_BYTES);
+        stopped_slave.stop.send_replace(true);
+        assert!(matches!(stopped_slave.connection.await.unwrap(), FollowError::Stopped));
+        let mut closed_slave = fixture(TestStore::new(4096), false, PIPE_BYTES);
+        closed_slave.report().await;
+        drop(closed_slave.master);
+        assert!(matches!(closed_slave.connection.await.unwrap(), FollowError::Closed { end: 0 }));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_does_not_belong_at_the_end_ends_it_and_changes_nothing() {
+    async fn invalid_frame_ends_the_connection_and_leaves_the_log_unchanged() {
         let bytes = log([10, 20]);
         let mut flipped = bytes.clone();
         flipped[bytes.len() - 10] ^= 1;
         for (offset, body, want) in [
-            (103, &bytes[102..], "follow: the master sends 112 bytes from 103, but 102 comes next here"),
-            (0, &bytes[..], "follow: the master sends 214 bytes from 0, but 102 comes next here"),
-            (5000, &[], "follow: the master sends 0 bytes from 5000, but 102 comes next here"),
-            (102, &[1; 40], "append log: what stands at 102 is no intact record: magic"),
-            (102, &flipped[102..], "append log: what stands at 102 is no intact record: body checksum"),
-            (
-                102,
-                &bytes[..102],
-                "append log: what stands at 102 is no intact record: record of another position",
-            ),
+            (103, &bytes[102..], "follow: the master sent 112 bytes at offset 103, expected offset 102"),
+            (0, &bytes[..], "follow: the master sent 214 bytes at offset 0, expected offset 102"),
+            (5000, &[], "follow: the master sent 0 bytes at offset 5000, expected offset 102"),
+            (102, &[1; 40], "append log: invalid record at offset 102: magic"),
+            (102, &flipped[102..], "append log: invalid record at offset 102: body checksum"),
+            (102, &bytes[..102], "append log: invalid record at offset 102: record of another position"),
         ] {
-            let site = Site::new(4096);
+            let site = TestStore::new(4096);
             site.append([10]);
-            let mut rig = rig(site, false, ROOM);
+            let mut rig = fixture(site, false, PIPE_BYTES);
             assert_eq!(rig.report().await, 102);
             rig.send(offset, body).await;
             assert_eq!(rig.connection.await.unwrap().to_string(), want);
             assert_eq!(rig.site.log(), bytes[..102]);
         }
-        let mut rig = rig(Site::new(4096), false, ROOM);
+        let mut rig = fixture(TestStore::new(4096), false, PIPE_BYTES);
         rig.master.write_all(b"HTTP/1.1 400 Bad Request\r\n").await.unwrap();
         assert_eq!(
             rig.connection.await.unwrap().to_string(),
@@ -478,11 +477,11 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_empty_log_begins_where_the_master_s_does() {
-        let master = Site::new(4096);
-        master.store.start_over(8192).unwrap();
+    async fn empty_log_starts_at_the_masters_first_offset() {
+        let master = TestStore::new(4096);
+        master.store.reset(8192).unwrap();
         master.append([10, 20]);
-        let mut rig = rig(Site::new(4096), false, ROOM);
+        let mut rig = fixture(TestStore::new(4096), false, PIPE_BYTES);
         assert_eq!(rig.report().await, 0);
         rig.send(8192, &[]).await;
         rig.send(8192, &master.log()).await;
@@ -491,21 +490,21 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_log_whose_last_record_is_removed_while_it_follows_goes_on_where_it_ends() {
-        let master = Site::new(4096);
+    async fn log_emptied_by_retention_continues_at_its_end() {
+        let master = TestStore::new(4096);
         master.append([1000; 5]);
         let bytes = master.log();
         let (first, second) = bytes.split_at(4096);
-        let site = Site::with(StoreConfig {
+        let site = TestStore::with(StoreConfig {
             segment_bytes: 4096,
             retention: RetentionPolicy { delete_hours: (0..24).collect(), ..Default::default() },
             ..StoreConfig::new("/s")
         });
         site.store.append_log(0, first, &mut |_, _| {}).unwrap();
         // The first report waits for the flush.
-        let mut rig = rig(site, true, ROOM);
-        until("it to connect", async || rig.following.state(now()).end == 4096).await;
-        rig.site.store.look_after_space(i64::MAX / 2);
+        let mut rig = fixture(site, true, PIPE_BYTES);
+        until("the slave to connect", async || rig.progress.state(now()).end == 4096).await;
+        rig.site.store.enforce_retention(i64::MAX / 2);
         assert!(rig.site.store.is_empty_log());
         rig.site.store.flush_now();
         assert_eq!(rig.report().await, 4096);
@@ -515,12 +514,12 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_master_that_takes_no_reports_does_not_stop_the_appending() {
-        let master = Site::new(64 << 10);
+    async fn appends_continue_when_the_master_reads_no_reports() {
+        let master = TestStore::new(64 << 10);
         // Each 102-byte record has its own frame, which causes more reports than the pipe holds.
         let end = master.append([10; 400]);
         let bytes = master.log();
-        let mut rig = rig(Site::new(64 << 10), false, 1000);
+        let mut rig = fixture(TestStore::new(64 << 10), false, 1000);
         for (i, record) in bytes.chunks(102).enumerate() {
             rig.send(i as u64 * 102, record).await;
             until("the record", async || rig.site.store.written() == (i as u64 + 1) * 102).await;
@@ -532,19 +531,19 @@ mod tests {
         assert!(reports.is_sorted());
         assert!(
             (100..130).contains(&reports.len()),
-            "what fits the pipe, and then the newest: {}",
+            "expected one pipe of reports plus the latest: {}",
             reports.len()
         );
     }
 
     #[tokio::test(start_paused = true)]
-    async fn with_flushed_acks_only_what_is_flushed_is_reported() {
+    async fn flushed_acks_report_only_flushed_data() {
         let bytes = log([10, 20, 30]);
-        let site = Site::new(4096);
+        let site = TestStore::new(4096);
         site.append([10]);
-        let mut rig = rig(site, true, ROOM);
+        let mut rig = fixture(site, true, PIPE_BYTES);
         let early = tokio::time::timeout(Duration::from_secs(15), rig.report()).await;
-        assert!(early.is_err(), "where to go on from is not durable yet");
+        assert!(early.is_err(), "the resume offset is not durable yet");
         rig.site.store.flush_now();
         assert_eq!(rig.report().await, 102);
         rig.send(102, &bytes[102..214]).await;

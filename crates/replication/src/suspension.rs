@@ -31,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_wall_clock_that_outruns_the_monotonic_one_is_a_suspension() {
+    fn suspension_is_detected_only_if_the_wall_clock_advances_more() {
         let start = Instant::now();
         let at = |seconds: [u64; 3]| {
             let [before, wall, after] = seconds.map(Duration::from_secs);
@@ -40,8 +40,8 @@ mod tests {
         let mut clocks = at([0, 100, 0]);
         for (what, reading, suspended) in [
             ("time passes", [10, 110, 10], false),
-            ("held up before the wall clock is read", [10, 115, 15], false),
-            ("held up after it", [15, 115, 20], false),
+            ("preempted before the wall clock is read", [10, 115, 15], false),
+            ("preempted after it", [15, 115, 20], false),
             ("the next reading", [20, 120, 20], false),
             ("suspended", [21, 122, 21], true),
             ("awake", [22, 123, 22], false),

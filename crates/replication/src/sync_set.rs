@@ -14,13 +14,13 @@ use crate::sync_state::SyncState;
 use crate::wire::Hello;
 
 /// How long a member may delay acknowledgements before its removal from the set is requested.
-const MAX_HOLD_UP: Duration = Duration::from_secs(1);
+const MAX_ACK_DELAY: Duration = Duration::from_secs(1);
 /// Maximum lag at which a slave outside the set starts joining, which makes acknowledgements wait for it.
-const NEAR: Duration = Duration::from_millis(500);
+const MAX_JOIN_LAG: Duration = Duration::from_millis(500);
 /// How long a slave that was too slow must keep up before it may rejoin. Doubles each time.
-const FIRST_PROBATION: Duration = Duration::from_secs(1);
+const MIN_PROBATION: Duration = Duration::from_secs(1);
 /// Upper bound of the doubling probation period.
-const LONGEST_PROBATION: Duration = Duration::from_secs(60);
+const MAX_PROBATION: Duration = Duration::from_secs(60);
 
 /// The master's view of its sync state set and of each slave's progress.
 #[derive(Debug, Clone)]
@@ -36,21 +36,21 @@ pub struct SyncSet {
     resumed: Option<Instant>,
     /// Members whose addition was requested at the current version. Only a new version clears this, because an older
     /// request may still be in flight after a response.
-    asked: BTreeSet<MemberId>,
+    pending_additions: BTreeSet<MemberId>,
     /// Members that are about to stop or cannot write to their store.
     unfit: BTreeSet<MemberId>,
-    followers: BTreeMap<MemberId, Follower>,
-    own: OwnEnd,
+    slaves: BTreeMap<MemberId, Slave>,
+    own: LocalOffsets,
     confirmed: u64,
 }
 
 #[derive(Debug, Clone)]
-struct Follower {
+struct Slave {
     /// Connection id; `None` after a disconnect.
     connection: Option<u64>,
-    life: u64,
+    incarnation: u64,
     sync: SyncState,
-    heard: Instant,
+    last_report: Instant,
     near_since: Option<Instant>,
     /// Acknowledgements already wait for this slave, although its addition is not requested yet. Under load it would
     /// otherwise never catch up.
@@ -60,7 +60,7 @@ struct Follower {
 
 /// End offsets of the master's own log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct OwnEnd {
+pub struct LocalOffsets {
     /// Offset up to which slaves can replicate.
     pub written: u64,
     /// Offset that counts as stored on the master: the written or the flushed offset.
@@ -77,19 +77,19 @@ pub struct SetChange {
     /// The requested set.
     pub set: BTreeSet<MemberId>,
     /// Members that have all confirmed data and are new or had an unclean shutdown, with their incarnations.
-    pub level: Vec<(MemberId, u64)>,
+    pub caught_up: Vec<(MemberId, u64)>,
 }
 
 /// Why a master cannot acknowledge sends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Stalled {
     /// The set is smaller than `minInSyncReplicas`.
-    #[error("{in_sync} members are in sync, {floor} must be (minInSyncReplicas)")]
+    #[error("{in_sync} members are in sync, {min_in_sync} must be (minInSyncReplicas)")]
     TooFew {
         /// Size of the set.
         in_sync: usize,
         /// The required size.
-        floor: usize,
+        min_in_sync: usize,
     },
     /// A member that must acknowledge is disconnected or lags.
     #[error(
@@ -112,10 +112,10 @@ impl SyncSet {
             policy: Policy::default(),
             lease_until: None,
             resumed: None,
-            asked: BTreeSet::new(),
+            pending_additions: BTreeSet::new(),
             unfit: BTreeSet::new(),
-            followers: BTreeMap::new(),
-            own: OwnEnd { written: epoch.begin, stored: 0 },
+            slaves: BTreeMap::new(),
+            own: LocalOffsets { written: epoch.begin, stored: 0 },
             confirmed: 0,
         }
     }
@@ -139,12 +139,12 @@ impl SyncSet {
             return;
         }
         for member in self.group.set.difference(&group.set).filter(|member| !self.unfit.contains(member)) {
-            if let Some(slow) = self.followers.get_mut(member).filter(|gone| gone.connection.is_some()) {
+            if let Some(slow) = self.slaves.get_mut(member).filter(|slave| slave.connection.is_some()) {
                 slow.on_too_slow();
             }
         }
         self.group = group.clone();
-        self.asked.clear();
+        self.pending_additions.clear();
     }
 
     /// Invalidates the lease after a machine suspend. Only a lease requested after `now` is valid.
@@ -166,48 +166,48 @@ impl SyncSet {
 
     /// Registers a slave that has the log up to `acked`. Discards the reports of its earlier connections.
     pub fn on_connect(&mut self, connection: u64, hello: Hello, acked: u64, now: Instant) {
-        let before = self.followers.get(&hello.member);
+        let before = self.slaves.get(&hello.member);
         let is_late = before.is_some_and(|before| before.connection > Some(connection));
         if hello.epoch != self.epoch.epoch || hello.member == self.master || is_late {
             return;
         }
-        let follower = Follower {
+        let slave = Slave {
             connection: Some(connection),
-            life: hello.life,
+            incarnation: hello.incarnation,
             sync: SyncState::on_connect(acked, self.own.written, now),
-            heard: now,
+            last_report: now,
             near_since: None,
             joining: false,
             probation: before.map_or(Duration::ZERO, |before| before.probation),
         };
-        self.followers.insert(hello.member, follower);
+        self.slaves.insert(hello.member, slave);
     }
 
     /// Records that a slave has the log up to `acked`.
     pub fn on_report(&mut self, connection: u64, acked: u64, now: Instant) {
-        if let Some(follower) = self.on(connection) {
-            follower.sync.on_report(acked);
-            follower.heard = now;
+        if let Some(slave) = self.by_connection(connection) {
+            slave.sync.on_report(acked);
+            slave.last_report = now;
         }
     }
 
     /// Marks a slave as disconnected.
     pub fn on_close(&mut self, connection: u64) {
-        if let Some(follower) = self.on(connection) {
-            (follower.connection, follower.joining) = (None, false);
+        if let Some(slave) = self.by_connection(connection) {
+            (slave.connection, slave.joining) = (None, false);
         }
     }
 
     /// Updates and returns the confirm offset, up to which every future master has the log. It never decreases. Call
     /// after every event and whenever the local log advances.
-    pub fn confirm(&mut self, own: OwnEnd, now: Instant) -> u64 {
+    pub fn confirm(&mut self, own: LocalOffsets, now: Instant) -> u64 {
         self.own = own;
-        self.followers.values_mut().for_each(|follower| follower.sync.on_written(own.written, now));
+        self.slaves.values_mut().for_each(|slave| slave.sync.on_written(own.written, now));
         if self.check_quorum(now).is_ok() {
-            let acked = |member| self.connected(member).map_or(0, |follower| follower.sync.acked());
-            let joining = self.followers.values().filter(|f| f.joining).map(|f| f.sync.acked());
-            let least = self.counted().map(acked).chain(joining).fold(own.stored, u64::min);
-            self.confirmed = self.confirmed.max(least);
+            let acked = |member| self.connected(member).map_or(0, |slave| slave.sync.acked());
+            let joining = self.slaves.values().filter(|slave| slave.joining).map(|slave| slave.sync.acked());
+            let min_acked = self.counted().map(acked).chain(joining).fold(own.stored, u64::min);
+            self.confirmed = self.confirmed.max(min_acked);
         }
         self.confirmed
     }
@@ -215,20 +215,20 @@ impl SyncSet {
     /// Checks which slaves outside the set have kept up long enough to join. Call several times a second.
     pub fn on_tick(&mut self, now: Instant) {
         let healthy = self.group.set.iter().filter(|member| self.keeps_up(**member, now)).count();
-        let (is_needed, silence) = (healthy < self.policy.floor, self.longest_silence());
-        for (member, follower) in &mut self.followers {
-            let lag = follower.sync.lag(self.own.written, NEAR, now);
+        let (is_needed, timeout) = (healthy < self.policy.min_in_sync, self.report_timeout());
+        for (member, slave) in &mut self.slaves {
+            let lag = slave.sync.lag(self.own.written, MAX_JOIN_LAG, now);
             // Without an incarnation, the controllers cannot identify the slave's process.
-            let is_near = lag.in_sync && follower.is_heard(silence, now) && follower.life > 0;
+            let is_near = lag.in_sync && slave.has_reported(timeout, now) && slave.incarnation > 0;
             if self.group.set.contains(member) || self.unfit.contains(member) {
-                (follower.joining, follower.near_since) = (false, None);
+                (slave.joining, slave.near_since) = (false, None);
             } else if is_near {
-                let since = *follower.near_since.get_or_insert(now);
-                follower.joining = is_needed || now >= since + follower.probation;
-            } else if follower.joining {
-                follower.on_too_slow();
+                let since = *slave.near_since.get_or_insert(now);
+                slave.joining = is_needed || now >= since + slave.probation;
+            } else if slave.joining {
+                slave.on_too_slow();
             } else {
-                follower.near_since = None;
+                slave.near_since = None;
             }
         }
     }
@@ -245,56 +245,59 @@ impl SyncSet {
 
     /// Returns the timeout for silent slaves while the master cannot acknowledge, otherwise `None`. A master that
     /// receives no reports must stop sending too, or its slaves would never detect the failure.
-    pub fn patience(&self, now: Instant) -> Option<Duration> {
-        self.check_writable(now).is_err().then(|| self.longest_silence())
+    pub fn stall_timeout(&self, now: Instant) -> Option<Duration> {
+        self.check_writable(now).is_err().then(|| self.report_timeout())
     }
 
     /// Returns the change that [`SyncSet::propose_change`] would request, without recording it.
     pub fn decide_change(&self, now: Instant) -> Option<SetChange> {
-        let GroupState { epoch, version, set: before, doubtful, .. } = &self.group;
+        let GroupState { epoch, version, set: before, unclean, .. } = &self.group;
         if before.is_empty() {
             return None;
         }
-        let is_news = |member, follower: &Follower| match before.contains(member) {
-            true => doubtful.contains(member),
-            false => follower.joining,
+        let needs_report = |member, slave: &Slave| match before.contains(member) {
+            true => unclean.contains(member),
+            false => slave.joining,
         };
-        let level = self.followers.iter().filter(|(member, f)| is_news(member, f) && self.is_level(f));
-        let level: Vec<_> = level.map(|(member, follower)| (*member, follower.life)).collect();
+        let caught_up = self
+            .slaves
+            .iter()
+            .filter(|(member, slave)| needs_report(member, slave) && self.is_caught_up(slave));
+        let caught_up: Vec<_> = caught_up.map(|(member, slave)| (*member, slave.incarnation)).collect();
         let mut set = before.clone();
-        set.extend(level.iter().map(|(member, _)| *member));
+        set.extend(caught_up.iter().map(|(member, _)| *member));
         // Remove disconnected members first: if not all may be removed, one that is only slow is more useful.
-        let mut failing: Vec<_> = before.iter().filter(|member| self.fails(**member, now)).collect();
-        failing.sort_by_key(|member| self.connected(**member).map(|follower| follower.heard));
-        for member in failing.into_iter().take(set.len().saturating_sub(self.policy.floor)) {
+        let mut failing: Vec<_> = before.iter().filter(|member| self.should_remove(**member, now)).collect();
+        failing.sort_by_key(|member| self.connected(**member).map(|slave| slave.last_report));
+        for member in failing.into_iter().take(set.len().saturating_sub(self.policy.min_in_sync)) {
             set.remove(member);
         }
         // Requesting an unchanged set creates a new version, which cancels pending additions.
-        let is_due = set != *before || !level.is_empty() || !self.asked.is_empty();
-        is_due.then_some(SetChange { epoch: *epoch, version: *version, set, level })
+        let is_due = set != *before || !caught_up.is_empty() || !self.pending_additions.is_empty();
+        is_due.then_some(SetChange { epoch: *epoch, version: *version, set, caught_up })
     }
 
     /// Returns the change to request from the controllers, if any. Added members count for confirmation from this call
     /// on.
-    pub fn ask(&mut self, now: Instant) -> Option<SetChange> {
+    pub fn propose_change(&mut self, now: Instant) -> Option<SetChange> {
         let change = self.decide_change(now)?;
-        self.asked.extend(change.set.difference(&self.group.set));
+        self.pending_additions.extend(change.set.difference(&self.group.set));
         Some(change)
     }
 
     /// Returns the members that could become the master, longest log first.
     pub fn successors(&self, now: Instant) -> Vec<MemberId> {
-        let sound =
-            self.group.set.difference(&self.group.doubtful).copied().filter(|m| !self.unfit.contains(m));
-        let mut fit: Vec<_> = sound.filter(|m| *m != self.master && self.keeps_up(*m, now)).collect();
-        fit.sort_by_key(|member| std::cmp::Reverse(self.connected(*member).map(|f| f.sync.acked())));
+        let eligible =
+            self.group.set.difference(&self.group.unclean).copied().filter(|m| !self.unfit.contains(m));
+        let mut fit: Vec<_> = eligible.filter(|m| *m != self.master && self.keeps_up(*m, now)).collect();
+        fit.sort_by_key(|member| std::cmp::Reverse(self.connected(*member).map(|slave| slave.sync.acked())));
         fit
     }
 
     fn check_quorum(&self, now: Instant) -> Result<(), Stalled> {
-        let (in_sync, floor) = (self.group.set.len(), self.policy.floor.max(1));
-        if in_sync < floor {
-            return Err(Stalled::TooFew { in_sync, floor });
+        let (in_sync, min_in_sync) = (self.group.set.len(), self.policy.min_in_sync.max(1));
+        if in_sync < min_in_sync {
+            return Err(Stalled::TooFew { in_sync, min_in_sync });
         }
         match self.needs_lease() && self.lease_until.is_none_or(|until| now >= until) {
             true => Err(Stalled::NoLease),
@@ -303,50 +306,50 @@ impl SyncSet {
     }
 
     fn counted(&self) -> impl Iterator<Item = MemberId> {
-        self.group.set.iter().chain(&self.asked).copied().filter(|member| *member != self.master)
+        self.group.set.iter().chain(&self.pending_additions).copied().filter(|member| *member != self.master)
     }
 
     /// Also requires the epoch's start: earlier masters acknowledged data before it, which this master may not have
     /// confirmed yet.
-    fn is_level(&self, follower: &Follower) -> bool {
-        let has_all = follower.sync.acked() >= self.confirmed.max(self.epoch.begin);
-        has_all && follower.connection.is_some() && follower.life > 0
+    fn is_caught_up(&self, slave: &Slave) -> bool {
+        let has_all = slave.sync.acked() >= self.confirmed.max(self.epoch.begin);
+        has_all && slave.connection.is_some() && slave.incarnation > 0
     }
 
     fn keeps_up(&self, member: MemberId, now: Instant) -> bool {
-        let in_time = |follower: &Follower| {
-            follower.is_heard(self.longest_silence(), now)
-                && follower.sync.lag(self.own.written, MAX_HOLD_UP, now).time <= MAX_HOLD_UP
+        let in_time = |slave: &Slave| {
+            slave.has_reported(self.report_timeout(), now)
+                && slave.sync.lag(self.own.written, MAX_ACK_DELAY, now).time <= MAX_ACK_DELAY
         };
-        member == self.master || self.followers.get(&member).is_some_and(in_time)
+        member == self.master || self.slaves.get(&member).is_some_and(in_time)
     }
 
-    fn fails(&self, member: MemberId, now: Instant) -> bool {
-        let may_be_coming = !self.followers.contains_key(&member) && now < self.began + MAX_HOLD_UP;
-        self.unfit.contains(&member) || (!may_be_coming && !self.keeps_up(member, now))
+    fn should_remove(&self, member: MemberId, now: Instant) -> bool {
+        let may_still_connect = !self.slaves.contains_key(&member) && now < self.began + MAX_ACK_DELAY;
+        self.unfit.contains(&member) || (!may_still_connect && !self.keeps_up(member, now))
     }
 
-    fn longest_silence(&self) -> Duration {
+    fn report_timeout(&self) -> Duration {
         Duration::from_millis(self.policy.election_timeout_ms)
     }
 
-    fn connected(&self, member: MemberId) -> Option<&Follower> {
-        self.followers.get(&member).filter(|follower| follower.connection.is_some())
+    fn connected(&self, member: MemberId) -> Option<&Slave> {
+        self.slaves.get(&member).filter(|slave| slave.connection.is_some())
     }
 
-    fn on(&mut self, connection: u64) -> Option<&mut Follower> {
-        self.followers.values_mut().find(|follower| follower.connection == Some(connection))
+    fn by_connection(&mut self, connection: u64) -> Option<&mut Slave> {
+        self.slaves.values_mut().find(|slave| slave.connection == Some(connection))
     }
 }
 
-impl Follower {
-    fn is_heard(&self, within: Duration, now: Instant) -> bool {
-        self.connection.is_some() && now < self.heard + within
+impl Slave {
+    fn has_reported(&self, within: Duration, now: Instant) -> bool {
+        self.connection.is_some() && now < self.last_report + within
     }
 
     fn on_too_slow(&mut self) {
         (self.joining, self.near_since) = (false, None);
-        self.probation = (self.probation * 2).clamp(FIRST_PROBATION, LONGEST_PROBATION);
+        self.probation = (self.probation * 2).clamp(MIN_PROBATION, MAX_PROBATION);
     }
 }
 
@@ -355,120 +358,127 @@ mod tests {
     use super::*;
 
     /// Member 0 is the master of epoch 2, which starts at offset 100. Connection ids equal member ids.
-    struct Story {
+    struct Scenario {
         set: SyncSet,
-        floor: usize,
+        min_in_sync: usize,
         now: Instant,
     }
 
-    impl Story {
-        fn new(floor: usize, members: &[MemberId]) -> Story {
+    impl Scenario {
+        fn new(min_in_sync: usize, members: &[MemberId]) -> Scenario {
             let now = Instant::now();
-            let mut story = Story { set: SyncSet::new(0, Epoch { epoch: 2, begin: 100 }, now), floor, now };
-            story.told(1, members);
-            story
+            let mut scenario =
+                Scenario { set: SyncSet::new(0, Epoch { epoch: 2, begin: 100 }, now), min_in_sync, now };
+            scenario.assign(1, members);
+            scenario
         }
 
-        fn told(&mut self, version: u64, members: &[MemberId]) {
+        fn assign(&mut self, version: u64, members: &[MemberId]) {
             let set = members.iter().copied().collect();
             let group = GroupState { epoch: 2, version, set, ..GroupState::default() };
-            let policy = Policy { floor: self.floor, replicas: 3, ..Policy::default() };
+            let policy = Policy { min_in_sync: self.min_in_sync, replicas: 3, ..Policy::default() };
             self.set
                 .on_assignment(&Assignment { group, policy, lease: true, ..Default::default() }, self.now);
         }
 
-        fn connects(&mut self, member: MemberId, acked: u64) {
-            self.set.on_connect(member.into(), Hello { member, life: 7, epoch: 2 }, acked, self.now);
+        fn connect(&mut self, member: MemberId, acked: u64) {
+            self.set.on_connect(member.into(), Hello { member, incarnation: 7, epoch: 2 }, acked, self.now);
         }
 
         fn confirmed(&mut self, written: u64) -> u64 {
-            self.set.confirm(OwnEnd { written, stored: written }, self.now)
+            self.set.confirm(LocalOffsets { written, stored: written }, self.now)
         }
 
-        fn asks_after(&mut self, ms: u64) -> Option<Vec<MemberId>> {
+        fn proposal_after(&mut self, ms: u64) -> Option<Vec<MemberId>> {
             self.now += Duration::from_millis(ms);
             self.set.on_tick(self.now);
-            self.set.ask(self.now).map(|change| change.set.into_iter().collect())
+            self.set.propose_change(self.now).map(|change| change.set.into_iter().collect())
         }
     }
 
     #[test]
-    fn a_member_that_went_counts_until_controllers_agree_and_stays_at_the_floor() {
-        let mut story = Story::new(2, &[0, 1, 2]);
-        story.connects(1, 200);
-        story.connects(2, 150);
-        assert_eq!(story.confirmed(200), 150);
-        story.set.on_close(2);
-        assert_eq!((story.asks_after(0), story.confirmed(200)), (Some(vec![0, 1]), 150));
-        story.told(2, &[0, 1]);
-        assert_eq!(story.confirmed(200), 200);
-        story.set.on_close(1);
-        assert_eq!(story.asks_after(0), None);
-        assert_eq!(story.set.check_writable(story.now), Err(Stalled::WaitsFor(1)));
+    fn disconnected_member_counts_until_removed_and_set_keeps_its_minimum_size() {
+        let mut scenario = Scenario::new(2, &[0, 1, 2]);
+        scenario.connect(1, 200);
+        scenario.connect(2, 150);
+        assert_eq!(scenario.confirmed(200), 150);
+        scenario.set.on_close(2);
+        assert_eq!((scenario.proposal_after(0), scenario.confirmed(200)), (Some(vec![0, 1]), 150));
+        scenario.assign(2, &[0, 1]);
+        assert_eq!(scenario.confirmed(200), 200);
+        scenario.set.on_close(1);
+        assert_eq!(scenario.proposal_after(0), None);
+        assert_eq!(scenario.set.check_writable(scenario.now), Err(Stalled::WaitsFor(1)));
     }
 
     #[test]
     fn an_addition_counts_from_its_request_until_there_is_a_new_version() {
-        let mut story = Story::new(1, &[0]);
-        story.connects(1, 100);
-        assert_eq!(story.asks_after(0), Some(vec![0, 1]));
-        story.set.on_close(1);
-        story.told(1, &[0]);
-        assert_eq!((story.confirmed(200), story.asks_after(0)), (0, Some(vec![0])));
-        story.told(2, &[0]);
-        assert_eq!(story.confirmed(200), 200);
+        let mut scenario = Scenario::new(1, &[0]);
+        scenario.connect(1, 100);
+        assert_eq!(scenario.proposal_after(0), Some(vec![0, 1]));
+        scenario.set.on_close(1);
+        scenario.assign(1, &[0]);
+        assert_eq!((scenario.confirmed(200), scenario.proposal_after(0)), (0, Some(vec![0])));
+        scenario.assign(2, &[0]);
+        assert_eq!(scenario.confirmed(200), 200);
     }
 
     #[test]
-    fn acknowledgements_wait_for_a_follower_that_is_always_one_batch_behind() {
-        let mut story = Story::new(1, &[0]);
-        story.connects(1, 100);
-        assert_eq!((story.confirmed(200), story.asks_after(10), story.confirmed(300)), (200, None, 200));
-        story.set.on_report(1, 200, story.now);
-        assert_eq!(story.asks_after(10), Some(vec![0, 1]));
+    fn acks_wait_for_a_joining_slave_that_is_always_one_batch_behind() {
+        let mut scenario = Scenario::new(1, &[0]);
+        scenario.connect(1, 100);
+        assert_eq!(
+            (scenario.confirmed(200), scenario.proposal_after(10), scenario.confirmed(300)),
+            (200, None, 200)
+        );
+        scenario.set.on_report(1, 200, scenario.now);
+        assert_eq!(scenario.proposal_after(10), Some(vec![0, 1]));
     }
 
     #[test]
     fn a_slow_member_leaves_after_a_second_and_is_on_probation() {
-        let mut story = Story::new(1, &[0, 1]);
-        story.connects(1, 100);
-        story.confirmed(200);
-        assert_eq!((story.asks_after(1_000), story.asks_after(1)), (None, Some(vec![0])));
-        story.told(2, &[0]);
-        story.set.on_report(1, 200, story.now);
-        assert_eq!((story.asks_after(0), story.asks_after(1_000)), (None, Some(vec![0, 1])));
+        let mut scenario = Scenario::new(1, &[0, 1]);
+        scenario.connect(1, 100);
+        scenario.confirmed(200);
+        assert_eq!((scenario.proposal_after(1_000), scenario.proposal_after(1)), (None, Some(vec![0])));
+        scenario.assign(2, &[0]);
+        scenario.set.on_report(1, 200, scenario.now);
+        assert_eq!((scenario.proposal_after(0), scenario.proposal_after(1_000)), (None, Some(vec![0, 1])));
     }
 
     #[test]
-    fn a_member_that_is_about_to_stop_leaves_without_a_pause_and_returns_without_probation() {
-        let mut story = Story::new(1, &[0, 1]);
-        story.connects(1, 100);
-        story.set.on_unfit(&[1].into());
-        assert_eq!((story.asks_after(0), story.set.check_writable(story.now)), (Some(vec![0]), Ok(())));
-        story.told(2, &[0]);
-        assert_eq!(story.asks_after(0), None);
-        story.set.on_unfit(&[].into());
-        assert_eq!(story.asks_after(0), Some(vec![0, 1]));
+    fn stopping_member_leaves_without_stalling_and_rejoins_without_probation() {
+        let mut scenario = Scenario::new(1, &[0, 1]);
+        scenario.connect(1, 100);
+        scenario.set.on_unfit(&[1].into());
+        assert_eq!(
+            (scenario.proposal_after(0), scenario.set.check_writable(scenario.now)),
+            (Some(vec![0]), Ok(()))
+        );
+        scenario.assign(2, &[0]);
+        assert_eq!(scenario.proposal_after(0), None);
+        scenario.set.on_unfit(&[].into());
+        assert_eq!(scenario.proposal_after(0), Some(vec![0, 1]));
     }
 
     #[test]
-    fn after_a_suspension_only_a_lease_that_was_asked_for_since_holds() {
-        let mut story = Story::new(1, &[0]);
-        story.set.on_resumed(story.now);
-        story.told(1, &[0]);
-        assert_eq!(story.confirmed(200), 0);
-        story.now += Duration::from_millis(1);
-        story.told(1, &[0]);
-        assert_eq!(story.confirmed(200), 200);
+    fn lease_requested_before_a_suspension_is_invalid() {
+        let mut scenario = Scenario::new(1, &[0]);
+        scenario.set.on_resumed(scenario.now);
+        scenario.assign(1, &[0]);
+        assert_eq!(scenario.confirmed(200), 0);
+        scenario.now += Duration::from_millis(1);
+        scenario.assign(1, &[0]);
+        assert_eq!(scenario.confirmed(200), 200);
     }
 
     #[test]
     fn only_a_master_that_is_alone_needs_its_lease() {
         for (members, want) in [(&[0][..], 0), (&[0, 1], 200)] {
-            let mut story = Story::new(1, members);
-            story.now += Duration::from_secs(2);
-            story.connects(1, 200);
-            assert_eq!(story.confirmed(200), want, "{members:?}");
+            let mut scenario = Scenario::new(1, members);
+            scenario.now += Duration::from_secs(2);
+            scenario.connect(1, 200);
+            assert_eq!(scenario.confirmed(200), want, "{members:?}");
         }
     }
 }

@@ -14,7 +14,7 @@ pub struct SyncState {
     /// The latest observed end of the log.
     seen: End,
     /// An earlier end of the log that the slave has not reached yet.
-    mark: Option<End>,
+    target: Option<End>,
     /// The latest time at which the slave is known to have been caught up; `None` if never since it connected.
     caught_up_at: Option<Instant>,
     connected_at: Instant,
@@ -46,7 +46,7 @@ impl SyncState {
         SyncState {
             acked,
             seen,
-            mark: behind.then_some(seen),
+            target: behind.then_some(seen),
             caught_up_at: (!behind).then_some(now),
             connected_at: now,
         }
@@ -60,18 +60,18 @@ impl SyncState {
         }
         self.seen = End { offset: written.max(self.seen.offset), at: now };
         if self.acked < self.seen.offset {
-            self.mark.get_or_insert(self.seen);
+            self.target.get_or_insert(self.seen);
         }
     }
 
     /// Records the slave's offset. Ignores a lower offset than before.
     pub fn on_report(&mut self, acked: u64) {
         self.acked = self.acked.max(acked);
-        if let Some(mark) = self.mark
-            && self.acked >= mark.offset
+        if let Some(target) = self.target
+            && self.acked >= target.offset
         {
-            self.caught_up_at = Some(mark.at);
-            self.mark = (self.acked < self.seen.offset).then_some(self.seen);
+            self.caught_up_at = Some(target.at);
+            self.target = (self.acked < self.seen.offset).then_some(self.seen);
         }
     }
 
@@ -113,7 +113,7 @@ mod tests {
     use Event::{Report, Written};
 
     /// Returns the lag as (bytes, seconds, in sync). `connect` is (acked, log end) and `query` is (second, log end).
-    fn lag(connect: (u64, u64), events: &[(u64, Event)], asked: (u64, u64)) -> (u64, u64, bool) {
+    fn lag(connect: (u64, u64), events: &[(u64, Event)], query: (u64, u64)) -> (u64, u64, bool) {
         let begin = Instant::now();
         let at = |s| begin + Duration::from_secs(s);
         let mut state = SyncState::on_connect(connect.0, connect.1, begin);
@@ -123,18 +123,18 @@ mod tests {
                 Report(acked) => state.on_report(*acked),
             }
         }
-        let lag = state.lag(asked.1, MAX_LAG, at(asked.0));
+        let lag = state.lag(query.1, MAX_LAG, at(query.0));
         (lag.bytes, lag.time.as_secs(), lag.in_sync)
     }
 
     #[test]
-    fn lag_is_the_time_since_it_had_everything() {
-        for (name, connect, events, asked, want) in [
-            ("has all at once", (100, 100), &[][..], (50, 100), (0, 0, true)),
-            ("nothing there", (0, 0), &[], (50, 0), (0, 0, true)),
-            ("comes behind", (0, 100), &[], (10, 100), (100, 10, false)),
+    fn lag_is_the_time_since_last_caught_up() {
+        for (name, connect, events, query, want) in [
+            ("connects caught up", (100, 100), &[][..], (50, 100), (0, 0, true)),
+            ("empty log", (0, 0), &[], (50, 0), (0, 0, true)),
+            ("connects with a lag", (0, 100), &[], (10, 100), (100, 10, false)),
             ("never reached it", (0, 100), &[(5, Report(99))], (6, 100), (1, 6, false)),
-            ("reached the mark of its coming", (0, 100), &[(5, Report(100))], (6, 100), (0, 0, true)),
+            ("reached the end at connect time", (0, 100), &[(5, Report(100))], (6, 100), (0, 0, true)),
             (
                 "reached the end of second 0 while the log grew",
                 (0, 100),
@@ -150,7 +150,7 @@ mod tests {
                 (100, 4, true),
             ),
             ("a pause is no lag", (100, 100), &[(3600, Written(200))], (3602, 200), (100, 2, true)),
-            ("not looked at since the growth", (100, 100), &[], (3600, 200), (100, 0, true)),
+            ("growth not observed yet", (100, 100), &[], (3600, 200), (100, 0, true)),
             (
                 "late for longer than allowed",
                 (100, 100),
@@ -168,7 +168,7 @@ mod tests {
             ),
             ("reports do not go back", (100, 100), &[(1, Report(50))], (2, 100), (0, 0, true)),
         ] {
-            assert_eq!(lag(connect, events, asked), want, "{name}");
+            assert_eq!(lag(connect, events, query), want, "{name}");
         }
     }
 

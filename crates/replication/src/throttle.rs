@@ -11,13 +11,13 @@ const BURST: Duration = Duration::from_millis(100);
 pub struct Throttle {
     bytes_per_second: Option<u64>,
     /// When all reservations so far are used up at the configured rate.
-    paid_at: Option<Instant>,
+    reserved_until: Option<Instant>,
 }
 
 impl Throttle {
     /// Creates a throttle. `None` or 0 means unlimited.
     pub fn new(bytes_per_second: Option<u64>) -> Throttle {
-        Throttle { bytes_per_second: bytes_per_second.filter(|rate| *rate > 0), paid_at: None }
+        Throttle { bytes_per_second: bytes_per_second.filter(|rate| *rate > 0), reserved_until: None }
     }
 
     /// Changes the rate and cancels all earlier reservations.
@@ -26,11 +26,11 @@ impl Throttle {
     }
 
     /// Reserves capacity for `bytes` and returns when they may be sent; `None` means immediately.
-    pub fn book(&mut self, bytes: usize, now: Instant) -> Option<Instant> {
+    pub fn reserve(&mut self, bytes: usize, now: Instant) -> Option<Instant> {
         let rate = self.bytes_per_second?;
         let earliest = now.checked_sub(BURST).unwrap_or(now);
-        let start = self.paid_at.map_or(earliest, |at| at.max(earliest));
-        self.paid_at = Some(start + Duration::from_secs_f64(bytes as f64 / rate as f64));
+        let start = self.reserved_until.map_or(earliest, |at| at.max(earliest));
+        self.reserved_until = Some(start + Duration::from_secs_f64(bytes as f64 / rate as f64));
         (start > now).then_some(start)
     }
 }
@@ -40,17 +40,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn without_a_rate_everything_goes_at_once() {
+    fn no_rate_means_unlimited() {
         let now = Instant::now();
         for rate in [None, Some(0)] {
             let mut throttle = Throttle::new(rate);
-            assert_eq!(throttle.book(usize::MAX, now), None);
-            assert_eq!(throttle.book(usize::MAX, now), None);
+            assert_eq!(throttle.reserve(usize::MAX, now), None);
+            assert_eq!(throttle.reserve(usize::MAX, now), None);
         }
     }
 
     #[test]
-    fn bytes_wait_until_those_before_them_are_paid_for() {
+    fn bytes_wait_for_earlier_reservations() {
         let begin = Instant::now() + Duration::from_secs(1);
         let ms = |n| begin + Duration::from_millis(n);
         let mut throttle = Throttle::new(Some(1000));
@@ -65,17 +65,17 @@ mod tests {
             (5000, 1, Some(5100)),
             (5101, 1, None),
         ] {
-            assert_eq!(throttle.book(bytes, ms(at)), want.map(ms), "{bytes} bytes at {at}");
+            assert_eq!(throttle.reserve(bytes, ms(at)), want.map(ms), "{bytes} bytes at {at}");
         }
     }
 
     #[test]
-    fn over_a_long_time_the_rate_is_kept() {
+    fn long_term_rate_matches_the_limit() {
         let begin = Instant::now() + Duration::from_secs(1);
         let mut throttle = Throttle::new(Some(1 << 20));
         let (mut now, mut sent) = (begin, 0u64);
         while now < begin + Duration::from_secs(60) {
-            now = throttle.book(100_000, now).unwrap_or(now);
+            now = throttle.reserve(100_000, now).unwrap_or(now);
             sent += 100_000;
         }
         let allowed = 60 * (1 << 20);
@@ -83,14 +83,14 @@ mod tests {
     }
 
     #[test]
-    fn a_new_rate_forgets_what_was_booked() {
+    fn rate_change_cancels_reservations() {
         let now = Instant::now() + Duration::from_secs(1);
         let mut throttle = Throttle::new(Some(1));
-        assert_eq!(throttle.book(1_000_000, now), None);
-        assert!(throttle.book(1, now).is_some());
+        assert_eq!(throttle.reserve(1_000_000, now), None);
+        assert!(throttle.reserve(1, now).is_some());
         throttle.set(Some(1000));
-        assert_eq!(throttle.book(1, now), None);
+        assert_eq!(throttle.reserve(1, now), None);
         throttle.set(None);
-        assert_eq!(throttle.book(1_000_000, now), None);
+        assert_eq!(throttle.reserve(1_000_000, now), None);
     }
 }

@@ -13,16 +13,16 @@
 //! | master to slave, after `size` | confirmed u64 | offset up to which consumers may read |
 
 /// Size of a slave's offset report.
-pub const REPORT: usize = 8;
+pub const REPORT_LEN: usize = 8;
 /// Size of a frame header.
-pub const HEAD: usize = 12;
+pub const HEADER_LEN: usize = 12;
 /// Maximum size of a frame's body, limited by the buffer of a Java slave.
 pub const MAX_BODY: usize = 4 << 20;
 
 /// Size of an encoded [`Hello`].
-pub const HELLO: usize = 24;
+pub const HELLO_LEN: usize = 24;
 /// Size of the confirm offset that extends the frame header in controller mode.
-pub const CONFIRMED: usize = 8;
+pub const CONFIRMED_LEN: usize = 8;
 /// Prefix of a handshake. No valid report starts with it.
 const MAGIC: [u8; 4] = [0xFF, b'G', b'E', 1];
 
@@ -32,7 +32,7 @@ pub struct Hello {
     /// The slave's member id in the broker group.
     pub member: u32,
     /// Identifies the member's process; 0 if no controller has registered it.
-    pub life: u64,
+    pub incarnation: u64,
     /// The epoch that the slave has accepted. Its log is a prefix of the log of that epoch's master.
     pub epoch: u64,
 }
@@ -40,21 +40,22 @@ pub struct Hello {
 impl Hello {
     /// Returns the wire encoding.
     pub fn encode(self) -> Vec<u8> {
-        [&MAGIC[..], &self.member.to_be_bytes(), &self.life.to_be_bytes(), &self.epoch.to_be_bytes()].concat()
+        [&MAGIC[..], &self.member.to_be_bytes(), &self.incarnation.to_be_bytes(), &self.epoch.to_be_bytes()]
+            .concat()
     }
 
     /// Decodes a handshake; `None` if the magic bytes do not match.
-    pub fn decode(bytes: &[u8; HELLO]) -> Option<Hello> {
+    pub fn decode(bytes: &[u8; HELLO_LEN]) -> Option<Hello> {
         let (member, rest) = bytes.strip_prefix(&MAGIC)?.split_first_chunk()?;
-        let (life, epoch) =
+        let (incarnation, epoch) =
             (u64::from_be_bytes(*rest.first_chunk()?), u64::from_be_bytes(*rest.last_chunk()?));
-        Some(Hello { member: u32::from_be_bytes(*member), life, epoch })
+        Some(Hello { member: u32::from_be_bytes(*member), incarnation, epoch })
     }
 }
 
 /// Header that precedes a frame's body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct FrameHead {
+pub struct FrameHeader {
     /// Physical offset of the body.
     pub offset: u64,
     /// Size of the body in bytes.
@@ -89,16 +90,16 @@ pub enum Malformed {
 }
 
 /// Encodes a frame header.
-pub fn encode_head(head: FrameHead) -> [u8; HEAD] {
-    let mut bytes = [0; HEAD];
+pub fn encode_header(head: FrameHeader) -> [u8; HEADER_LEN] {
+    let mut bytes = [0; HEADER_LEN];
     bytes[..8].copy_from_slice(&head.offset.to_be_bytes());
     bytes[8..].copy_from_slice(&(head.size as u32).to_be_bytes());
     bytes
 }
 
 /// Decodes the frame header at the start of `bytes`.
-pub fn decode_head(bytes: &[u8]) -> Decoded<FrameHead> {
-    let Some(([a, b, c, d, e, f, g, h, i, j, k, l], _)) = bytes.split_first_chunk::<HEAD>() else {
+pub fn decode_header(bytes: &[u8]) -> Decoded<FrameHeader> {
+    let Some(([a, b, c, d, e, f, g, h, i, j, k, l], _)) = bytes.split_first_chunk::<HEADER_LEN>() else {
         return Decoded::NeedMore;
     };
     let offset = i64::from_be_bytes([*a, *b, *c, *d, *e, *f, *g, *h]);
@@ -109,19 +110,19 @@ pub fn decode_head(bytes: &[u8]) -> Decoded<FrameHead> {
     if size < 0 || size as usize > MAX_BODY {
         return Decoded::Malformed(Malformed::Size { offset, size });
     }
-    Decoded::Value(FrameHead { offset: offset as u64, size: size as usize })
+    Decoded::Value(FrameHeader { offset: offset as u64, size: size as usize })
 }
 
 /// Encodes an offset report.
-pub fn encode_report(offset: u64) -> [u8; REPORT] {
+pub fn encode_report(offset: u64) -> [u8; REPORT_LEN] {
     offset.to_be_bytes()
 }
 
 /// Decodes the last complete report in `bytes`, which supersedes the earlier ones. `bytes` must start at a report
 /// boundary. Returns the offset and the number of bytes consumed.
 pub fn decode_last_report(bytes: &[u8]) -> Decoded<(u64, usize)> {
-    let whole = bytes.len() - bytes.len() % REPORT;
-    let Some((_, report)) = bytes[..whole].split_last_chunk::<REPORT>() else { return Decoded::NeedMore };
+    let whole = bytes.len() - bytes.len() % REPORT_LEN;
+    let Some((_, report)) = bytes[..whole].split_last_chunk::<REPORT_LEN>() else { return Decoded::NeedMore };
     match i64::from_be_bytes(*report) {
         offset if offset < 0 => Decoded::Malformed(Malformed::Offset(offset)),
         offset => Decoded::Value((offset as u64, whole)),
@@ -133,33 +134,33 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_head_is_an_offset_and_a_size() {
-        let head = FrameHead { offset: 0x0102_0304_0506_0708, size: 0x0009_0A0B };
+    fn header_is_an_offset_and_a_size() {
+        let head = FrameHeader { offset: 0x0102_0304_0506_0708, size: 0x0009_0A0B };
         let golden = [1, 2, 3, 4, 5, 6, 7, 8, 0, 9, 10, 11];
-        assert_eq!(encode_head(head), golden);
-        assert_eq!(decode_head(&golden), Decoded::Value(head));
-        assert_eq!(decode_head(&[&golden[..], b"body"].concat()), Decoded::Value(head));
-        for cut in 0..HEAD {
-            assert_eq!(decode_head(&golden[..cut]), Decoded::NeedMore, "cut at {cut}");
+        assert_eq!(encode_header(head), golden);
+        assert_eq!(decode_header(&golden), Decoded::Value(head));
+        assert_eq!(decode_header(&[&golden[..], b"body"].concat()), Decoded::Value(head));
+        for cut in 0..HEADER_LEN {
+            assert_eq!(decode_header(&golden[..cut]), Decoded::NeedMore, "cut at {cut}");
         }
     }
 
     #[test]
-    fn a_heartbeat_is_a_head_of_size_0() {
-        let head = FrameHead { offset: 1 << 30, size: 0 };
-        assert_eq!(encode_head(head), [0, 0, 0, 0, 0x40, 0, 0, 0, 0, 0, 0, 0]);
-        assert_eq!(decode_head(&encode_head(head)), Decoded::Value(head));
+    fn heartbeat_is_a_header_with_size_0() {
+        let head = FrameHeader { offset: 1 << 30, size: 0 };
+        assert_eq!(encode_header(head), [0, 0, 0, 0, 0x40, 0, 0, 0, 0, 0, 0, 0]);
+        assert_eq!(decode_header(&encode_header(head)), Decoded::Value(head));
     }
 
     #[test]
-    fn heads_that_nobody_sends_are_malformed() {
+    fn out_of_range_headers_are_malformed() {
         let head = |offset: i64, size: i32| {
             let mut bytes = offset.to_be_bytes().to_vec();
             bytes.extend_from_slice(&size.to_be_bytes());
-            decode_head(&bytes)
+            decode_header(&bytes)
         };
         let max = MAX_BODY as i32;
-        assert_eq!(head(7, max), Decoded::Value(FrameHead { offset: 7, size: MAX_BODY }));
+        assert_eq!(head(7, max), Decoded::Value(FrameHeader { offset: 7, size: MAX_BODY }));
         for (offset, size, why) in [
             (-1, 0, Malformed::Offset(-1)),
             (i64::MIN, 1, Malformed::Offset(i64::MIN)),
@@ -172,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn of_many_reports_the_last_whole_one_counts() {
+    fn last_complete_report_wins() {
         let mut bytes = Vec::new();
         assert_eq!(decode_last_report(&bytes), Decoded::NeedMore);
         bytes.extend_from_slice(&[0, 0, 0, 0, 0, 0, 1, 2]);

@@ -6,8 +6,8 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use replication::wire::{self, Decoded, HEAD};
-use replication::{Leader, LeaderConfig};
+use replication::wire::{self, Decoded, HEADER_LEN};
+use replication::{Master, MasterConfig};
 use testkit::wait::DEADLINE;
 use testkit::wait::asynchronous::until;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -16,36 +16,36 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use crate::support::Site;
+use crate::support::TestStore;
 
-struct Serving {
-    site: Site,
-    leader: Arc<Leader>,
+struct TestMaster {
+    site: TestStore,
+    master: Arc<Master>,
     addr: SocketAddr,
     stop: watch::Sender<bool>,
     task: JoinHandle<()>,
 }
 
-impl Serving {
-    async fn start(site: Site, config: LeaderConfig) -> Serving {
-        let leader = Leader::new(site.store.clone(), config);
+impl TestMaster {
+    async fn start(site: TestStore, config: MasterConfig) -> TestMaster {
+        let master = Master::new(site.store.clone(), config);
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let addr = listener.local_addr().unwrap();
         let stop = watch::Sender::new(false);
-        let task = tokio::spawn(leader.clone().serve(listener.into(), stop.subscribe()));
-        Serving { site, leader, addr, stop, task }
+        let task = tokio::spawn(master.clone().serve(listener.into(), stop.subscribe()));
+        TestMaster { site, master, addr, stop, task }
     }
 
-    async fn follower(&self, report: u64) -> TcpStream {
-        let count = self.leader.followers().len();
+    async fn slave(&self, report: u64) -> TcpStream {
+        let count = self.master.slaves().len();
         let mut stream = TcpStream::connect(self.addr).await.unwrap();
         send_report(&mut stream, report).await;
-        until("the follower to be known", async || self.leader.followers().len() > count).await;
+        until("the slave to be registered", async || self.master.slaves().len() > count).await;
         stream
     }
 
-    fn required(members: usize) -> LeaderConfig {
-        LeaderConfig { required_acks: members, ..LeaderConfig::default() }
+    fn required(members: usize) -> MasterConfig {
+        MasterConfig { required_acks: members, ..MasterConfig::default() }
     }
 }
 
@@ -57,9 +57,11 @@ async fn send_report(stream: &mut TcpStream, offset: u64) {
 async fn read_to(stream: &mut TcpStream, end: u64) -> Vec<u8> {
     let (mut next, mut bytes) = (0, Vec::new());
     while next < end {
-        let mut head = [0; HEAD];
+        let mut head = [0; HEADER_LEN];
         stream.read_exact(&mut head).await.unwrap();
-        let Decoded::Value(head) = wire::decode_head(&head) else { panic!("{head:?} is no head") };
+        let Decoded::Value(head) = wire::decode_header(&head) else {
+            panic!("{head:?} is not a frame header")
+        };
         let begin = bytes.len();
         bytes.resize(begin + head.size, 0);
         stream.read_exact(&mut bytes[begin..]).await.unwrap();
@@ -74,7 +76,7 @@ async fn wait_for(replicated: &mut watch::Receiver<u64>, wanted: u64) {
 }
 
 #[tokio::test]
-async fn as_many_members_as_required_confirm() {
+async fn replicated_offset_requires_the_configured_members() {
     // Acks of up to three slaves for a log of 1000 bytes, and the confirmed offset for 1 to 4 required members. With 1
     // the offset need not advance, but here the reports advance it.
     for (acks, confirmed) in [
@@ -84,19 +86,19 @@ async fn as_many_members_as_required_confirm() {
         (&[1000, 1000, 1000], [1000, 1000, 1000, 1000]),
     ] {
         for (required, want) in (1..).zip(confirmed) {
-            let serving = Serving::start(Site::new(4096), Serving::required(required)).await;
-            let mut replicated = serving.leader.replicated();
-            let mut followers = Vec::new();
+            let server = TestMaster::start(TestStore::new(4096), TestMaster::required(required)).await;
+            let mut replicated = server.master.replicated();
+            let mut slaves = Vec::new();
             for _ in acks {
-                followers.push(serving.follower(0).await);
+                slaves.push(server.slave(0).await);
             }
-            assert_eq!(serving.site.append([8; 10]), 1000);
-            until("all to be sent", async || serving.leader.followers().iter().all(|f| f.sent == 1000)).await;
-            for (follower, ack) in followers.iter_mut().zip(acks) {
-                send_report(follower, *ack).await;
+            assert_eq!(server.site.append([8; 10]), 1000);
+            until("all to be sent", async || server.master.slaves().iter().all(|f| f.sent == 1000)).await;
+            for (slave, ack) in slaves.iter_mut().zip(acks) {
+                send_report(slave, *ack).await;
             }
             until("the reports", async || {
-                let mut acked: Vec<_> = serving.leader.followers().iter().map(|f| f.acked).collect();
+                let mut acked: Vec<_> = server.master.slaves().iter().map(|f| f.acked).collect();
                 let mut wanted = acks.to_vec();
                 acked.sort();
                 wanted.sort();
@@ -109,160 +111,160 @@ async fn as_many_members_as_required_confirm() {
 }
 
 #[tokio::test]
-async fn what_is_confirmed_stays_so_when_followers_leave() {
-    let site = Site::new(4096);
+async fn confirmed_offset_survives_disconnects() {
+    let site = TestStore::new(4096);
     site.append([8; 10]);
-    let serving = Serving::start(site, Serving::required(2)).await;
-    let mut replicated = serving.leader.replicated();
-    let mut first = serving.follower(300).await;
+    let server = TestMaster::start(site, TestMaster::required(2)).await;
+    let mut replicated = server.master.replicated();
+    let mut first = server.slave(300).await;
     wait_for(&mut replicated, 300).await;
     send_report(&mut first, 900).await;
     wait_for(&mut replicated, 900).await;
     drop(first);
-    until("it to be gone", async || serving.leader.followers().is_empty()).await;
-    let mut second = serving.follower(200).await;
+    until("the slave to disconnect", async || server.master.slaves().is_empty()).await;
+    let mut second = server.slave(200).await;
     assert_eq!(*replicated.borrow_and_update(), 900);
     send_report(&mut second, 950).await;
     wait_for(&mut replicated, 950).await;
-    serving.leader.set_required_acks(3);
+    server.master.set_required_acks(3);
     wait_for(&mut replicated, 0).await;
-    let _third = serving.follower(400).await;
+    let _third = server.slave(400).await;
     // The third connection might be the second slave reconnecting, until the second acknowledges newly sent data.
     send_report(&mut second, 1000).await;
-    until("the report", async || serving.leader.followers()[0].acked == 1000).await;
-    assert_eq!((*replicated.borrow_and_update(), serving.leader.confirmed_by(2)), (0, 1000));
-    assert_eq!(serving.site.append([8]), 1100);
-    until("it to be sent", async || serving.leader.followers()[0].sent == 1100).await;
+    until("the report", async || server.master.slaves()[0].acked == 1000).await;
+    assert_eq!((*replicated.borrow_and_update(), server.master.confirmed_by(2)), (0, 1000));
+    assert_eq!(server.site.append([8]), 1100);
+    until("it to be sent", async || server.master.slaves()[0].sent == 1100).await;
     send_report(&mut second, 1100).await;
     wait_for(&mut replicated, 400).await;
-    assert_eq!([1, 2, 4].map(|members| serving.leader.confirmed_by(members)), [1100, 1100, 0]);
-    serving.leader.set_required_acks(1);
+    assert_eq!([1, 2, 4].map(|members| server.master.confirmed_by(members)), [1100, 1100, 0]);
+    server.master.set_required_acks(1);
     wait_for(&mut replicated, 1100).await;
 }
 
 #[tokio::test]
-async fn it_is_known_since_when_followers_are_missing() {
+async fn missing_since_tracks_connected_slaves() {
     let before = Instant::now();
-    let serving = Serving::start(Site::new(4096), Serving::required(3)).await;
-    let since = serving.leader.missing_since().unwrap();
+    let server = TestMaster::start(TestStore::new(4096), TestMaster::required(3)).await;
+    let since = server.master.missing_since().unwrap();
     assert!(since >= before && since <= Instant::now());
-    let first = serving.follower(0).await;
-    assert_eq!(serving.leader.missing_since(), Some(since), "two of three");
-    let second = serving.follower(0).await;
-    assert_eq!(serving.leader.missing_since(), None);
+    let first = server.slave(0).await;
+    assert_eq!(server.master.missing_since(), Some(since), "two of three");
+    let second = server.slave(0).await;
+    assert_eq!(server.master.missing_since(), None);
     let before = Instant::now();
     drop(second);
-    until("one to be missing", async || serving.leader.missing_since().is_some()).await;
-    assert!(serving.leader.missing_since().unwrap() >= before);
-    serving.leader.set_required_acks(2);
-    assert_eq!(serving.leader.missing_since(), None);
+    until("one to be missing", async || server.master.missing_since().is_some()).await;
+    assert!(server.master.missing_since().unwrap() >= before);
+    server.master.set_required_acks(2);
+    assert_eq!(server.master.missing_since(), None);
     drop(first);
-    until("one to be missing", async || serving.leader.missing_since().is_some()).await;
-    serving.leader.set_required_acks(1);
-    assert_eq!(serving.leader.missing_since(), None);
+    until("one to be missing", async || server.master.missing_since().is_some()).await;
+    server.master.set_required_acks(1);
+    assert_eq!(server.master.missing_since(), None);
 }
 
 #[tokio::test]
-async fn a_connection_that_has_not_reported_is_no_follower() {
-    let serving = Serving::start(Site::new(4096), Serving::required(2)).await;
-    let mut silent = TcpStream::connect(serving.addr).await.unwrap();
-    let _follower = serving.follower(0).await;
-    assert_eq!(serving.leader.followers().len(), 1);
+async fn connection_without_a_report_is_not_a_slave() {
+    let server = TestMaster::start(TestStore::new(4096), TestMaster::required(2)).await;
+    let mut silent = TcpStream::connect(server.addr).await.unwrap();
+    let _slave = server.slave(0).await;
+    assert_eq!(server.master.slaves().len(), 1);
     silent.write_all(&[0; 7]).await.unwrap();
     drop(silent);
 }
 
 #[tokio::test]
-async fn a_follower_that_does_not_read_holds_nobody_up() {
-    let site = Site::new(8 << 20);
+async fn slave_that_does_not_read_does_not_block_others() {
+    let site = TestStore::new(8 << 20);
     // More than the socket buffers hold.
     let half = site.append([50_000; 400]);
-    let serving = Serving::start(site, Serving::required(2)).await;
-    let stuck = serving.follower(0).await;
-    let mut reading = serving.follower(0).await;
+    let server = TestMaster::start(site, TestMaster::required(2)).await;
+    let stuck = server.slave(0).await;
+    let mut reading = server.slave(0).await;
     let mut bytes = read_to(&mut reading, half).await;
-    let end = serving.site.append([50_000; 100]);
+    let end = server.site.append([50_000; 100]);
     bytes.extend(read_to(&mut reading, end).await);
-    assert!(bytes == serving.site.log());
+    assert!(bytes == server.site.log());
     send_report(&mut reading, end).await;
-    wait_for(&mut serving.leader.replicated(), end).await;
-    let statuses = serving.leader.followers();
+    wait_for(&mut server.master.replicated(), end).await;
+    let statuses = server.master.slaves();
     assert_eq!((statuses[0].addr, statuses[0].acked), (stuck.local_addr().unwrap(), 0));
     assert!(statuses[0].sent < half && statuses[0].lag_bytes == end && !statuses[0].in_sync, "{statuses:?}");
     assert!(statuses[1].sent == end && statuses[1].lag_bytes == 0 && statuses[1].in_sync, "{statuses:?}");
 }
 
 #[tokio::test]
-async fn more_followers_than_allowed_are_refused_and_one_that_leaves_makes_room() {
-    let config = LeaderConfig { max_followers: 2, ..LeaderConfig::default() };
-    let serving = Serving::start(Site::new(4096), config).await;
-    let first = serving.follower(0).await;
-    let _second = serving.follower(0).await;
-    let mut third = TcpStream::connect(serving.addr).await.unwrap();
+async fn connections_above_the_limit_are_rejected_until_one_closes() {
+    let config = MasterConfig { max_slaves: 2, ..MasterConfig::default() };
+    let server = TestMaster::start(TestStore::new(4096), config).await;
+    let first = server.slave(0).await;
+    let _second = server.slave(0).await;
+    let mut third = TcpStream::connect(server.addr).await.unwrap();
     assert!(matches!(third.read(&mut [0; 1]).await, Ok(0) | Err(_)), "closed without a byte");
     drop(first);
-    until("one to be gone", async || serving.leader.followers().len() == 1).await;
-    serving.follower(0).await;
+    until("a slave to disconnect", async || server.master.slaves().len() == 1).await;
+    server.slave(0).await;
 }
 
 #[tokio::test]
-async fn a_leader_is_drained_when_everybody_in_sync_has_everything() {
-    let site = Site::new(4096);
+async fn drained_resolves_when_all_in_sync_slaves_are_caught_up() {
+    let site = TestStore::new(4096);
     site.append([8; 10]);
-    let serving = Serving::start(site, LeaderConfig::default()).await;
-    timeout(DEADLINE, serving.leader.drained()).await.expect("nobody follows");
-    let _behind = serving.follower(500).await;
-    timeout(DEADLINE, serving.leader.drained()).await.expect("nobody is in sync");
-    let mut follower = serving.follower(1000).await;
-    timeout(DEADLINE, serving.leader.drained()).await.expect("everybody in sync has everything");
-    serving.site.append([8]);
-    let mut drained = std::pin::pin!(serving.leader.drained());
+    let server = TestMaster::start(site, MasterConfig::default()).await;
+    timeout(DEADLINE, server.master.drained()).await.expect("no slave is connected");
+    let _lagging = server.slave(500).await;
+    timeout(DEADLINE, server.master.drained()).await.expect("no slave is in sync");
+    let mut slave = server.slave(1000).await;
+    timeout(DEADLINE, server.master.drained()).await.expect("all in-sync slaves are caught up");
+    server.site.append([8]);
+    let mut drained = std::pin::pin!(server.master.drained());
     assert!(timeout(Duration::ZERO, &mut drained).await.is_err(), "100 bytes are missing");
-    assert_eq!(read_to(&mut follower, 1100).await, serving.site.log()[1000..]);
-    send_report(&mut follower, 1100).await;
-    timeout(DEADLINE, drained).await.expect("it has them now");
+    assert_eq!(read_to(&mut slave, 1100).await, server.site.log()[1000..]);
+    send_report(&mut slave, 1100).await;
+    timeout(DEADLINE, drained).await.expect("the slave has caught up");
 }
 
 #[tokio::test]
-async fn stopping_disconnects_everybody() {
-    let serving = Serving::start(Site::new(4096), LeaderConfig::default()).await;
-    let mut follower = serving.follower(0).await;
-    read_head(&mut follower).await;
-    serving.stop.send_replace(true);
-    timeout(DEADLINE, serving.task).await.unwrap().unwrap();
-    assert!(matches!(follower.read(&mut [0; 1]).await, Ok(0) | Err(_)));
-    assert!(TcpStream::connect(serving.addr).await.is_err(), "nobody listens any more");
-    assert!(serving.leader.followers().is_empty());
+async fn stop_disconnects_all_slaves() {
+    let server = TestMaster::start(TestStore::new(4096), MasterConfig::default()).await;
+    let mut slave = server.slave(0).await;
+    read_head(&mut slave).await;
+    server.stop.send_replace(true);
+    timeout(DEADLINE, server.task).await.unwrap().unwrap();
+    assert!(matches!(slave.read(&mut [0; 1]).await, Ok(0) | Err(_)));
+    assert!(TcpStream::connect(server.addr).await.is_err(), "the listener is closed");
+    assert!(server.master.slaves().is_empty());
 }
 
-async fn read_head(stream: &mut TcpStream) -> [u8; HEAD] {
-    let mut head = [0; HEAD];
+async fn read_head(stream: &mut TcpStream) -> [u8; HEADER_LEN] {
+    let mut head = [0; HEADER_LEN];
     stream.read_exact(&mut head).await.unwrap();
     head
 }
 
 #[tokio::test]
-async fn only_what_is_odd_about_followers_is_warned_of() {
+async fn only_abnormal_disconnects_log_warnings() {
     let lines = Lines::default();
     let sink = lines.clone();
     let subscriber = tracing_subscriber::fmt().with_ansi(false).with_writer(move || sink.clone()).finish();
     let _guard = tracing::subscriber::set_default(subscriber);
-    let site = Site::new(4096);
+    let site = TestStore::new(4096);
     site.append([8]);
-    let serving = Serving::start(site, LeaderConfig::default()).await;
+    let server = TestMaster::start(site, MasterConfig::default()).await;
     let ended = async |report: u64| {
-        let mut follower = TcpStream::connect(serving.addr).await.unwrap();
-        send_report(&mut follower, report).await;
+        let mut slave = TcpStream::connect(server.addr).await.unwrap();
+        send_report(&mut slave, report).await;
         let mut rest = Vec::new();
-        let _ = timeout(DEADLINE, follower.read_to_end(&mut rest)).await.unwrap();
+        let _ = timeout(DEADLINE, slave.read_to_end(&mut rest)).await.unwrap();
     };
     ended(101).await;
     ended(u64::MAX).await;
-    drop(TcpStream::connect(serving.addr).await.unwrap());
-    drop(serving.follower(100).await);
-    until("it to be gone", async || serving.leader.followers().is_empty()).await;
-    serving.stop.send_replace(true);
-    timeout(DEADLINE, serving.task).await.unwrap().unwrap();
+    drop(TcpStream::connect(server.addr).await.unwrap());
+    drop(server.slave(100).await);
+    until("the slave to disconnect", async || server.master.slaves().is_empty()).await;
+    server.stop.send_replace(true);
+    timeout(DEADLINE, server.task).await.unwrap().unwrap();
     let text = lines.text();
     let warned: Vec<_> = text.lines().filter(|line| !line.contains(" INFO ")).collect();
     assert_eq!(warned.len(), 2, "{text}");
@@ -271,10 +273,10 @@ async fn only_what_is_odd_about_followers_is_warned_of() {
         "{text}"
     );
     assert!(
-        warned[1].contains(" WARN ") && warned[1].contains("is no report: offset -1 is negative"),
+        warned[1].contains(" WARN ") && warned[1].contains("invalid offset report: offset -1 is negative"),
         "{text}"
     );
-    assert!(text.contains("follower connected") && text.contains("follower gone: "), "{text}");
+    assert!(text.contains("slave connected") && text.contains("slave disconnected: "), "{text}");
 }
 
 /// Captures log output.

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use replication::wire::encode_report;
 use replication::{
-    FollowError, FollowedLog, FollowerConfig, Following, Join, Leader, LeaderConfig, LeaderLog, OwnLog,
+    FollowError, FollowedLog, Join, LocalLog, Master, MasterConfig, MasterLog, SlaveConfig, SlaveProgress,
     decide_join, follow,
 };
 use store::disk::Disk;
@@ -51,7 +51,7 @@ fn open(disk: &MemoryDisk, random: &mut Random) -> Arc<Store> {
     store
 }
 
-struct Follower {
+struct Slave {
     disk: MemoryDisk,
     store: Option<Arc<Store>>,
     connection: Option<(SocketAddr, JoinHandle<FollowError>)>,
@@ -59,17 +59,17 @@ struct Follower {
     lingering: Option<TcpStream>,
     flushed_acks: bool,
     /// The highest offset that the slave could ever have reported.
-    had: u64,
+    max_acked: u64,
     /// Offset up to which the log must survive a power loss.
     durable: u64,
 }
 
-impl Follower {
-    fn new(random: &mut Random) -> Follower {
+impl Slave {
+    fn new(random: &mut Random) -> Slave {
         let disk = MemoryDisk::new(1 << 30);
         let store = Some(open(&disk, random));
         let flushed_acks = random.below(2) == 0;
-        Follower { disk, store, connection: None, lingering: None, flushed_acks, had: 0, durable: 0 }
+        Slave { disk, store, connection: None, lingering: None, flushed_acks, max_acked: 0, durable: 0 }
     }
 
     fn store(&self) -> &Arc<Store> {
@@ -81,46 +81,46 @@ impl Follower {
     }
 
     /// Records the current offsets. Call before anything that may lower them.
-    fn look(&mut self) {
+    fn record_offsets(&mut self) {
         let flushed = self.store().flushed_offset();
         self.durable = self.durable.max(flushed);
-        self.had = self.had.max(if self.flushed_acks { flushed } else { self.store().written() });
+        self.max_acked = self.max_acked.max(if self.flushed_acks { flushed } else { self.store().written() });
     }
 
-    async fn connect(&mut self, leader: SocketAddr, master: &Store) {
+    async fn connect(&mut self, server: SocketAddr, master: &Store) {
         self.disconnect().await;
-        let theirs = LeaderLog { begin: master.begin(), end: master.written() };
+        let master_log = MasterLog { begin: master.begin(), end: master.written() };
         let (begin, end, empty) = (self.store().begin(), self.store().written(), self.store().is_empty_log());
-        match decide_join(OwnLog { begin, end, empty, tail_matches: None }, theirs) {
+        match decide_join(LocalLog { begin, end, empty, tail_matches: None }, master_log) {
             Join::Continue => {}
-            Join::StartOver { .. } => self.store().start_over(theirs.begin).unwrap(),
-            Join::Refuse { why } => panic!("{why}"),
+            Join::Reset { .. } => self.store().reset(master_log.begin).unwrap(),
+            Join::Reject { why } => panic!("{why}"),
         }
         let log = StoreLog::new(self.store());
         log.flushed_acks.store(self.flushed_acks, Ordering::Relaxed);
-        if log.asks_for_everything() {
+        if log.needs_full_sync() {
             self.durable = 0;
         }
-        let stream = TcpStream::connect(leader).await.unwrap();
+        let stream = TcpStream::connect(server).await.unwrap();
         let addr = stream.local_addr().unwrap();
         let task = tokio::spawn(async move {
             let (_keep, stop) = watch::channel(false);
-            let (config, following) = (FollowerConfig::default(), Following::new());
-            let Err(ended) = follow(stream, &log, &config, &following, stop).await;
+            let (config, progress) = (SlaveConfig::default(), SlaveProgress::new());
+            let Err(ended) = follow(stream, &log, &config, &progress, stop).await;
             ended
         });
         self.connection = Some((addr, task));
     }
 
     /// Leaves behind a connection that reports once and then stays silent.
-    async fn linger(&mut self, addr: SocketAddr, leader: &Leader, master: &Store) {
+    async fn linger(&mut self, addr: SocketAddr, server: &Master, master: &Store) {
         self.disconnect().await;
         let end = if self.flushed_acks { self.store().flushed_offset() } else { self.store().written() };
         if master.begin() <= end && !self.store().is_empty_log() {
             let mut stream = TcpStream::connect(addr).await.unwrap();
             stream.write_all(&encode_report(end)).await.unwrap();
             let own = stream.local_addr().unwrap();
-            until("the leader to know", async || leader.followers().iter().any(|f| f.addr == own)).await;
+            until("the master to register it", async || server.slaves().iter().any(|f| f.addr == own)).await;
             self.lingering = Some(stream);
         }
     }
@@ -131,20 +131,20 @@ impl Follower {
         if let Ok(ended) = task.await {
             assert!(matches!(ended, FollowError::Closed { .. } | FollowError::Io { .. }), "{ended}");
         }
-        self.look();
+        self.record_offsets();
     }
 
     /// Restarts the store after a clean shutdown, a power loss or a kill.
     async fn restart(&mut self, random: &mut Random) {
         self.disconnect().await;
-        let way = random.below(3);
-        if way == 0 {
+        let shutdown_kind = random.below(3);
+        if shutdown_kind == 0 {
             self.store().close();
         }
         self.store = None;
         let lock = Path::new("/s/lock");
-        until("its threads to let go of the store", async || self.disk.lock(lock).is_ok()).await;
-        if way == 1 {
+        until("its threads to release the store", async || self.disk.lock(lock).is_ok()).await;
+        if shutdown_kind == 1 {
             self.disk.lose_power(random.below(1 << 30));
         }
         self.store = Some(open(&self.disk, random));
@@ -153,14 +153,14 @@ impl Follower {
 }
 
 /// Checks that the required number of members have had the log up to the replicated offset.
-fn check(leader: &Leader, required: usize, followers: &mut [Follower], master: &Store) {
-    let replicated = *leader.replicated().borrow();
-    followers.iter_mut().for_each(Follower::look);
-    let mut had: Vec<_> = followers.iter().map(|follower| follower.had).collect();
-    had.sort_by(|a, b| b.cmp(a));
+fn check(server: &Master, required: usize, slaves: &mut [Slave], master: &Store) {
+    let replicated = *server.replicated().borrow();
+    slaves.iter_mut().for_each(Slave::record_offsets);
+    let mut max_acked: Vec<_> = slaves.iter().map(|slave| slave.max_acked).collect();
+    max_acked.sort_by(|a, b| b.cmp(a));
     // Slaves need not have data that the master has deleted.
-    let most = had[required - 2].max(master.begin());
-    assert!(replicated <= most, "{replicated} of {had:?}, {required} members required");
+    let max_allowed = max_acked[required - 2].max(master.begin());
+    assert!(replicated <= max_allowed, "{replicated} of {max_acked:?}, {required} members required");
 }
 
 fn log_from(store: &Store, begin: u64) -> Vec<u8> {
@@ -171,72 +171,72 @@ fn log_from(store: &Store, begin: u64) -> Vec<u8> {
     log
 }
 
-async fn live(seed: u64) {
+async fn run_seed(seed: u64) {
     let mut random = Random::new(seed);
     let required = 2 + random.below(2) as usize;
     let master = open(&MemoryDisk::new(1 << 30), &mut random);
-    let config = LeaderConfig {
+    let config = MasterConfig {
         required_acks: required,
         max_transfer_bytes: 4096 << random.below(5),
-        ..LeaderConfig::default()
+        ..MasterConfig::default()
     };
-    let leader = Leader::new(master.clone(), config);
+    let server = Master::new(master.clone(), config);
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let addr = listener.local_addr().unwrap();
     let stop = watch::Sender::new(false);
-    let serving = tokio::spawn(leader.clone().serve(listener.into(), stop.subscribe()));
-    let mut followers = [Follower::new(&mut random), Follower::new(&mut random)];
+    let serving = tokio::spawn(server.clone().serve(listener.into(), stop.subscribe()));
+    let mut slaves = [Slave::new(&mut random), Slave::new(&mut random)];
     for _ in 0..STEPS {
         for _ in 0..random.below(20) {
             append(&master, random.below(2000) as usize);
         }
-        let follower = &mut followers[random.below(2) as usize];
+        let slave = &mut slaves[random.below(2) as usize];
         match random.below(20) {
-            0..3 => follower.disconnect().await,
-            3..5 => follower.restart(&mut random).await,
-            7 => follower.linger(addr, &leader, &master).await,
-            5 => follower.store().look_after_space(EXPIRED),
-            6 => master.look_after_space(EXPIRED),
-            _ if !follower.is_connected() => follower.connect(addr, &master).await,
+            0..3 => slave.disconnect().await,
+            3..5 => slave.restart(&mut random).await,
+            7 => slave.linger(addr, &server, &master).await,
+            5 => slave.store().enforce_retention(EXPIRED),
+            6 => master.enforce_retention(EXPIRED),
+            _ if !slave.is_connected() => slave.connect(addr, &master).await,
             _ => {
-                let (own, end) = (follower.store().written(), master.written());
+                let (own, end) = (slave.store().written(), master.written());
                 let some = own + random.below(end.saturating_sub(own) + 1);
-                let came = || !follower.is_connected() || follower.store().written() >= some;
+                let came = || !slave.is_connected() || slave.store().written() >= some;
                 until("some of the log", async || came()).await;
             }
         }
-        check(&leader, required, &mut followers, &master);
+        check(&server, required, &mut slaves, &master);
     }
-    for follower in &mut followers {
-        follower.lingering = None;
-        follower.connect(addr, &master).await;
+    for slave in &mut slaves {
+        slave.lingering = None;
+        slave.connect(addr, &master).await;
     }
-    for follower in &followers {
-        let own = follower.connection.as_ref().map(|(addr, _)| *addr);
-        until("both to be there", async || leader.followers().iter().any(|f| Some(f.addr) == own)).await;
+    for slave in &slaves {
+        let own = slave.connection.as_ref().map(|(addr, _)| *addr);
+        until("both slaves to connect", async || server.slaves().iter().any(|f| Some(f.addr) == own)).await;
     }
     let end = append(&master, 1);
-    for follower in &followers {
-        until("the whole log", async || follower.store().written() == end).await;
-        let begin = master.begin().max(follower.store().begin());
-        assert!(log_from(follower.store(), begin) == log_from(&master, begin), "the logs differ");
+    for slave in &slaves {
+        until("the whole log", async || slave.store().written() == end).await;
+        let begin = master.begin().max(slave.store().begin());
+        assert!(log_from(slave.store(), begin) == log_from(&master, begin), "the logs differ");
     }
-    let mut replicated = leader.replicated();
+    let mut replicated = server.replicated();
     let all = tokio::time::timeout(DEADLINE, replicated.wait_for(|offset| *offset == end)).await;
     all.unwrap().unwrap();
-    check(&leader, required, &mut followers, &master);
+    check(&server, required, &mut slaves, &master);
     stop.send_replace(true);
     serving.await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn followers_that_come_and_go_have_what_counts_as_replicated_and_become_their_leader() {
+async fn slaves_converge_under_random_failures() {
     let seeds = match std::env::var("LIVES_SEED") {
         Ok(seed) => seed.parse().map(|seed| seed..=seed).unwrap(),
         Err(_) => 0..=std::env::var("LIVES_SEEDS").map_or(SEEDS, |seeds| seeds.parse().unwrap()) - 1,
     };
     for seed in seeds {
         println!("LIVES_SEED={seed}");
-        live(seed).await;
+        run_seed(seed).await;
     }
 }

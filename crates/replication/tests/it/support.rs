@@ -14,20 +14,20 @@ use store::{AppendLogError, Batch, Store, StoreConfig};
 use tokio::sync::watch;
 
 /// An in-memory store and its disk. No background threads run, so nothing is flushed unless a test does it.
-pub struct Site {
+pub struct TestStore {
     pub store: Arc<Store>,
     pub disk: FaultyDisk,
 }
 
-impl Site {
-    pub fn new(segment_bytes: u64) -> Site {
-        Site::with(StoreConfig { segment_bytes, ..StoreConfig::new("/s") })
+impl TestStore {
+    pub fn new(segment_bytes: u64) -> TestStore {
+        TestStore::with(StoreConfig { segment_bytes, ..StoreConfig::new("/s") })
     }
 
-    pub fn with(config: StoreConfig) -> Site {
+    pub fn with(config: StoreConfig) -> TestStore {
         let disk = FaultyDisk::new(Arc::new(MemoryDisk::new(1 << 30)));
         let store = Store::open(config, Arc::new(disk.clone())).unwrap();
-        Site { store, disk }
+        TestStore { store, disk }
     }
 
     /// Appends records with bodies of these lengths; returns the log's end.
@@ -89,12 +89,12 @@ impl FollowedLog for StoreLog {
         self.store.written()
     }
 
-    fn asks_for_everything(&self) -> bool {
+    fn needs_full_sync(&self) -> bool {
         self.store.is_empty_log()
     }
 
     fn start_at(&self, begin: u64) -> io::Result<()> {
-        self.store.start_over(begin)
+        self.store.reset(begin)
     }
 
     fn append(&self, at: u64, bytes: &[u8]) -> Result<u64, AppendLogError> {
