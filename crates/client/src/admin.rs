@@ -36,25 +36,22 @@ pub enum AdminError {
         /// The registered clusters.
         known: String,
     },
-    /// No broker lets the topic be read.
-    #[error("topic {topic} cannot be read now: no broker that has it lets it be read")]
-    NotReadable {
-        /// The topic.
-        topic: String,
-    },
-    /// It would be undone when a master comes back.
-    #[error("{doing}: no master is registered of {groups}; nothing is done before it is back")]
-    MasterAway {
-        /// What was to be done.
-        doing: String,
+    /// No broker grants read permission on the topic.
+    #[error("topic {topic} cannot be read now: no broker grants read permission")]
+    NotReadable { topic: String },
+    /// A master is unavailable, and its return would undo the operation.
+    #[error("{operation}: no master is registered for {groups}; nothing is done until it is available")]
+    MasterUnavailable {
+        /// The attempted operation.
+        operation: String,
         /// The broker groups without a master.
         groups: String,
     },
     /// One server failed. Earlier servers have applied the operation, later ones were not contacted.
-    #[error("{doing}: {source}")]
+    #[error("{operation}: {source}")]
     Server {
         /// The attempted operation.
-        doing: String,
+        operation: String,
         /// Why it failed.
         source: RequestError,
     },
@@ -72,34 +69,34 @@ pub enum Scope {
 
 /// Requested settings of a topic. Unset fields keep their value, or get the default in a new topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct TopicWish {
+pub struct TopicUpdate {
     pub topic: String,
     /// Queues on each broker.
     pub queues: Option<i32>,
 }
 
 /// Default number of queues per broker for a new topic.
-pub const USUAL_QUEUES: i32 = 8;
+pub const DEFAULT_QUEUES: i32 = 8;
 
-impl TopicWish {
+impl TopicUpdate {
     /// Returns the config to apply on one broker. `template` is the topic's config on another broker. `last_used` is
     /// the highest queue id with messages, which stays readable when the queue count shrinks.
     fn config(
         &self,
         before: Option<&TopicConfig>,
-        model: Option<&TopicConfig>,
-        held: Option<i32>,
+        template: Option<&TopicConfig>,
+        last_used: Option<i32>,
     ) -> TopicConfig {
         let new = || TopicConfig {
             topic_name: self.topic.clone(),
-            read_queue_nums: USUAL_QUEUES,
-            write_queue_nums: USUAL_QUEUES,
+            read_queue_nums: DEFAULT_QUEUES,
+            write_queue_nums: DEFAULT_QUEUES,
             ..TopicConfig::default()
         };
-        let mut config = before.or(model).cloned().unwrap_or_else(new);
+        let mut config = before.or(template).cloned().unwrap_or_else(new);
         if let Some(queues) = self.queues {
             config.write_queue_nums = queues;
-            config.read_queue_nums = held.map_or(queues, |held| queues.max(held + 1));
+            config.read_queue_nums = last_used.map_or(queues, |last_used| queues.max(last_used + 1));
         }
         config
     }
@@ -107,16 +104,16 @@ impl TopicWish {
 
 /// Result of creating or updating a topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TopicPut {
+pub struct TopicUpdateResult {
     /// The change on each master, sorted by broker name.
-    pub on: Vec<TopicOn>,
+    pub on: Vec<TopicChange>,
     /// Broker groups that have no master and were left unchanged.
     pub without_master: Vec<String>,
 }
 
 /// A topic's config on one broker before and after an update.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TopicOn {
+pub struct TopicChange {
     /// Broker group.
     pub broker_name: String,
     /// `None`: the broker did not have it.
@@ -152,7 +149,7 @@ impl Admin {
 
     /// Returns all brokers by cluster.
     pub async fn cluster_info(&self) -> Result<ClusterInfo, AdminError> {
-        Ok(self.routes.ask_first(|client| async move { namesrv::cluster_info(&client).await }).await?)
+        Ok(self.routes.call_name_server(|client| async move { namesrv::cluster_info(&client).await }).await?)
     }
 
     /// Returns all brokers by cluster, or an error if `cluster` is unknown.
@@ -167,23 +164,28 @@ impl Admin {
 
     /// Returns the names of all topics, system topics included.
     pub async fn topics(&self) -> Result<Vec<String>, AdminError> {
-        let list = self.routes.ask_first(|client| async move { namesrv::topic_list(&client).await }).await?;
+        let list =
+            self.routes.call_name_server(|client| async move { namesrv::topic_list(&client).await }).await?;
         Ok(list.topic_list.into_iter().collect())
     }
 
-    /// Creates a topic on every master in scope, or changes there what the wish asks for and nothing else. A master that
-    /// lacks the topic gets it as the others have it.
+    /// Creates a topic on every master in scope, or changes only the fields set in `update`. A master that lacks the
+    /// topic gets the config of the other masters.
     ///
     /// # Errors
-    /// The first master that does not answer or refuses; nothing is changed before all have answered.
-    pub async fn put_topic(&self, wish: &TopicWish, scope: &Scope) -> Result<TopicPut, AdminError> {
+    /// The first master that fails. Nothing is changed until the current config has been read from all masters.
+    pub async fn put_topic(
+        &self,
+        update: &TopicUpdate,
+        scope: &Scope,
+    ) -> Result<TopicUpdateResult, AdminError> {
         let groups = groups(&self.cluster_info().await?, scope)?;
         let mut found = Vec::new();
         for (name, addr) in &groups.masters {
             let config = self.at(addr, |client| async move { find_topic(&client, &wish.topic).await }).await;
             found.push(config.map_err(server(|| format!("look for topic {} on {name}", wish.topic)))?);
         }
-        let model = found.iter().flatten().next().cloned();
+        let template = found.iter().flatten().next().cloned();
         let mut on = Vec::new();
         for ((name, addr), before) in groups.masters.iter().zip(found) {
             let doing = || format!("create topic {} on {name}", wish.topic);
@@ -194,7 +196,7 @@ impl Admin {
                 }
                 _ => None,
             };
-            let after = wish.config(before.as_ref(), model.as_ref(), held);
+            let after = update.config(before.as_ref(), template.as_ref(), last_used);
             if before.as_ref() != Some(&after) {
                 // The broker keeps existing attributes, and rejects some of them if they are sent again.
                 let attributes = if before.is_some() { BTreeMap::new() } else { after.attributes.clone() };
@@ -202,9 +204,9 @@ impl Admin {
                 let create = |client| async move { broker::create_topic(&client, config).await };
                 self.at(addr, create).await.map_err(server(doing))?;
             }
-            on.push(TopicOn { broker_name: name.clone(), before, after });
+            on.push(TopicChange { broker_name: name.clone(), before, after });
         }
-        Ok(TopicPut { on, without_master: groups.without_master })
+        Ok(TopicUpdateResult { on, without_master: groups.without_master })
     }
 
     /// Returns whether any reachable broker has the topic, even if the name servers have no route for it.
@@ -236,7 +238,7 @@ impl Admin {
         };
         if !groups.without_master.is_empty() {
             let groups = groups.without_master.join(", ");
-            return Err(AdminError::MasterAway { doing: format!("delete topic {topic}"), groups });
+            return Err(AdminError::MasterUnavailable { operation: format!("delete topic {topic}"), groups });
         }
         for (name, addr) in &groups.masters {
             let connected = self.routes.connections().to(addr).await.map(drop).map_err(RequestError::from);
@@ -253,7 +255,9 @@ impl Admin {
                 self.at(addr, |client| async move { namesrv::delete_topic(&client, topic, cluster).await });
             match deleted.await {
                 Err(RequestError::Call(_)) => unreached.push(addr.clone()),
-                other => other.map_err(server(|| format!("delete topic {topic} on name server {addr}")))?,
+                other => {
+                    other.map_err(server_error(|| format!("delete topic {topic} on name server {addr}")))?
+                }
             }
         }
         Ok(unreached)
@@ -276,9 +280,9 @@ impl Admin {
             let both = |client| async move {
                 Ok((broker::min_offset(&client, place).await?, broker::max_offset(&client, place).await?))
             };
-            let asked = readers.ask(self.routes.connections(), both).await;
+            let result = readers.call(self.routes.connections(), both).await;
             let (min_offset, max_offset) =
-                asked.map_err(server(|| format!("read the offsets of topic {topic}")))?;
+                result.map_err(server_error(|| format!("read the offsets of topic {topic}")))?;
             bounds.push(QueueBounds {
                 queue: queue.clone(),
                 readers: readers.clone(),
@@ -297,15 +301,15 @@ impl Admin {
     }
 }
 
-fn server(doing: impl Fn() -> String) -> impl FnOnce(RequestError) -> AdminError {
-    move |source| AdminError::Server { doing: doing(), source }
+fn server_error(operation: impl Fn() -> String) -> impl FnOnce(RequestError) -> AdminError {
+    move |source| AdminError::Server { operation: operation(), source }
 }
 
 /// Returns a topic's config on a broker. Falls back to fetching all topics if the broker rejects the request.
 pub async fn find_topic(client: &Client, topic: &str) -> Result<Option<TopicConfig>, RequestError> {
     match broker::topic_config(client, topic).await {
         Ok(config) => Ok(Some(config)),
-        Err(error) => match error.refusal() {
+        Err(error) => match error.response_code() {
             Some(ResponseCode::TOPIC_NOT_EXIST) => Ok(None),
             Some(_) => Ok(replica::topics(client).await?.topic_config_table.remove(topic)),
             None => Err(error),
@@ -314,8 +318,8 @@ pub async fn find_topic(client: &Client, topic: &str) -> Result<Option<TopicConf
 }
 
 /// Returns the highest id of a queue that has messages.
-fn highest_held(queues: &BTreeMap<i32, TopicOffset>) -> Option<i32> {
-    queues.iter().filter(|(_, held)| held.max_offset > held.min_offset).map(|(id, _)| *id).max()
+fn last_non_empty_queue(queues: &BTreeMap<i32, TopicOffset>) -> Option<i32> {
+    queues.iter().filter(|(_, queue)| queue.max_offset > queue.min_offset).map(|(id, _)| *id).max()
 }
 
 /// The broker groups in a scope, sorted by name.
@@ -356,7 +360,7 @@ fn groups(info: &ClusterInfo, scope: &Scope) -> Result<Groups, AdminError> {
 mod tests {
     use super::*;
     use crate::Connections;
-    use crate::scripted::{self, Answer};
+    use crate::mock_server::{self, MockResponse};
     use parking_lot::Mutex;
     use protocol::bodies::route::BrokerData;
     use protocol::codes::RequestCode;
@@ -381,7 +385,7 @@ mod tests {
     }
 
     #[test]
-    fn only_masters_in_scope_are_asked_and_a_wrong_cluster_is_answered_with_those_that_exist() {
+    fn scope_selects_masters_and_unknown_cluster_error_lists_known_ones() {
         let info = info(&[
             ("C1", "a", &[(0, "a:1"), (1, "a:2")]),
             ("C1", "b", &[(1, "b:2")]),
@@ -405,12 +409,12 @@ mod tests {
     /// Creates an admin client for these groups. Requests that modify a broker or name server are recorded in `order`.
     async fn admin(order: &Log, groups: &[(&str, i64)]) -> Admin {
         let (at_broker, at_name_server) = (order.clone(), order.clone());
-        let note = |log: &Log, asked: &scripted::Asked| {
+        let record = |log: &Log, asked: &mock_server::MockRequest| {
             log.lock().push((asked.code, asked.field("topic").unwrap_or_default().to_owned()));
         };
-        let broker = scripted::start(move |request| {
-            note(&at_broker, request);
-            Answer::fields(&[])
+        let broker = mock_server::start(move |request| {
+            record(&at_broker, request);
+            MockResponse::fields(&[])
         })
         .await;
         let groups: Vec<(&str, i64)> = groups.to_vec();
@@ -420,11 +424,11 @@ mod tests {
             let groups = groups.iter().zip(&members);
             info(&groups.map(|((name, _), members)| ("C", *name, &members[..])).collect::<Vec<_>>()).encode()
         };
-        let name_server = scripted::start(move |request| match RequestCode(request.code) {
-            RequestCode::GET_BROKER_CLUSTER_INFO => Answer::body(info.clone()),
+        let name_server = mock_server::start(move |request| match RequestCode(request.code) {
+            RequestCode::GET_BROKER_CLUSTER_INFO => MockResponse::body(info.clone()),
             _ => {
-                note(&at_name_server, request);
-                Answer::fields(&[])
+                record(&at_name_server, request);
+                MockResponse::fields(&[])
             }
         })
         .await;
@@ -433,7 +437,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn deleting_a_topic_reaches_masters_first_and_name_servers_last_though_one_is_away() {
+    async fn delete_topic_goes_to_masters_first_and_skips_unreachable_name_server() {
         let order = Log::default();
         let admin = admin(&order, &[("a", 0), ("b", 0)]).await;
         assert_eq!(admin.delete_topic("T", &Scope::Everywhere).await.unwrap().len(), 1);
@@ -443,17 +447,17 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_topic_is_deleted_nowhere_while_a_master_is_away_that_would_bring_it_back() {
+    async fn delete_topic_changes_nothing_while_a_master_is_unavailable() {
         let order = Log::default();
         let admin = admin(&order, &[("a", 0), ("b", 1)]).await;
         let error = admin.delete_topic("T", &Scope::Everywhere).await.unwrap_err().to_string();
-        let expected = "delete topic T: no master is registered of b; nothing is done before it is back";
+        let expected = "delete topic T: no master is registered for b; nothing is done until it is available";
         assert_eq!((error.as_str(), order.lock().len()), (expected, 0));
     }
 
     #[test]
-    fn of_a_topic_that_exists_only_what_is_asked_for_changes() {
-        let of = |queues: Option<i32>| TopicWish { topic: "T".to_owned(), queues };
+    fn topic_update_changes_only_requested_fields() {
+        let of = |queues: Option<i32>| TopicUpdate { topic: "T".to_owned(), queues };
         let config = |read, write, perm| TopicConfig {
             topic_name: "T".to_owned(),
             read_queue_nums: read,
@@ -463,16 +467,16 @@ mod tests {
         };
         let read_only = config(16, 16, 4);
         let cases = [
-            ("a new one is usual", of(None), None, None, None, config(8, 8, 6)),
-            ("or as asked for", of(Some(3)), None, None, None, config(3, 3, 6)),
-            ("nothing asked", of(None), Some(&read_only), None, None, read_only.clone()),
+            ("new topic, defaults", of(None), None, None, None, config(8, 8, 6)),
+            ("new topic, queues set", of(Some(3)), None, None, None, config(3, 3, 6)),
+            ("empty update", of(None), Some(&read_only), None, None, read_only.clone()),
             ("only queues", of(Some(20)), Some(&read_only), None, None, config(20, 20, 4)),
             ("fewer, and messages", of(Some(4)), Some(&read_only), None, Some(9), config(10, 4, 4)),
             ("fewer, and none there", of(Some(4)), Some(&read_only), None, Some(1), config(4, 4, 4)),
             ("a broker that lacks it", of(None), None, Some(&read_only), None, read_only.clone()),
         ];
-        for (name, wish, before, model, held, expected) in cases {
-            assert_eq!(wish.config(before, model, held), expected, "{name}");
+        for (name, update, before, template, last_used, expected) in cases {
+            assert_eq!(update.config(before, template, last_used), expected, "{name}");
         }
     }
 }

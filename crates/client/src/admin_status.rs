@@ -36,7 +36,7 @@ pub struct AdminStatus {
     pub in_sync: bool,
     /// For a master: the connected slaves.
     #[serde(default)]
-    pub followers: Vec<Follower>,
+    pub followers: Vec<SlaveStatus>,
     /// The name servers that accepted its registration, as `host:port`.
     #[serde(default)]
     pub registered_at: Vec<String>,
@@ -75,7 +75,7 @@ pub enum StoreState {
 /// One connection of a slave to its master.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Follower {
+pub struct SlaveStatus {
     /// Remote address of the connection.
     pub address: String,
     pub lag_bytes: u64,

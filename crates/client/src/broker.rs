@@ -30,7 +30,7 @@ pub const TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Durability {
     /// The durability that the broker is configured for.
-    AsAsked,
+    AsConfigured,
     /// Stored, but not on the disk in time.
     FlushDiskTimeout,
     /// Stored, but not on the replicas in time.
@@ -41,7 +41,7 @@ pub enum Durability {
 
 /// Result of a send. For a batch it describes the first message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Sent {
+pub struct SendResult {
     /// Offset message id (broker address and physical offset). Comma-separated for a batch.
     pub offset_id: String,
     /// The queue that stores the message.
@@ -54,7 +54,7 @@ pub struct Sent {
 
 /// Outcome of a pull.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Found {
+pub enum PullStatus {
     /// Messages were found.
     Messages,
     /// The queue has no message at the offset yet.
@@ -67,8 +67,8 @@ pub enum Found {
 
 /// The response to a pull.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Pulled {
-    pub found: Found,
+pub struct PullResult {
+    pub status: PullStatus,
     /// Offset for the next pull.
     pub next_offset: i64,
     /// First offset of the queue.
@@ -95,19 +95,19 @@ pub async fn send(
     header: &SendMessage<'_>,
     body: &[u8],
     timeout: Duration,
-) -> Result<Sent, RequestError> {
+) -> Result<SendResult, RequestError> {
     let code = if header.batch { RequestCode::SEND_BATCH_MESSAGE } else { RequestCode::SEND_MESSAGE_V2 };
-    let asked = Asked { client, code, timeout };
-    let response = asked.any(header, body).await?;
+    let call = Call { client, code, timeout };
+    let response = call.send(header, body).await?;
     let durability = match response.code {
-        ResponseCode::SUCCESS => Durability::AsAsked,
+        ResponseCode::SUCCESS => Durability::AsConfigured,
         ResponseCode::FLUSH_DISK_TIMEOUT => Durability::FlushDiskTimeout,
         ResponseCode::FLUSH_SLAVE_TIMEOUT => Durability::FlushReplicaTimeout,
         ResponseCode::SLAVE_NOT_AVAILABLE => Durability::NoReplica,
-        _ => return Err(asked.refused(response)),
+        _ => return Err(call.rejected(response)),
     };
-    let reply = SendMessageReply::read(&response.fields()).map_err(|error| asked.unreadable(error))?;
-    Ok(Sent {
+    let reply = SendMessageReply::read(&response.fields()).map_err(|error| call.unreadable(error))?;
+    Ok(SendResult {
         offset_id: reply.msg_id.into_owned(),
         queue_id: reply.queue_id,
         queue_offset: reply.queue_offset,
@@ -124,19 +124,19 @@ pub async fn pull(
     client: &Client,
     header: &PullMessage<'_>,
     timeout: Duration,
-) -> Result<Pulled, RequestError> {
-    let asked = Asked { client, code: RequestCode::PULL_MESSAGE, timeout };
-    let response = asked.any(header, &[]).await?;
-    let found = match response.code {
-        ResponseCode::SUCCESS => Found::Messages,
-        ResponseCode::PULL_NOT_FOUND => Found::NothingNew,
-        ResponseCode::PULL_RETRY_IMMEDIATELY => Found::NothingMatches,
-        ResponseCode::PULL_OFFSET_MOVED => Found::OffsetMoved,
-        _ => return Err(asked.refused(response)),
+) -> Result<PullResult, RequestError> {
+    let call = Call { client, code: RequestCode::PULL_MESSAGE, timeout };
+    let response = call.send(header, &[]).await?;
+    let status = match response.code {
+        ResponseCode::SUCCESS => PullStatus::Messages,
+        ResponseCode::PULL_NOT_FOUND => PullStatus::NothingNew,
+        ResponseCode::PULL_RETRY_IMMEDIATELY => PullStatus::NothingMatches,
+        ResponseCode::PULL_OFFSET_MOVED => PullStatus::OffsetMoved,
+        _ => return Err(call.rejected(response)),
     };
-    let reply: PullMessageReply = asked.reply(&response)?;
-    Ok(Pulled {
-        found,
+    let reply: PullMessageReply = call.reply(&response)?;
+    Ok(PullResult {
+        status,
         next_offset: reply.next_begin_offset,
         min_offset: reply.min_offset,
         max_offset: reply.max_offset,
@@ -172,7 +172,7 @@ pub async fn commit_offset(
     queue: Queue<'_>,
     offset: i64,
 ) -> Result<(), RequestError> {
-    plain(client, RequestCode::UPDATE_CONSUMER_OFFSET, &commit(group, queue, offset), &[]).await
+    call_ok(client, RequestCode::UPDATE_CONSUMER_OFFSET, &commit(group, queue, offset), &[]).await
 }
 
 /// Builds the header of an offset commit.
@@ -253,12 +253,12 @@ pub async fn create_topic(client: &Client, topic: &TopicConfig) -> Result<(), Re
         order: topic.order,
         attributes: (!attributes.is_empty()).then_some(Cow::Owned(attributes)),
     };
-    plain(client, RequestCode::UPDATE_AND_CREATE_TOPIC, &header, &[]).await
+    call_ok(client, RequestCode::UPDATE_AND_CREATE_TOPIC, &header, &[]).await
 }
 
 /// Creates a subscription group or changes its settings.
 pub async fn create_group(client: &Client, group: &SubscriptionGroupConfig) -> Result<(), RequestError> {
-    plain(client, RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &NoFields, &group.encode()).await
+    call_ok(client, RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, &NoFields, &group.encode()).await
 }
 
 /// Creates or changes several topics; their attributes are changes, `+key` or `-key`.
@@ -267,8 +267,8 @@ pub async fn create_topics(
     topics: Vec<TopicConfig>,
     timeout: Duration,
 ) -> Result<(), RequestError> {
-    let asked = Asked { client, code: RequestCode::UPDATE_AND_CREATE_TOPIC_LIST, timeout };
-    asked.success(&NoFields, &CreateTopicList { topic_config_list: topics }.encode()).await.map(drop)
+    let call = Call { client, code: RequestCode::UPDATE_AND_CREATE_TOPIC_LIST, timeout };
+    call.send_checked(&NoFields, &CreateTopicList { topic_config_list: topics }.encode()).await.map(drop)
 }
 
 /// Creates or changes several consumer groups.
@@ -277,19 +277,21 @@ pub async fn create_groups(
     groups: Vec<SubscriptionGroupConfig>,
     timeout: Duration,
 ) -> Result<(), RequestError> {
-    let asked = Asked { client, code: RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST, timeout };
-    asked.success(&NoFields, &SubscriptionGroupList { group_config_list: groups }.encode()).await.map(drop)
+    let call = Call { client, code: RequestCode::UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST, timeout };
+    call.send_checked(&NoFields, &SubscriptionGroupList { group_config_list: groups }.encode())
+        .await
+        .map(drop)
 }
 
 /// Sets whether a group pulls or pops a topic.
 pub async fn set_request_mode(client: &Client, mode: &SetMessageRequestMode) -> Result<(), RequestError> {
-    plain(client, RequestCode::SET_MESSAGE_REQUEST_MODE, &NoFields, &mode.encode()).await
+    call_ok(client, RequestCode::SET_MESSAGE_REQUEST_MODE, &NoFields, &mode.encode()).await
 }
 
 /// Deletes a topic and its messages.
 pub async fn delete_topic(client: &Client, topic: &str) -> Result<(), RequestError> {
     let header = TopicName { topic: Cow::Borrowed(topic) };
-    plain(client, RequestCode::DELETE_TOPIC_IN_BROKER, &header, &[]).await
+    call_ok(client, RequestCode::DELETE_TOPIC_IN_BROKER, &header, &[]).await
 }
 
 /// Returns a topic's settings.
@@ -309,7 +311,7 @@ pub async fn runtime_info(client: &Client) -> Result<BTreeMap<String, String>, R
 
 /// Changes one setting of a running broker. A Java broker also writes it to its configuration file.
 pub async fn set_config(client: &Client, key: &str, value: &str) -> Result<(), RequestError> {
-    plain(client, RequestCode::UPDATE_BROKER_CONFIG, &NoFields, format!("{key}={value}\n").as_bytes()).await
+    call_ok(client, RequestCode::UPDATE_BROKER_CONFIG, &NoFields, format!("{key}={value}\n").as_bytes()).await
 }
 
 /// Returns the replication status: of the slaves on a master, or of its own connection on a slave.
@@ -332,7 +334,7 @@ async fn plain(
     header: &impl EncodeExt,
     body: &[u8],
 ) -> Result<(), RequestError> {
-    Asked { client, code, timeout: TIMEOUT }.success(header, body).await.map(drop)
+    Call { client, code, timeout: TIMEOUT }.send_checked(header, body).await.map(drop)
 }
 
 async fn offset(client: &Client, code: RequestCode, header: &impl EncodeExt) -> Result<i64, RequestError> {

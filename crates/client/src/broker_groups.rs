@@ -13,8 +13,8 @@ use crate::routes::Routes;
 use crate::{Client, Connections};
 
 /// Time that brokers get to register with a name server that has just started, and the poll interval.
-const REGISTERED_WITHIN: Duration = Duration::from_secs(3);
-const ASK_AGAIN: Duration = Duration::from_millis(100);
+const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A broker group with at least one registered member.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,33 +31,36 @@ impl BrokerGroup {
     ///
     /// # Errors
     /// If no member responds, the first error, with the operation and the group name.
-    pub async fn ask<T, F>(
+    pub async fn call<T, F>(
         &self,
         connections: &Connections,
-        doing: &str,
-        ask: impl Fn(Client) -> F,
+        operation: &str,
+        call: impl Fn(Client) -> F,
     ) -> Result<T, AdminError>
     where
         F: Future<Output = Result<T, RequestError>>,
     {
-        self.readers.clone().ask(connections, ask).await.map_err(|source| self.failed(doing, source))
+        self.readers.clone().call(connections, call).await.map_err(|source| self.failed(operation, source))
     }
 
     /// Sends a request to the master only.
     ///
     /// # Errors
     /// Also fails if no master is registered.
-    pub async fn ask_master<T, F>(
+    pub async fn call_master<T, F>(
         &self,
         connections: &Connections,
-        doing: &str,
-        ask: impl FnOnce(Client) -> F,
+        operation: &str,
+        call: impl FnOnce(Client) -> F,
     ) -> Result<T, AdminError>
     where
         F: Future<Output = Result<T, RequestError>>,
     {
         let Some(master) = &self.master else {
-            return Err(AdminError::MasterAway { doing: doing.to_owned(), groups: self.name.clone() });
+            return Err(AdminError::MasterUnavailable {
+                operation: operation.to_owned(),
+                groups: self.name.clone(),
+            });
         };
         let asked = match connections.to(master).await {
             Ok(client) => ask(client).await,
@@ -66,8 +69,8 @@ impl BrokerGroup {
         asked.map_err(|source| self.failed(doing, source))
     }
 
-    fn failed(&self, doing: &str, source: RequestError) -> AdminError {
-        AdminError::Server { doing: format!("{doing} on {}", self.name), source }
+    fn failed(&self, operation: &str, source: RequestError) -> AdminError {
+        AdminError::Server { operation: format!("{operation} on {}", self.name), source }
     }
 }
 
@@ -76,30 +79,30 @@ impl BrokerGroup {
 /// # Errors
 /// Also fails if there are no groups.
 pub async fn broker_groups(routes: &Routes) -> Result<Vec<BrokerGroup>, AdminError> {
-    let (admin, give_up) = (Admin::new(routes.clone()), Instant::now() + REGISTERED_WITHIN);
+    let (admin, deadline) = (Admin::new(routes.clone()), Instant::now() + REGISTRATION_TIMEOUT);
     loop {
         let groups = groups(&admin.cluster_info().await?, routes.cluster());
         if !groups.is_empty() {
             return Ok(groups);
         }
-        if Instant::now() >= give_up {
+        if Instant::now() >= deadline {
             let cluster = routes.cluster().unwrap_or("any name").to_owned();
             return Err(AdminError::NoCluster { cluster, known: "none".to_owned() });
         }
-        tokio::time::sleep(ASK_AGAIN).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Returns the broker groups that a name server has listed, all or those of one cluster.
 pub fn groups(info: &ClusterInfo, cluster: Option<&str>) -> Vec<BrokerGroup> {
-    let ours =
+    let in_cluster =
         info.broker_addr_table.values().filter(|broker| cluster.is_none_or(|name| broker.cluster == name));
     let group = |broker: &BrokerData| BrokerGroup {
         name: broker.broker_name.clone(),
         master: broker.broker_addrs.get(&MASTER_ID).cloned(),
         readers: Readers::of_members(&broker.broker_addrs),
     };
-    ours.filter(|broker| !broker.broker_addrs.is_empty()).map(group).collect()
+    in_cluster.filter(|broker| !broker.broker_addrs.is_empty()).map(group).collect()
 }
 
 /// Returns the names of the groups that have no master.

@@ -12,18 +12,18 @@ use remoting::{CallError, Client, ClientOptions, Signer};
 #[derive(Clone, Default)]
 pub struct Connections {
     options: ClientOptions,
-    way: Option<Arc<dyn Way>>,
+    tunnel: Option<Arc<dyn Tunnel>>,
     open: Arc<Mutex<HashMap<String, Client>>>,
 }
 
 /// Access to servers whose advertised addresses are not directly reachable.
-pub trait Way: Send + Sync {
+pub trait Tunnel: Send + Sync {
     /// Opens a tunnel to a server for one connection and returns the address to connect to.
-    fn open<'a>(&'a self, addr: &'a str) -> Opened<'a>;
+    fn open<'a>(&'a self, addr: &'a str) -> TunnelFuture<'a>;
 }
 
 /// Future that resolves to the local address of a tunnel.
-pub type Opened<'a> = Pin<Box<dyn Future<Output = io::Result<String>> + Send + 'a>>;
+pub type TunnelFuture<'a> = Pin<Box<dyn Future<Output = io::Result<String>> + Send + 'a>>;
 
 impl Connections {
     /// Creates an empty pool whose connections use these options.
@@ -32,14 +32,14 @@ impl Connections {
     }
 
     /// Creates an empty pool that connects through a tunnel.
-    pub fn by(way: Arc<dyn Way>, options: ClientOptions) -> Self {
-        Self { options, way: Some(way), ..Self::default() }
+    pub fn with_tunnel(tunnel: Arc<dyn Tunnel>, options: ClientOptions) -> Self {
+        Self { options, tunnel: Some(tunnel), ..Self::default() }
     }
 
     /// Creates an empty pool with the same options and tunnel that signs requests as `user`.
     pub fn signed_by(&self, user: crate::Credentials) -> Self {
         let options = ClientOptions { signer: Signer::new(Some(user)), ..self.options.clone() };
-        Self { options, way: self.way.clone(), ..Self::default() }
+        Self { options, tunnel: self.tunnel.clone(), ..Self::default() }
     }
 
     /// Returns the request signer that the connections share.
@@ -57,12 +57,13 @@ impl Connections {
         {
             return Ok(client.clone());
         }
-        let client = match &self.way {
+        let client = match &self.tunnel {
             None => Client::connect(addr, self.options.clone()).await?,
-            Some(way) => {
-                let begins = way.open(addr).await;
-                let begins = begins.map_err(|source| CallError::Connect { addr: addr.to_owned(), source })?;
-                Client::connect(&begins, self.options.clone()).await?
+            Some(tunnel) => {
+                let local_addr = tunnel.open(addr).await;
+                let local_addr =
+                    local_addr.map_err(|source| CallError::Connect { addr: addr.to_owned(), source })?;
+                Client::connect(&local_addr, self.options.clone()).await?
             }
         };
         let mut open = self.open.lock();

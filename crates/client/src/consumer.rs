@@ -11,11 +11,11 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::broker::{self, Found, Queue};
+use crate::broker::{self, PullStatus, Queue};
 use crate::error::RequestError;
-use crate::message::{Received, UnreadableRecords, read_records};
+use crate::message::{ReceivedMessage, UnreadableRecords, read_records};
 use crate::readers::Readers;
-use crate::routes::{FRESH_FOR, Route, RouteError, RoutedQueue, Routes};
+use crate::routes::{ROUTE_TTL, Route, RouteError, RoutedQueue, Routes};
 
 /// Maximum time that a broker may suspend a pull.
 const SUSPEND: Duration = Duration::from_secs(15);
@@ -27,7 +27,7 @@ const PULL_TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// An empty response within this time means that the broker does not long-poll, so the consumer sleeps instead.
-const HELD_AT_LEAST: Duration = Duration::from_millis(200);
+const MIN_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Maximum number of buffered batches. Pulling pauses when the buffer is full.
 const MAX_WAITING_BATCHES: usize = 16;
@@ -68,12 +68,7 @@ impl ConsumerOptions {
 pub enum ConsumeError {
     /// The route lookup failed.
     #[error("consume topic {topic}: {source}")]
-    Route {
-        /// The topic.
-        topic: String,
-        /// Why.
-        source: RouteError,
-    },
+    Route { topic: String, source: RouteError },
     /// A request to a broker failed. The consumer keeps retrying.
     #[error("consume topic {topic}, queue {queue_id} of {broker_name}: {source}")]
     Queue {
@@ -96,8 +91,8 @@ pub enum ConsumeError {
 pub struct Consumer {
     options: Arc<ConsumerOptions>,
     routes: Routes,
-    batches: mpsc::Receiver<Result<Vec<Received>, ConsumeError>>,
-    handed_out: BTreeMap<(String, i32), i64>,
+    batches: mpsc::Receiver<Result<Vec<ReceivedMessage>, ConsumeError>>,
+    uncommitted: BTreeMap<(String, i32), i64>,
     _queues: JoinSet<()>,
 }
 
@@ -121,14 +116,14 @@ impl Consumer {
     ///
     /// # Errors
     /// The error of a failed pull. The consumer keeps retrying, so the caller may call again.
-    pub async fn next(&mut self) -> Result<Vec<Received>, ConsumeError> {
+    pub async fn next(&mut self) -> Result<Vec<ReceivedMessage>, ConsumeError> {
         let Some(batch) = self.batches.recv().await else {
             // Not reached: the pull tasks run until the consumer is dropped.
             return std::future::pending().await;
         };
         let batch = batch?;
         if let Some(last) = batch.last() {
-            self.handed_out.insert((last.broker_name.clone(), last.queue_id), last.queue_offset + 1);
+            self.uncommitted.insert((last.broker_name.clone(), last.queue_id), last.queue_offset + 1);
         }
         Ok(batch)
     }
@@ -143,14 +138,14 @@ impl Consumer {
         let route = route.map_err(|source| ConsumeError::Route { topic: topic.clone(), source })?;
         for queue in &route.read {
             let key = (queue.broker_name.clone(), queue.queue_id);
-            let Some(offset) = self.handed_out.get(&key) else { continue };
+            let Some(offset) = self.uncommitted.get(&key) else { continue };
             let committed = async {
                 let client = self.routes.connections().to(&queue.addr).await?;
                 let place = Queue { topic: &topic, id: queue.queue_id };
                 broker::commit_offset(&client, &self.options.group, place, *offset).await
             };
             committed.await.map_err(|source| queue_error(&topic, queue, source))?;
-            self.handed_out.remove(&key);
+            self.uncommitted.remove(&key);
         }
         Ok(())
     }
@@ -204,9 +199,9 @@ impl QueuePuller {
         let mut next = None;
         loop {
             let error = match self.pull_until_error(&mut next).await {
-                Ok(End::ConsumerGone) => return,
-                Ok(End::RouteIsOld) => {
-                    self.find_again(self.routes.get(&self.options.topic).await);
+                Ok(PullExit::ConsumerDropped) => return,
+                Ok(PullExit::RouteExpired) => {
+                    self.update_route(self.routes.get(&self.options.topic).await);
                     continue;
                 }
                 Err(error) => error,
@@ -214,16 +209,16 @@ impl QueuePuller {
             if self.to.send(Err(queue_error(&self.options.topic, &self.queue, error))).await.is_err() {
                 return;
             }
-            self.readers.pass_over();
+            self.readers.rotate();
             tokio::time::sleep(RETRY_AFTER).await;
             // Every member of the group has been tried.
             if self.readers.first() == self.queue.addr {
-                self.find_again(self.routes.refresh(&self.options.topic).await);
+                self.update_route(self.routes.refresh(&self.options.topic).await);
             }
         }
     }
 
-    async fn pull_until_error(&self, next: &mut Option<i64>) -> Result<End, RequestError> {
+    async fn pull_until_error(&self, next: &mut Option<i64>) -> Result<PullExit, RequestError> {
         let client = self.routes.connections().to(self.readers.first()).await?;
         let begun = Instant::now();
         let mut offset = match *next {
@@ -232,30 +227,30 @@ impl QueuePuller {
         };
         loop {
             *next = Some(offset);
-            let asked_at = Instant::now();
+            let sent_at = Instant::now();
             let pulled = broker::pull(&client, &self.request(offset), PULL_TIMEOUT).await?;
             offset = pulled.next_offset;
-            match pulled.found {
-                Found::Messages => {
+            match pulled.status {
+                PullStatus::Messages => {
                     let read = read_records(&pulled.records, &self.queue.broker_name);
                     let topic = || self.options.topic.clone();
-                    let odd =
+                    let unreadable =
                         read.unreadable.map(|source| ConsumeError::Unreadable { topic: topic(), source });
                     let batch = Some(read.messages).filter(|messages| !messages.is_empty());
-                    for part in batch.map(Ok).into_iter().chain(odd.map(Err)) {
+                    for part in batch.map(Ok).into_iter().chain(unreadable.map(Err)) {
                         if self.to.send(part).await.is_err() {
-                            return Ok(End::ConsumerGone);
+                            return Ok(PullExit::ConsumerDropped);
                         }
                     }
                 }
-                Found::NothingNew if asked_at.elapsed() < HELD_AT_LEAST => {
-                    tokio::time::sleep(HELD_AT_LEAST).await;
+                PullStatus::NothingNew if sent_at.elapsed() < MIN_POLL_INTERVAL => {
+                    tokio::time::sleep(MIN_POLL_INTERVAL).await;
                 }
-                Found::NothingNew | Found::NothingMatches | Found::OffsetMoved => {}
+                PullStatus::NothingNew | PullStatus::NothingMatches | PullStatus::OffsetMoved => {}
             }
-            if begun.elapsed() >= FRESH_FOR {
+            if begun.elapsed() >= ROUTE_TTL {
                 *next = Some(offset);
-                return Ok(End::RouteIsOld);
+                return Ok(PullExit::RouteExpired);
             }
         }
     }
@@ -290,7 +285,7 @@ impl QueuePuller {
     }
 
     // Updates the queue's brokers from a route. Keeps the current ones if the lookup failed.
-    fn find_again(&mut self, route: Result<Arc<Route>, RouteError>) {
+    fn update_route(&mut self, route: Result<Arc<Route>, RouteError>) {
         let Ok(route) = route else { return };
         let same = |queue: &&RoutedQueue| {
             queue.broker_name == self.queue.broker_name && queue.queue_id == self.queue.queue_id
@@ -303,11 +298,11 @@ impl QueuePuller {
 }
 
 /// Reason why a pull loop ended.
-enum End {
+enum PullExit {
     /// The consumer was dropped.
-    ConsumerGone,
+    ConsumerDropped,
     /// The route needs a refresh, because the master may have changed or returned.
-    RouteIsOld,
+    RouteExpired,
 }
 
 fn queue_error(topic: &str, queue: &RoutedQueue, source: RequestError) -> ConsumeError {
@@ -327,7 +322,7 @@ fn now_ms() -> i64 {
 mod tests {
     use super::*;
     use crate::Connections;
-    use crate::scripted::{self, Answer, Asked};
+    use crate::mock_server::{self, MockRequest, MockResponse};
     use parking_lot::Mutex;
     use protocol::codes::{RequestCode, ResponseCode};
     use protocol::message::{NewRecord, assign};
@@ -340,9 +335,9 @@ mod tests {
         bytes
     }
 
-    fn pulled(next: i64) -> Answer {
+    fn pulled(next: i64) -> MockResponse {
         let next = next.to_string();
-        Answer::fields(&[
+        MockResponse::fields(&[
             ("suggestWhichBrokerId", "0"),
             ("nextBeginOffset", &next),
             ("minOffset", "0"),
@@ -350,21 +345,24 @@ mod tests {
         ])
     }
 
-    async fn consumer(script: impl Fn(&Asked) -> Answer + Clone + Send + Sync + 'static) -> Consumer {
-        let broker = scripted::start(script).await;
-        let name_server = scripted::start(move |_| Answer::body(scripted::route("a", &broker, 1))).await;
+    async fn consumer(
+        script: impl Fn(&MockRequest) -> MockResponse + Clone + Send + Sync + 'static,
+    ) -> Consumer {
+        let broker = mock_server::start(script).await;
+        let name_server =
+            mock_server::start(move |_| MockResponse::body(mock_server::route("a", &broker, 1))).await;
         let routes = Routes::new(Connections::default(), &name_server);
         let options = ConsumerOptions { start: Start::First, ..ConsumerOptions::new("G", "T") };
         Consumer::start(routes, options).await.unwrap()
     }
 
     #[tokio::test]
-    async fn it_begins_at_the_committed_offset_and_follows_every_answer() {
+    async fn starts_at_committed_offset_and_follows_next_offsets() {
         let asked = Arc::new(Mutex::new(Vec::new()));
         let seen = asked.clone();
         let mut consumer = consumer(move |request| {
             if request.code == RequestCode::QUERY_CONSUMER_OFFSET.0 {
-                return Answer::fields(&[("offset", "5")]);
+                return MockResponse::fields(&[("offset", "5")]);
             }
             let offset = request.field("queueOffset").unwrap_or_default().to_owned();
             seen.lock().push(offset.clone());
@@ -386,15 +384,15 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn commit_names_the_message_after_the_last_one_handed_out() {
+    async fn commit_sends_offset_after_last_returned_message() {
         let committed = Arc::new(Mutex::new(Vec::new()));
         let seen = committed.clone();
         let mut consumer = consumer(move |request| match protocol::codes::RequestCode(request.code) {
-            RequestCode::QUERY_CONSUMER_OFFSET => Answer::refuse(ResponseCode::QUERY_NOT_FOUND, "none"),
-            RequestCode::GET_MIN_OFFSET => Answer::fields(&[("offset", "3")]),
+            RequestCode::QUERY_CONSUMER_OFFSET => MockResponse::error(ResponseCode::QUERY_NOT_FOUND, "none"),
+            RequestCode::GET_MIN_OFFSET => MockResponse::fields(&[("offset", "3")]),
             RequestCode::UPDATE_CONSUMER_OFFSET => {
                 seen.lock().push(request.field("commitOffset").unwrap_or_default().to_owned());
-                Answer::fields(&[])
+                MockResponse::fields(&[])
             }
             _ if request.field("queueOffset") == Some("3") => pulled(4).with_body(record(3)),
             _ => pulled(4).with_code(ResponseCode::PULL_NOT_FOUND),
@@ -407,14 +405,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_refusal_is_reported_and_the_queue_tried_again() {
+    async fn error_response_is_reported_and_pull_is_retried() {
         tokio::time::pause();
         let refused = Arc::new(Mutex::new(false));
         let mut consumer = consumer(move |request| {
             let first = !std::mem::replace(&mut *refused.lock(), true);
             match protocol::codes::RequestCode(request.code) {
-                _ if first => Answer::refuse(ResponseCode::NO_PERMISSION, "the broker is not readable"),
-                RequestCode::QUERY_CONSUMER_OFFSET => Answer::fields(&[("offset", "0")]),
+                _ if first => MockResponse::error(ResponseCode::NO_PERMISSION, "the broker is not readable"),
+                RequestCode::QUERY_CONSUMER_OFFSET => MockResponse::fields(&[("offset", "0")]),
                 _ => pulled(1).with_body(record(0)),
             }
         })

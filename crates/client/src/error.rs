@@ -14,7 +14,7 @@ pub enum RequestError {
     Call(#[from] CallError),
     /// The server returned an error response.
     #[error("{addr} refused {request}: {code}{}{remark}", if remark.is_empty() { "" } else { ", " })]
-    Refused {
+    Rejected {
         /// The server.
         addr: String,
         /// Name of the request code.
@@ -25,7 +25,7 @@ pub enum RequestError {
         remark: String,
     },
     /// The response could not be decoded.
-    #[error("{addr} answered {request} unreadably: {problem}")]
+    #[error("{addr} sent an invalid response to {request}: {problem}")]
     Unreadable {
         /// The server.
         addr: String,
@@ -38,9 +38,9 @@ pub enum RequestError {
 
 impl RequestError {
     /// Returns the code of an error response, or `None` if there was no valid response.
-    pub fn refusal(&self) -> Option<ResponseCode> {
+    pub fn response_code(&self) -> Option<ResponseCode> {
         match self {
-            RequestError::Refused { code, .. } => Some(*code),
+            RequestError::Rejected { code, .. } => Some(*code),
             RequestError::Call(_) | RequestError::Unreadable { .. } => None,
         }
     }
@@ -53,18 +53,18 @@ pub(crate) struct Asked<'a> {
     pub timeout: Duration,
 }
 
-impl Asked<'_> {
+impl Call<'_> {
     /// Sends the request and returns the response, whatever its code.
-    pub async fn any(&self, ext: &impl EncodeExt, body: &[u8]) -> Result<Response, RequestError> {
+    pub async fn send(&self, ext: &impl EncodeExt, body: &[u8]) -> Result<Response, RequestError> {
         Ok(self.client.call(self.code, ext, body, self.timeout).await?)
     }
 
     /// Sends the request and turns any code but `SUCCESS` into an error.
-    pub async fn success(&self, ext: &impl EncodeExt, body: &[u8]) -> Result<Response, RequestError> {
-        let response = self.any(ext, body).await?;
+    pub async fn send_checked(&self, ext: &impl EncodeExt, body: &[u8]) -> Result<Response, RequestError> {
+        let response = self.send(ext, body).await?;
         match response.code {
             ResponseCode::SUCCESS => Ok(response),
-            _ => Err(self.refused(response)),
+            _ => Err(self.rejected(response)),
         }
     }
 
@@ -73,8 +73,8 @@ impl Asked<'_> {
         T::decode(&response.fields()).map_err(|error| self.unreadable(error))
     }
 
-    pub fn refused(&self, response: Response) -> RequestError {
-        RequestError::Refused {
+    pub fn rejected(&self, response: Response) -> RequestError {
+        RequestError::Rejected {
             addr: self.client.addr().to_owned(),
             request: self.code.name(),
             code: response.code,

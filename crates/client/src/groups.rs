@@ -16,7 +16,7 @@ use protocol::names::{LITE_TOPIC, SYSTEM_GROUPS};
 use protocol::requests::{PULL_SUBSCRIPTION, PullMessage};
 
 use crate::admin::AdminError;
-use crate::broker::{self, Found, Queue};
+use crate::broker::{self, PullStatus, Queue};
 use crate::broker_groups::{BrokerGroup, broker_groups, without_master};
 use crate::error::RequestError;
 use crate::message::read_records;
@@ -85,7 +85,7 @@ impl Position {
 
 /// The state of a consumer group on all brokers.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Described {
+pub struct GroupDescription {
     /// Its settings by broker group.
     pub settings: BTreeMap<String, SubscriptionGroupConfig>,
     /// The position in each queue, with the store time (Unix ms) of the next unread message, if any.
@@ -112,48 +112,51 @@ impl Groups {
         let brokers = broker_groups(&self.routes).await?;
         let mut groups = BTreeMap::new();
         for broker in &brokers {
-            let listed = broker.ask(self.routes.connections(), "list the consumer groups", list_at).await?;
-            for (name, theirs) in listed {
+            let listed = broker.call(self.routes.connections(), "list the consumer groups", list_at).await?;
+            for (name, partial) in listed {
                 let group: &mut Summary = groups.entry(name).or_default();
-                group.topics.extend(theirs.topics);
-                group.members.extend(theirs.members);
-                group.lag += theirs.lag;
-                group.message_model = group.message_model.or(theirs.message_model);
-                group.settings = group.settings.take().or(theirs.settings);
+                group.topics.extend(partial.topics);
+                group.members.extend(partial.members);
+                group.lag += partial.lag;
+                group.message_model = group.message_model.or(partial.message_model);
+                group.settings = group.settings.take().or(partial.settings);
             }
         }
         Ok((groups, owned(without_master(&brokers))))
     }
 
     /// Returns the state of a group on all brokers. Empty if no broker knows it.
-    pub async fn describe(&self, group: &str) -> Result<Described, AdminError> {
+    pub async fn describe(&self, group: &str) -> Result<GroupDescription, AdminError> {
         let brokers = broker_groups(&self.routes).await?;
-        let mut described =
-            Described { without_master: owned(without_master(&brokers)), ..Described::default() };
+        let mut description = GroupDescription {
+            without_master: owned(without_master(&brokers)),
+            ..GroupDescription::default()
+        };
         for broker in &brokers {
-            let doing = format!("look at consumer group {group}");
-            let ask = |client| async move {
+            let operation = format!("query consumer group {group}");
+            let call = |client| async move {
                 let settings = requests::settings(&client, group).await?;
                 let mut positions = positions(&client, group, &BTreeSet::new()).await?;
                 let parent = settings.as_ref().and_then(SubscriptionGroupConfig::lite_parent);
                 positions.retain(|at| Some(at.topic.as_str()) != parent);
                 Ok((lite_lag(&client, settings.as_ref()).await?, settings, positions))
             };
-            let (lite_lag, settings, positions) = broker.ask(self.routes.connections(), &doing, ask).await?;
-            described.lite_lag += lite_lag;
-            described.settings.extend(settings.map(|settings| (broker.name.clone(), settings)));
+            let (lite_lag, settings, positions) =
+                broker.call(self.routes.connections(), &operation, call).await?;
+            description.lite_lag += lite_lag;
+            description.settings.extend(settings.map(|settings| (broker.name.clone(), settings)));
             for position in positions {
                 let position = Position { broker_name: broker.name.clone(), ..position };
-                let waits_since = self.waits_since(broker, &position).await;
-                described.queues.push((position, waits_since));
+                let next_store_time = self.next_store_time(broker, &position).await;
+                description.queues.push((position, next_store_time));
             }
         }
-        described.queues.sort_by(|(a, _), (b, _)| place(a).cmp(&place(b)));
-        Ok(described)
+        description.queues.sort_by(|(a, _), (b, _)| sort_key(a).cmp(&sort_key(b)));
+        Ok(description)
     }
 
     /// Returns the store time of the group's next message, or `None` if there is none or it cannot be read.
-    async fn waits_since(&self, broker: &BrokerGroup, position: &Position) -> Option<i64> {
+    async fn next_store_time(&self, broker: &BrokerGroup, position: &Position) -> Option<i64> {
         if position.lag() == 0 {
             return None;
         }
@@ -175,7 +178,10 @@ impl Groups {
         let pull = |client| async move { broker::pull(&client, request, LOOK).await };
         let pulled = broker.ask(self.routes.connections(), "read the next message", pull).await.ok()?;
         let read = read_records(&pulled.records, &broker.name);
-        read.messages.first().filter(|_| pulled.found == Found::Messages).map(|next| next.store_timestamp)
+        read.messages
+            .first()
+            .filter(|_| pulled.status == PullStatus::Messages)
+            .map(|next| next.store_timestamp)
     }
 }
 
@@ -183,7 +189,7 @@ fn owned(names: Vec<&str>) -> Vec<String> {
     names.into_iter().map(str::to_owned).collect()
 }
 
-fn place(position: &Position) -> (&str, &str, i32) {
+fn sort_key(position: &Position) -> (&str, &str, i32) {
     (&position.topic, &position.broker_name, position.queue_id)
 }
 
@@ -231,7 +237,7 @@ async fn lite_lag(client: &Client, group: Option<&SubscriptionGroupConfig>) -> R
     let Some(group) = group.filter(|group| group.lite_parent().is_some()) else { return Ok(0) };
     let no_master = [ResponseCode::SLAVE_NOT_AVAILABLE, ResponseCode::SERVICE_NOT_AVAILABLE].map(Some);
     match survey::unread_lite_messages(client, &group.group_name).await {
-        Err(error) if no_master.contains(&error.refusal()) => Ok(0),
+        Err(error) if no_master.contains(&error.response_code()) => Ok(0),
         unread => Ok(unread? as i64),
     }
 }
@@ -283,7 +289,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_unread_is_counted_from_where_a_group_goes_on() {
+    fn lag_is_counted_from_next_offset() {
         let bounds = TopicOffset { min_offset: 10, max_offset: 30, last_update_timestamp: 0 };
         let cases =
             [(None, 10, 20), (Some(0), 10, 20), (Some(25), 25, 5), (Some(30), 30, 0), (Some(99), 99, 0)];

@@ -9,7 +9,7 @@ use protocol::bodies::route::MASTER_ID;
 use protocol::bodies::topic_config::perm;
 use serde::Serialize;
 
-use crate::words;
+use crate::format;
 
 mod expected;
 mod observe;
@@ -32,16 +32,16 @@ pub struct Observed {
     pub id: i64,
     pub address: String,
     /// Its report, or the error of the request.
-    pub answer: Result<Answer, String>,
+    pub report: Result<BrokerReport, String>,
     /// Whether the request failed for lack of permission.
     pub denied: bool,
 }
 
 /// The runtime state that a broker reports.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Answer {
+pub struct BrokerReport {
     /// All runtime statistics by name.
-    pub facts: BTreeMap<String, String>,
+    pub stats: BTreeMap<String, String>,
     pub log_end: Option<i64>,
     /// How full the disk of its store is.
     pub disk_used_percent: Option<i64>,
@@ -71,48 +71,48 @@ pub struct Election {
 }
 
 impl Election {
-    fn read(facts: &BTreeMap<String, String>) -> Option<Election> {
+    fn read(stats: &BTreeMap<String, String>) -> Option<Election> {
         Some(Election {
-            member: facts.get("memberId")?.parse().ok()?,
-            epoch: facts.get("masterEpoch")?.parse().ok()?,
-            sync_state_set: facts
+            member: stats.get("memberId")?.parse().ok()?,
+            epoch: stats.get("masterEpoch")?.parse().ok()?,
+            sync_state_set: stats
                 .get("syncStateSet")?
                 .split(',')
                 .filter_map(|member| member.parse().ok())
                 .collect(),
-            replicas: facts.get("replicasPerGroup").and_then(|replicas| replicas.parse().ok()),
-            controllers_answer: facts.get("controllersAnswer").and_then(|answer| answer.parse().ok()),
+            replicas: stats.get("replicasPerGroup").and_then(|replicas| replicas.parse().ok()),
+            controllers_answer: stats.get("controllersAnswer").and_then(|value| value.parse().ok()),
         })
     }
 }
 
 /// Disk usage ratio at which a broker that does not report `diskFull` rejects sends (Java's default).
-const REFUSED_FROM: f64 = 0.9;
+const DISK_FULL_RATIO: f64 = 0.9;
 
-impl Answer {
+impl BrokerReport {
     /// Builds a report from a broker's runtime statistics.
-    pub fn read(facts: &BTreeMap<String, String>, replication: Option<HaRuntimeInfo>) -> Answer {
-        let fact = |name: &str| facts.get(name).map(String::as_str);
-        let used = fact("commitLogDiskRatio").and_then(|ratio| ratio.parse::<f64>().ok());
+    pub fn read(stats: &BTreeMap<String, String>, replication: Option<HaRuntimeInfo>) -> BrokerReport {
+        let stat = |name: &str| stats.get(name).map(String::as_str);
+        let used = stat("commitLogDiskRatio").and_then(|ratio| ratio.parse::<f64>().ok());
         // An empty Java store reports -1.
         let used = used.filter(|ratio| (0.0..=1.0).contains(ratio));
-        let permission = fact("brokerPermission").and_then(|permission| permission.parse::<i32>().ok());
-        Answer {
-            facts: facts.clone(),
-            log_end: fact("commitLogMaxOffset").and_then(|end| end.parse().ok()),
+        let permission = stat("brokerPermission").and_then(|permission| permission.parse::<i32>().ok());
+        BrokerReport {
+            stats: stats.clone(),
+            log_end: stat("commitLogMaxOffset").and_then(|end| end.parse().ok()),
             disk_used_percent: used.map(|ratio| (ratio * 100.0).round() as i64),
-            disk_full: match fact("diskFull") {
+            disk_full: match stat("diskFull") {
                 Some(full) => full == "true",
-                None => used.is_some_and(|ratio| ratio >= REFUSED_FROM),
+                None => used.is_some_and(|ratio| ratio >= DISK_FULL_RATIO),
             },
-            attention: entries(fact("attention").unwrap_or_default()),
+            attention: entries(stat("attention").unwrap_or_default()),
             read_only: permission.is_some_and(|permission| !perm::is_writeable(permission)),
             replication,
-            election: Election::read(facts),
+            election: Election::read(stats),
         }
     }
 
-    fn takes_messages(&self) -> bool {
+    fn is_writable(&self) -> bool {
         !self.disk_full && !self.read_only
     }
 }
@@ -184,7 +184,7 @@ pub struct Status {
 }
 
 /// Evaluates the brokers' reports.
-pub fn judge(observed: Vec<Observed>) -> Status {
+pub fn evaluate(observed: Vec<Observed>) -> Status {
     let mut groups: BTreeMap<(String, String), Vec<Observed>> = BTreeMap::new();
     for broker in observed {
         groups.entry((broker.cluster.clone(), broker.group.clone())).or_default().push(broker);
@@ -199,15 +199,15 @@ pub fn judge(observed: Vec<Observed>) -> Status {
         status.problems.push("no broker is registered".to_owned());
     }
     for (((_, name), members), expected) in groups.into_iter().zip(expected) {
-        judge_group(&name, members, expected, &mut status);
+        evaluate_group(&name, members, expected, &mut status);
     }
-    let closed = closed_clusters(&status.rows);
-    status.problems.extend(closed);
+    let unwritable = unwritable_clusters(&status.rows);
+    status.problems.extend(unwritable);
     status
 }
 
 /// Reports clusters in which no master accepts sends. A single read-only master is normal, for example during a drain.
-fn closed_clusters(rows: &[Row]) -> Vec<String> {
+fn unwritable_clusters(rows: &[Row]) -> Vec<String> {
     let mut clusters: BTreeMap<&str, Vec<&Row>> = BTreeMap::new();
     for master in rows.iter().filter(|row| row.id == MASTER_ID) {
         clusters.entry(&master.cluster).or_default().push(master);
@@ -217,16 +217,16 @@ fn closed_clusters(rows: &[Row]) -> Vec<String> {
         masters.iter().any(|master| master.takes_messages == Some(false) && master.problem.is_none())
             && masters.iter().all(|master| master.takes_messages != Some(true))
     });
-    let closed = clusters.into_keys();
-    closed.map(|cluster| format!("{cluster} takes no messages: its masters are only to be read")).collect()
+    let unwritable = clusters.into_keys();
+    unwritable.map(|cluster| format!("{cluster} takes no messages: its masters are read-only")).collect()
 }
 
 /// Evaluates one broker group. `expected` is the size of the cluster's largest group, because a manifest gives all
 /// groups the same size.
-fn judge_group(name: &str, mut members: Vec<Observed>, expected: usize, status: &mut Status) {
+fn evaluate_group(name: &str, mut members: Vec<Observed>, expected: usize, status: &mut Status) {
     members.sort_by_key(|member| member.id);
     let registered: BTreeSet<i64> = members.iter().map(|member| member.id).collect();
-    let elections = || members.iter().filter_map(|member| member.answer.as_ref().ok()?.election.as_ref());
+    let elections = || members.iter().filter_map(|member| member.report.as_ref().ok()?.election.as_ref());
     if !registered.contains(&MASTER_ID) {
         status.problems.push(format!("{name} has no master: only slaves are registered"));
     } else if members.len() < expected {
@@ -245,14 +245,14 @@ fn judge_group(name: &str, mut members: Vec<Observed>, expected: usize, status: 
     }
     let mut rows: Vec<Row> = members.iter().map(|member| row(member, members.len())).collect();
     let master = members.iter().find(|member| member.id == MASTER_ID);
-    let master = master.and_then(|master| master.answer.as_ref().ok());
+    let master = master.and_then(|master| master.report.as_ref().ok());
     if let Some(master) = master {
-        let followers = followers(master, &members);
-        for (row, follower) in rows.iter_mut().zip(followers).filter(|(row, _)| row.id != MASTER_ID) {
-            fill_slave(row, master, follower);
+        let connections = match_connections(master, &members);
+        for (row, connection) in rows.iter_mut().zip(connections).filter(|(row, _)| row.id != MASTER_ID) {
+            fill_slave(row, master, connection);
         }
         if let Some(election) = &master.election {
-            judge_set(name, &election.sync_state_set, &mut rows, status);
+            check_sync_state_set(name, &election.sync_state_set, &mut rows, status);
         }
     }
     let in_sync = 1 + rows.iter().filter(|row| row.in_sync == Some(true)).count();
@@ -263,10 +263,10 @@ fn judge_group(name: &str, mut members: Vec<Observed>, expected: usize, status: 
         status.problems.extend(problem);
     }
     for (member, row) in members.iter().zip(&mut rows) {
-        for entry in member.answer.iter().flat_map(|answer| &answer.attention) {
+        for entry in member.report.iter().flat_map(|report| &report.attention) {
             match reason(entry) {
-                Some((reason, words)) if ADVISORY.contains(&reason) => {
-                    status.attention.push(format!("{name}: {words}"))
+                Some((reason, text)) if ADVISORY.contains(&reason) => {
+                    status.attention.push(format!("{name}: {text}"))
                 }
                 Some(_) => {
                     status.problems.push(format!("{} {} of {name} reports {entry}", row.role, row.id));
@@ -283,7 +283,7 @@ fn judge_group(name: &str, mut members: Vec<Observed>, expected: usize, status: 
 
 /// Checks the sync state set. With controllers it defines which members are in sync, and the master waits for all of
 /// them.
-fn judge_set(name: &str, set: &BTreeSet<u32>, rows: &mut [Row], status: &mut Status) {
+fn check_sync_state_set(name: &str, set: &BTreeSet<u32>, rows: &mut [Row], status: &mut Status) {
     let mut missing = set.clone();
     for row in rows {
         if row.election.as_ref().is_some_and(|election| !missing.remove(&election.member)) {
@@ -292,7 +292,7 @@ fn judge_set(name: &str, set: &BTreeSet<u32>, rows: &mut [Row], status: &mut Sta
         }
     }
     let waited_for =
-        |member| format!("{name} waits for member {member}, which is in its sync state set and away");
+        |member| format!("{name} waits for member {member}, which is in its sync state set and unavailable");
     status.problems.extend(missing.into_iter().map(waited_for));
 }
 
@@ -303,7 +303,7 @@ fn row(broker: &Observed, members: usize) -> Row {
         id: broker.id,
         role: if broker.id == MASTER_ID { "master" } else { "slave" },
         address: broker.address.clone(),
-        reachable: broker.answer.is_ok() || broker.denied,
+        reachable: broker.report.is_ok() || broker.denied,
         denied: broker.denied,
         log_end: broker.answer.as_ref().ok().and_then(|answer| answer.log_end),
         acked: None,
@@ -320,25 +320,25 @@ fn row(broker: &Observed, members: usize) -> Row {
             .filter(|_| broker.id == MASTER_ID)
             .map(Answer::takes_messages),
         members,
-        problem: match &broker.answer {
+        problem: match &broker.report {
             Err(error) if broker.denied => Some(format!("denies access: {error}")),
             Err(error) => Some(format!("does not answer: {error}")),
-            Ok(answer) if answer.disk_full && broker.id == MASTER_ID => Some(full(answer)),
+            Ok(report) if report.disk_full && broker.id == MASTER_ID => Some(disk_full_problem(report)),
             Ok(_) => None,
         },
         election: broker.answer.as_ref().ok().and_then(|answer| answer.election.clone()),
     }
 }
 
-fn full(answer: &Answer) -> String {
-    let used = answer.disk_used_percent.map(|used| format!("{used} % ")).unwrap_or_default();
+fn disk_full_problem(report: &BrokerReport) -> String {
+    let used = report.disk_used_percent.map(|used| format!("{used} % ")).unwrap_or_default();
     format!("takes no messages: its disk is {used}full")
 }
 
 /// Fills in a slave's replication lag from its connection on the master.
-fn fill_slave(row: &mut Row, master: &Answer, follower: Option<&HaConnectionRuntimeInfo>) {
+fn fill_slave(row: &mut Row, master: &BrokerReport, connection: Option<&HaConnectionRuntimeInfo>) {
     let gap = master.log_end.zip(row.log_end).map(|(master, slave)| (master - slave).max(0));
-    let Some(follower) = follower else {
+    let Some(connection) = connection else {
         row.lag_bytes = gap;
         row.in_sync = match master.replication {
             // The master reports no HA status.
@@ -347,33 +347,36 @@ fn fill_slave(row: &mut Row, master: &Answer, follower: Option<&HaConnectionRunt
         };
         if row.in_sync == Some(false) && row.problem.is_none() {
             row.problem = Some(match master.replication {
-                None => format!("is not in sync: {} behind", words::bytes(gap.unwrap_or(0))),
+                None => format!("is not in sync: {} behind", format::bytes(gap.unwrap_or(0))),
                 Some(_) => "is not connected to its master".to_owned(),
             });
         }
         return;
     };
-    row.acked = Some(follower.slave_ack_offset);
-    row.lag_bytes = Some(follower.diff.max(0));
-    row.lag_ms = follower.lag_millis;
-    row.in_sync = Some(follower.in_sync);
-    row.catching_up = follower.catching_up;
-    if !follower.in_sync && row.problem.is_none() {
-        let time = follower.lag_millis.map(|ms| format!(" for {}", words::time(ms))).unwrap_or_default();
-        row.problem = Some(format!("is not in sync: {} behind{time}", words::bytes(follower.diff.max(0))));
+    row.acked = Some(connection.slave_ack_offset);
+    row.lag_bytes = Some(connection.diff.max(0));
+    row.lag_ms = connection.lag_millis;
+    row.in_sync = Some(connection.in_sync);
+    row.catching_up = connection.catching_up;
+    if !connection.in_sync && row.problem.is_none() {
+        let time = connection.lag_millis.map(|ms| format!(" for {}", format::time(ms))).unwrap_or_default();
+        row.problem = Some(format!("is not in sync: {} behind{time}", format::bytes(connection.diff.max(0))));
     }
 }
 
-/// Finds each member's connection at the master. A slave of ours tells its own end of it; of others, one that
-/// is alone on its host is known by that; the rest is matched by how far they are, which is what is shown.
-fn followers<'a>(master: &'a Answer, members: &[Observed]) -> Vec<Option<&'a HaConnectionRuntimeInfo>> {
+/// Matches each member to its HA connection on the master. A Gantry slave reports its local address. Other slaves are
+/// matched by host if that is unique, and otherwise by offset.
+fn match_connections<'a>(
+    master: &'a BrokerReport,
+    members: &[Observed],
+) -> Vec<Option<&'a HaConnectionRuntimeInfo>> {
     let mut free: Vec<&HaConnectionRuntimeInfo> =
         master.replication.iter().flat_map(|replication| &replication.ha_connection_info).collect();
     let mut found = vec![None; members.len()];
     let slaves = || (0..members.len()).filter(|index| members[*index].id != MASTER_ID);
     for index in slaves() {
         let own = link(&members[index]).and_then(|link| link.local_addr.as_deref());
-        if let Some(at) = free.iter().position(|follower| Some(follower.addr.as_str()) == own) {
+        if let Some(at) = free.iter().position(|connection| Some(connection.addr.as_str()) == own) {
             found[index] = Some(free.swap_remove(at));
         }
     }
@@ -391,19 +394,19 @@ fn followers<'a>(master: &'a Answer, members: &[Observed]) -> Vec<Option<&'a HaC
     let mut rest: Vec<usize> = slaves().filter(|index| found[*index].is_none()).collect();
     let activated = |index: usize| link(&members[index]).is_some_and(|link| link.activated);
     rest.sort_by_key(|index| Reverse((activated(*index), log_end(&members[*index]))));
-    free.sort_by_key(|follower| Reverse(follower.slave_ack_offset));
-    for (index, follower) in rest.into_iter().zip(free) {
-        found[index] = Some(follower);
+    free.sort_by_key(|connection| Reverse(connection.slave_ack_offset));
+    for (index, connection) in rest.into_iter().zip(free) {
+        found[index] = Some(connection);
     }
     found
 }
 
 fn link(broker: &Observed) -> Option<&HaClientRuntimeInfo> {
-    broker.answer.as_ref().ok()?.replication.as_ref()?.ha_client_runtime_info.as_ref()
+    broker.report.as_ref().ok()?.replication.as_ref()?.ha_client_runtime_info.as_ref()
 }
 
 fn log_end(broker: &Observed) -> Option<i64> {
-    broker.answer.as_ref().ok()?.log_end
+    broker.report.as_ref().ok()?.log_end
 }
 
 fn host(address: &str) -> &str {
@@ -414,13 +417,13 @@ fn host(address: &str) -> &str {
 mod tests {
     use super::*;
 
-    fn master(log_end: i64, followers: Vec<HaConnectionRuntimeInfo>) -> Result<Answer, String> {
+    fn master(log_end: i64, connections: Vec<HaConnectionRuntimeInfo>) -> Result<BrokerReport, String> {
         let replication =
-            HaRuntimeInfo { master: true, ha_connection_info: followers, ..HaRuntimeInfo::default() };
-        Ok(Answer { log_end: Some(log_end), replication: Some(replication), ..Answer::default() })
+            HaRuntimeInfo { master: true, ha_connection_info: connections, ..HaRuntimeInfo::default() };
+        Ok(BrokerReport { log_end: Some(log_end), replication: Some(replication), ..BrokerReport::default() })
     }
 
-    fn follower(addr: &str, acked: i64, diff: i64) -> HaConnectionRuntimeInfo {
+    fn ha_connection(addr: &str, acked: i64, diff: i64) -> HaConnectionRuntimeInfo {
         HaConnectionRuntimeInfo {
             addr: addr.to_owned(),
             slave_ack_offset: acked,
@@ -433,23 +436,23 @@ mod tests {
     }
 
     /// Builds a Gantry slave's report, or a Java slave's if `local_addr` is `None`.
-    fn slave(log_end: i64, local_addr: Option<&str>) -> Result<Answer, String> {
+    fn slave(log_end: i64, local_addr: Option<&str>) -> Result<BrokerReport, String> {
         let link = HaClientRuntimeInfo {
             activated: local_addr.is_some(),
             local_addr: local_addr.map(str::to_owned),
             ..HaClientRuntimeInfo::default()
         };
         let replication = HaRuntimeInfo { ha_client_runtime_info: Some(link), ..HaRuntimeInfo::default() };
-        Ok(Answer { log_end: Some(log_end), replication: Some(replication), ..Answer::default() })
+        Ok(BrokerReport { log_end: Some(log_end), replication: Some(replication), ..BrokerReport::default() })
     }
 
-    fn broker(group: &str, id: i64, address: &str, answer: Result<Answer, String>) -> Observed {
+    fn broker(group: &str, id: i64, address: &str, report: Result<BrokerReport, String>) -> Observed {
         Observed {
             cluster: "C".to_owned(),
             group: group.to_owned(),
             id,
             address: address.to_owned(),
-            answer,
+            report,
             denied: false,
         }
     }
@@ -462,19 +465,19 @@ mod tests {
     }
 
     #[test]
-    fn with_controllers_the_set_says_who_is_in_sync_and_who_is_missed() {
-        let member = |ordinal: &str, answer: Result<Answer, String>| {
-            let facts = [("memberId", ordinal), ("masterEpoch", "3"), ("syncStateSet", "1,2")];
+    fn sync_state_set_determines_in_sync_and_missing_members() {
+        let member = |ordinal: &str, response: Result<BrokerReport, String>| {
+            let stats = [("memberId", ordinal), ("masterEpoch", "3"), ("syncStateSet", "1,2")];
             let election =
-                Election::read(&facts.map(|(key, value)| (key.to_owned(), value.to_owned())).into());
-            answer.map(|answer| Answer { election, ..answer })
+                Election::read(&stats.map(|(key, value)| (key.to_owned(), value.to_owned())).into());
+            response.map(|response| BrokerReport { election, ..response })
         };
-        let status = judge(vec![
-            broker("a", 0, "h:2", member("1", master(1_000, vec![follower("h:50000", 1_000, 0)]))),
+        let status = evaluate(vec![
+            broker("a", 0, "h:2", member("1", master(1_000, vec![ha_connection("h:50000", 1_000, 0)]))),
             broker("a", 1, "h:1", member("0", slave(1_000, Some("h:50000")))),
         ]);
         let expected = [
-            "a waits for member 2, which is in its sync state set and away",
+            "a waits for member 2, which is in its sync state set and unavailable",
             "slave 1 of a is not in the sync state set",
         ];
         assert_eq!(status.problems, expected);
@@ -482,10 +485,10 @@ mod tests {
     }
 
     #[test]
-    fn a_group_that_is_well_has_no_problem() {
-        let status = judge(vec![
+    fn healthy_group_has_no_problems() {
+        let status = evaluate(vec![
             broker("a", 1, "h:2", slave(990, Some("h:50000"))),
-            broker("a", 0, "h:1", master(1_000, vec![follower("h:50000", 990, 10)])),
+            broker("a", 0, "h:1", master(1_000, vec![ha_connection("h:50000", 990, 10)])),
         ]);
         let row = Row {
             cluster: "C".to_owned(),
@@ -526,13 +529,13 @@ mod tests {
     }
 
     #[test]
-    fn slaves_of_one_host_are_told_apart_by_their_own_end_of_the_link() {
-        let status = judge(vec![
+    fn slaves_on_one_host_are_matched_by_local_address() {
+        let status = evaluate(vec![
             broker(
                 "a",
                 0,
                 "h:1",
-                master(1_000, vec![follower("h:50001", 10, 990), follower("h:50002", 1_000, 0)]),
+                master(1_000, vec![ha_connection("h:50001", 10, 990), ha_connection("h:50002", 1_000, 0)]),
             ),
             broker("a", 1, "h:2", slave(1_000, Some("h:50001"))),
             broker("a", 2, "h:3", slave(10, Some("h:50002"))),
@@ -548,11 +551,14 @@ mod tests {
     }
 
     #[test]
-    fn a_java_slave_is_told_by_its_host_and_by_how_far_it_is() {
-        let followers =
-            vec![follower("h:50002", 400, 600), follower("g:50001", 10, 990), follower("h:50003", 990, 10)];
-        let status = judge(vec![
-            broker("a", 0, "h:1", master(1_000, followers)),
+    fn java_slave_is_matched_by_host_and_offset() {
+        let connections = vec![
+            ha_connection("h:50002", 400, 600),
+            ha_connection("g:50001", 10, 990),
+            ha_connection("h:50003", 990, 10),
+        ];
+        let status = evaluate(vec![
+            broker("a", 0, "h:1", master(1_000, connections)),
             broker("a", 1, "g:2", slave(20, None)),
             broker("a", 2, "h:3", slave(990, None)),
             broker("a", 3, "h:4", slave(410, None)),
@@ -562,9 +568,9 @@ mod tests {
     }
 
     #[test]
-    fn a_slave_without_a_connection_is_out_of_sync_and_takes_nobody_elses() {
-        let status = judge(vec![
-            broker("a", 0, "h:1", master(1_000, vec![follower("h:50002", 500, 500)])),
+    fn disconnected_slave_is_out_of_sync_and_matches_no_connection() {
+        let status = evaluate(vec![
+            broker("a", 0, "h:1", master(1_000, vec![ha_connection("h:50002", 500, 500)])),
             broker("a", 1, "h:2", slave(900, None)),
             broker("a", 2, "h:3", slave(500, Some("h:50002"))),
         ]);
@@ -584,8 +590,8 @@ mod tests {
     }
 
     #[test]
-    fn a_broker_that_does_not_answer_is_a_row_with_its_reason() {
-        let status = judge(vec![
+    fn unreachable_broker_gets_a_row_with_the_error() {
+        let status = evaluate(vec![
             broker("a", 0, "h:1", Err("connect to h:1: refused".to_owned())),
             broker("a", 1, "h:2", slave(900, None)),
         ]);
@@ -595,9 +601,9 @@ mod tests {
     }
 
     #[test]
-    fn a_slave_that_does_not_answer_is_shown_as_its_master_sees_it() {
-        let status = judge(vec![
-            broker("a", 0, "h:1", master(1_000, vec![follower("h:50001", 990, 10)])),
+    fn unreachable_slave_shows_lag_reported_by_master() {
+        let status = evaluate(vec![
+            broker("a", 0, "h:1", master(1_000, vec![ha_connection("h:50001", 990, 10)])),
             broker("a", 1, "h:2", Err("no answer".to_owned())),
         ]);
         assert_eq!(lags(&status)[1], (1, Some(990), Some(10), Some(true)));
@@ -605,9 +611,9 @@ mod tests {
     }
 
     #[test]
-    fn a_master_that_says_nothing_of_its_slaves_is_judged_by_the_ends_of_the_logs() {
-        let old = |log_end| Ok(Answer { log_end: Some(log_end), ..Answer::default() });
-        let status = judge(vec![
+    fn lag_comes_from_log_ends_without_ha_status() {
+        let old = |log_end| Ok(BrokerReport { log_end: Some(log_end), ..BrokerReport::default() });
+        let status = evaluate(vec![
             broker("a", 0, "h:1", old(1 << 30)),
             broker("a", 1, "h:2", old((1 << 30) - 5)),
             broker("a", 2, "h:3", old(0)),
@@ -620,8 +626,8 @@ mod tests {
 
     #[test]
     fn a_group_with_fewer_members_than_the_others_misses_one() {
-        let status = judge(vec![
-            broker("a", 0, "h:1", master(0, vec![follower("h:5", 0, 0)])),
+        let status = evaluate(vec![
+            broker("a", 0, "h:1", master(0, vec![ha_connection("h:5", 0, 0)])),
             broker("a", 1, "h:2", slave(0, None)),
             broker("b", 0, "h:3", master(0, Vec::new())),
             broker("c", 1, "h:4", slave(0, None)),
@@ -636,16 +642,16 @@ mod tests {
     }
 
     #[test]
-    fn whatever_stops_all_writes_is_a_problem_and_a_master_that_pauses_beside_others_is_none() {
-        let said = |pairs: &[(&str, &str)]| {
-            let facts = pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
-            Ok(Answer::read(&facts.collect(), None))
+    fn full_disk_is_a_problem_and_read_only_only_if_all_masters_are() {
+        let report = |pairs: &[(&str, &str)]| {
+            let stats = pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
+            Ok(BrokerReport::read(&stats.collect(), None))
         };
         let good =
-            || said(&[("diskFull", "false"), ("brokerPermission", "6"), ("commitLogDiskRatio", "0.95")]);
-        let full = || said(&[("diskFull", "true"), ("commitLogDiskRatio", "0.93")]);
-        let java = || said(&[("commitLogDiskRatio", "0.9142")]);
-        let read_only = || said(&[("diskFull", "false"), ("brokerPermission", "4")]);
+            || report(&[("diskFull", "false"), ("brokerPermission", "6"), ("commitLogDiskRatio", "0.95")]);
+        let full = || report(&[("diskFull", "true"), ("commitLogDiskRatio", "0.93")]);
+        let java = || report(&[("commitLogDiskRatio", "0.9142")]);
+        let read_only = || report(&[("diskFull", "false"), ("brokerPermission", "4")]);
         let is_full = |name: &str, percent: i32| {
             format!("master 0 of {name} takes no messages: its disk is {percent} % full")
         };
@@ -655,22 +661,22 @@ mod tests {
             (vec![java(), full()], vec![is_full("a", 91), is_full("b", 93)]),
             (
                 vec![read_only(), read_only()],
-                vec!["C takes no messages: its masters are only to be read".to_owned()],
+                vec!["C takes no messages: its masters are read-only".to_owned()],
             ),
         ];
-        for (answers, expected) in cases {
-            let masters = ["a", "b"].into_iter().zip(answers);
-            let status = judge(masters.map(|(name, answer)| broker(name, 0, "h:1", answer)).collect());
+        for (responses, expected) in cases {
+            let masters = ["a", "b"].into_iter().zip(responses);
+            let status = evaluate(masters.map(|(name, response)| broker(name, 0, "h:1", response)).collect());
             assert_eq!(status.problems, expected);
         }
     }
 
     #[test]
-    fn what_a_master_says_needs_a_person_is_said_though_all_brokers_are_well() {
+    fn advisory_warnings_are_listed_but_are_not_problems() {
         let status = |attention: &str| {
-            let facts = [("attention".to_owned(), attention.to_owned())];
-            let master = Ok(Answer::read(&facts.into(), None));
-            judge(vec![broker("a", 0, "h:1", master), broker("a", 1, "h:2", slave(0, None))])
+            let stats = [("attention".to_owned(), attention.to_owned())];
+            let master = Ok(BrokerReport::read(&stats.into(), None));
+            evaluate(vec![broker("a", 0, "h:1", master), broker("a", 1, "h:2", slave(0, None))])
         };
         let both = status("DeadLetters: consumers of G gave up; TransactionsUndecided: no verdict");
         assert_eq!(both.attention, ["a: consumers of G gave up", "a: no verdict"]);
@@ -680,10 +686,10 @@ mod tests {
     #[test]
     fn a_fault_that_any_broker_reports_is_a_problem_and_a_repair_is_not() {
         let status = |attention: &str| {
-            let slave =
-                slave(0, Some("h:5")).map(|answer| Answer { attention: entries(attention), ..answer });
-            judge(vec![
-                broker("a", 0, "h:1", master(0, vec![follower("h:5", 0, 0)])),
+            let slave = slave(0, Some("h:5"))
+                .map(|response| BrokerReport { attention: entries(attention), ..response });
+            evaluate(vec![
+                broker("a", 0, "h:1", master(0, vec![ha_connection("h:5", 0, 0)])),
                 broker("a", 1, "h:2", slave),
             ])
         };
@@ -698,12 +704,12 @@ mod tests {
     fn clusters_are_not_compared_with_each_other_and_none_at_all_is_a_problem() {
         let mut other = broker("b", 0, "h:3", master(0, Vec::new()));
         other.cluster = "D".to_owned();
-        let status = judge(vec![
-            broker("a", 0, "h:1", master(0, vec![follower("h:5", 0, 0)])),
+        let status = evaluate(vec![
+            broker("a", 0, "h:1", master(0, vec![ha_connection("h:5", 0, 0)])),
             broker("a", 1, "h:2", slave(0, None)),
             other,
         ]);
         assert_eq!(status.problems, [""; 0]);
-        assert_eq!(judge(Vec::new()).problems, ["no broker is registered"]);
+        assert_eq!(evaluate(Vec::new()).problems, ["no broker is registered"]);
     }
 }

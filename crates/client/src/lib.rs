@@ -51,7 +51,7 @@ pub mod users;
 pub mod words;
 
 #[cfg(test)]
-mod scripted;
+mod mock_server;
 
 pub use connections::Connections;
 pub use error::RequestError;

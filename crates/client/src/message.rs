@@ -15,7 +15,7 @@ use protocol::properties::{self, names};
 use ruzstd::decoding::StreamingDecoder as ZstdDecoder;
 
 /// Maximum size of a decompressed body.
-pub const MAX_INFLATED: u64 = 16 << 20;
+pub const MAX_DECOMPRESSED_BYTES: u64 = 16 << 20;
 /// The `damage` text of a message whose body fails the CRC check.
 pub const WRONG_CHECKSUM: &str = "its checksum is wrong";
 
@@ -63,7 +63,7 @@ impl Message {
 
 /// A received message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Received {
+pub struct ReceivedMessage {
     pub topic: String,
     /// Broker group it came from.
     pub broker_name: String,
@@ -98,7 +98,7 @@ pub struct Received {
     pub id: String,
 }
 
-impl Received {
+impl ReceivedMessage {
     /// Returns a property.
     pub fn property(&self, name: &str) -> Option<&str> {
         self.properties.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
@@ -117,7 +117,7 @@ impl Received {
     fn from_record(record: &Record<'_>, broker_name: &str) -> Self {
         let stored_body = Bytes::copy_from_slice(record.body);
         let content = match record.intact() {
-            true => unfold(&stored_body, record.sys_flag),
+            true => decompress(&stored_body, record.sys_flag),
             false => Err(WRONG_CHECKSUM),
         };
         let (body, damage) = match content {
@@ -152,19 +152,19 @@ impl Received {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Records {
     /// The decoded messages, in offset order.
-    pub messages: Vec<Received>,
+    pub messages: Vec<ReceivedMessage>,
     /// Records that could not be decoded and were skipped.
     pub unreadable: Option<UnreadableRecords>,
 }
 
 /// Invalid records in a pull response.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{count} of the records behind queue offset {behind} cannot be read: {problem}")]
+#[error("{count} of the records after queue offset {after_offset} cannot be read: {problem}")]
 pub struct UnreadableRecords {
     /// Number of invalid records, as far as their boundaries are known.
     pub count: usize,
     /// Queue offset of the last message before the first invalid record, or -1 if there is none.
-    pub behind: i64,
+    pub after_offset: i64,
     /// What is wrong with the first.
     pub problem: &'static str,
 }
@@ -176,13 +176,13 @@ pub fn read_records(records: &[u8], broker_name: &str) -> Records {
     while !rest.is_empty() {
         let size = match message::decode(rest, records.len()) {
             Decoded::Record(record) => {
-                read.messages.push(Received::from_record(&record, broker_name));
+                read.messages.push(ReceivedMessage::from_record(&record, broker_name));
                 record.total_size
             }
             Decoded::Blank(_) | Decoded::NeedMore(_) | Decoded::Malformed(_) => {
-                let behind = read.messages.last().map_or(-1, |message| message.queue_offset);
+                let after_offset = read.messages.last().map_or(-1, |message| message.queue_offset);
                 let problem = "not a whole record";
-                let first = UnreadableRecords { count: 0, behind, problem };
+                let first = UnreadableRecords { count: 0, after_offset, problem };
                 read.unreadable.get_or_insert(first).count += 1;
                 size_of(rest)
             }
@@ -193,7 +193,7 @@ pub fn read_records(records: &[u8], broker_name: &str) -> Records {
 }
 
 /// Decodes records lazily, so that only one body is decompressed at a time. Yields `None` for an invalid record.
-pub fn each_record(mut records: &[u8], broker_name: &str) -> impl Iterator<Item = Option<Received>> {
+pub fn each_record(mut records: &[u8], broker_name: &str) -> impl Iterator<Item = Option<ReceivedMessage>> {
     std::iter::from_fn(move || {
         let record = records.split_off(..size_of(records)).filter(|record| !record.is_empty())?;
         Some(read_records(record, broker_name).messages.pop())
@@ -202,14 +202,14 @@ pub fn each_record(mut records: &[u8], broker_name: &str) -> impl Iterator<Item 
 
 /// Returns a record's declared size, or the remaining length if that size is invalid.
 fn size_of(record: &[u8]) -> usize {
-    let said = record.first_chunk().map(|size| u32::from_be_bytes(*size) as usize);
-    said.filter(|size| (4..=record.len()).contains(size)).unwrap_or(record.len())
+    let declared = record.first_chunk().map(|size| u32::from_be_bytes(*size) as usize);
+    declared.filter(|size| (4..=record.len()).contains(size)).unwrap_or(record.len())
 }
 
 /// Decompresses a body that is flagged as compressed. Detects the codec by its magic bytes, because some clients omit
 /// the codec bits and gzip has none.
-fn unfold(stored: &Bytes, sys_flag: i32) -> Result<Bytes, &'static str> {
-    const FAILED: &str = "it is marked as compressed and cannot be unfolded";
+fn decompress(stored: &Bytes, sys_flag: i32) -> Result<Bytes, &'static str> {
+    const FAILED: &str = "it is marked as compressed and cannot be decompressed";
     if sys_flag & SYS_COMPRESSED == 0 {
         return Ok(stored.clone());
     }
@@ -221,14 +221,14 @@ fn unfold(stored: &Bytes, sys_flag: i32) -> Result<Bytes, &'static str> {
         _ => read_all(ZlibDecoder::new(body)),
     }
     .map_err(|_| FAILED)?
-    .ok_or("it unfolds to more than 16 MiB")
+    .ok_or("it decompresses to more than 16 MiB")
 }
 
 /// Reads a decoder to its end. Returns `None` if the output exceeds [`MAX_DECOMPRESSED_BYTES`].
 fn read_all(decoder: impl Read) -> std::io::Result<Option<Bytes>> {
     let mut plain = Vec::new();
-    let length = decoder.take(MAX_INFLATED + 1).read_to_end(&mut plain)?;
-    Ok((length as u64 <= MAX_INFLATED).then(|| plain.into()))
+    let length = decoder.take(MAX_DECOMPRESSED_BYTES + 1).read_to_end(&mut plain)?;
+    Ok((length as u64 <= MAX_DECOMPRESSED_BYTES).then(|| plain.into()))
 }
 
 /// Returns a new unique key in the Java client's format, from which tools read the time: 32 upper-case hex digits for
@@ -299,7 +299,7 @@ mod tests {
 
     /// The Java 5.x client uses zlib, LZ4 or zstd. gRPC producers use gzip.
     #[test]
-    fn bodies_are_unfolded_whatever_official_clients_compressed_them_with() {
+    fn decompresses_all_codecs_of_official_clients() {
         let body = [b'x'; 50_000];
         let mut lz4 = lz4_flex::frame::FrameEncoder::new(Vec::new());
         lz4.write_all(&body).unwrap();
@@ -329,26 +329,26 @@ mod tests {
     }
 
     #[test]
-    fn an_odd_record_is_there_as_it_was_stored_and_hides_none_behind_it() {
+    fn corrupt_record_is_returned_as_stored_and_later_records_are_read() {
         let mut damaged = record(b"hello", 0);
         damaged[88] ^= 1;
-        let mut strange = record(b"hello", 0);
-        strange[4] ^= 1;
-        let bomb = zlib(&vec![0; MAX_INFLATED as usize + 1]);
-        let cut = &record(b"hello", 0)[..90];
-        let odd = [damaged, record(b"plain", SYS_COMPRESSED), record(&bomb, SYS_COMPRESSED), strange];
-        let records = [odd.concat(), record(b"last", 0), cut.to_vec()].concat();
+        let mut bad_magic = record(b"hello", 0);
+        bad_magic[4] ^= 1;
+        let bomb = zlib(&vec![0; MAX_DECOMPRESSED_BYTES as usize + 1]);
+        let truncated = &record(b"hello", 0)[..90];
+        let invalid = [damaged, record(b"plain", SYS_COMPRESSED), record(&bomb, SYS_COMPRESSED), bad_magic];
+        let records = [invalid.concat(), record(b"last", 0), truncated.to_vec()].concat();
         let read = read_records(&records, "b");
         let damages: Vec<Option<&str>> = read.messages.iter().map(|message| message.damage).collect();
         let expected = [
             Some("its checksum is wrong"),
-            Some("it is marked as compressed and cannot be unfolded"),
-            Some("it unfolds to more than 16 MiB"),
+            Some("it is marked as compressed and cannot be decompressed"),
+            Some("it decompresses to more than 16 MiB"),
             None,
         ];
         assert_eq!(damages, expected);
         assert_eq!((&read.messages[1].body[..], &read.messages[3].body[..]), (&b"plain"[..], &b"last"[..]));
-        let unreadable = UnreadableRecords { count: 2, behind: 7, problem: "not a whole record" };
+        let unreadable = UnreadableRecords { count: 2, after_offset: 7, problem: "not a whole record" };
         assert_eq!(read.unreadable, Some(unreadable));
     }
 
@@ -374,7 +374,7 @@ mod tests {
     }
 
     #[test]
-    fn a_unique_key_that_is_made_of_a_text_and_a_time_is_the_same_for_ever() {
+    fn derived_unique_key_is_stable() {
         let key = unique_key_of("7F00000100002A9F0000000000001267", 1_709_294_400_000);
         assert_eq!(key, "3AA640F6864A0B5BA76C02932E009F75");
         assert_eq!(key[20..28], format!("{:08X}", DAY_MS / 2));
@@ -382,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn a_unique_key_tells_the_time_since_the_month_began() {
+    fn unique_key_encodes_time_since_start_of_month() {
         let cases = [
             (0, 0),
             (30 * DAY_MS + 5, 30 * DAY_MS + 5),

@@ -9,13 +9,13 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
 /// A request received by the mock server.
-pub struct Asked {
+pub struct MockRequest {
     pub code: i32,
     pub fields: Vec<(String, String)>,
     pub body: Vec<u8>,
 }
 
-impl Asked {
+impl MockRequest {
     pub fn field(&self, name: &str) -> Option<&str> {
         self.fields.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
     }
@@ -23,14 +23,14 @@ impl Asked {
 
 /// A response for the mock server to send.
 #[derive(Default)]
-pub struct Answer {
+pub struct MockResponse {
     code: i32,
     remark: Option<String>,
     fields: Vec<(String, String)>,
     body: Vec<u8>,
 }
 
-impl Answer {
+impl MockResponse {
     pub fn body(body: Vec<u8>) -> Self {
         Self { body, ..Self::default() }
     }
@@ -40,7 +40,7 @@ impl Answer {
         Self { fields, ..Self::default() }
     }
 
-    pub fn refuse(code: ResponseCode, remark: &str) -> Self {
+    pub fn error(code: ResponseCode, remark: &str) -> Self {
         Self { code: code.0, remark: Some(remark.to_owned()), ..Self::default() }
     }
 
@@ -56,7 +56,7 @@ impl Answer {
 }
 
 /// Starts a server and returns its address; it ends with the test's runtime.
-pub async fn start(script: impl Fn(&Asked) -> Answer + Clone + Send + Sync + 'static) -> String {
+pub async fn start(script: impl Fn(&MockRequest) -> MockResponse + Clone + Send + Sync + 'static) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let addr = listener.local_addr().unwrap().to_string();
     tokio::spawn(async move {
@@ -69,13 +69,14 @@ pub async fn start(script: impl Fn(&Asked) -> Answer + Clone + Send + Sync + 'st
                     while let Decoded::Frame(request, used) = frame::decode(&input) {
                         let mut fields = Vec::new();
                         request.header.ext.visit(|k, v| fields.push((k.to_owned(), v.into_owned())));
-                        let asked = Asked { code: request.header.code, fields, body: request.body.to_vec() };
-                        let answer = script(&asked);
+                        let received =
+                            MockRequest { code: request.header.code, fields, body: request.body.to_vec() };
+                        let response = script(&received);
                         let fields: Vec<(&str, &str)> =
-                            answer.fields.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
+                            response.fields.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
                         let head =
-                            CommandHead::answer(&request.header, answer.code, answer.remark.as_deref());
-                        frame::encode(&mut out, &head, &Fields(&fields), &answer.body);
+                            CommandHead::response(&request.header, response.code, response.remark.as_deref());
+                        frame::encode(&mut out, &head, &Fields(&fields), &response.body);
                         input.drain(..used);
                     }
                     stream.write_all(&out).await.unwrap();

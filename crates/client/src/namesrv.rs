@@ -11,13 +11,13 @@ use protocol::bodies::topic_list::TopicList;
 use protocol::codes::RequestCode;
 use protocol::json::JsonBody;
 use protocol::requests::{
-    BrokerIdentity, DeleteTopicInNamesrv, GetRouteInfo, NoFields, ROUTES_COME_IN, RegisterBroker,
+    BrokerIdentity, DeleteTopicInNamesrv, GetRouteInfo, NoFields, REGISTRATION_PENDING, RegisterBroker,
     RegisterBrokerReply,
 };
 use remoting::Client;
 use tokio::time::Instant;
 
-use crate::error::{Asked, RequestError};
+use crate::error::{Call, RequestError};
 
 /// Request timeout. It is short because name servers respond from memory.
 pub const TIMEOUT: Duration = Duration::from_secs(3);
@@ -39,8 +39,8 @@ pub struct Registered {
 }
 
 /// How long and how often to retry a route lookup on a name server that has just started.
-const COMES_WITHIN: Duration = Duration::from_secs(3);
-const ASK_AGAIN: Duration = Duration::from_millis(100);
+const STARTUP_RETRY_TIMEOUT: Duration = Duration::from_secs(3);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Returns the route of a topic. Retries briefly if the name server has just started.
 ///
@@ -53,15 +53,15 @@ pub async fn topic_route(client: &Client, topic: &str) -> Result<TopicRouteData,
         zone_mode: None,
         zone_name: None,
     };
-    let give_up = Instant::now() + COMES_WITHIN;
+    let deadline = Instant::now() + STARTUP_RETRY_TIMEOUT;
     loop {
         match body(client, RequestCode::GET_ROUTEINFO_BY_TOPIC, &header).await {
-            Err(RequestError::Refused { remark, .. })
-                if remark.contains(ROUTES_COME_IN) && Instant::now() < give_up =>
+            Err(RequestError::Rejected { remark, .. })
+                if remark.contains(REGISTRATION_PENDING) && Instant::now() < deadline =>
             {
-                tokio::time::sleep(ASK_AGAIN).await;
+                tokio::time::sleep(RETRY_INTERVAL).await;
             }
-            answer => return answer,
+            response => return response,
         }
     }
 }
@@ -86,12 +86,12 @@ pub async fn register_encoded(
     body: &[u8],
 ) -> Result<Registered, RequestError> {
     let header = RegisterBroker { body_crc32: body_crc32(body), ..header.clone() };
-    let asked = Asked { client, code: RequestCode::REGISTER_BROKER, timeout: REGISTER_TIMEOUT };
-    let response = asked.success(&header, body).await?;
-    let reply: RegisterBrokerReply<'_> = asked.reply(&response)?;
+    let call = Call { client, code: RequestCode::REGISTER_BROKER, timeout: REGISTER_TIMEOUT };
+    let response = call.send_checked(&header, body).await?;
+    let reply: RegisterBrokerReply<'_> = call.reply(&response)?;
     let order_topics = match response.body.is_empty() {
         true => KvTable::default(),
-        false => KvTable::decode(&response.body).map_err(|error| asked.unreadable(error))?,
+        false => KvTable::decode(&response.body).map_err(|error| call.unreadable(error))?,
     };
     Ok(Registered {
         ha_server_addr: reply.ha_server_addr.map(Cow::into_owned),
@@ -103,8 +103,8 @@ pub async fn register_encoded(
 
 /// Takes a broker out of the routes, before it stops.
 pub async fn unregister_broker(client: &Client, broker: &BrokerIdentity<'_>) -> Result<(), RequestError> {
-    let asked = Asked { client, code: RequestCode::UNREGISTER_BROKER, timeout: TIMEOUT };
-    asked.success(broker, &[]).await.map(drop)
+    let call = Call { client, code: RequestCode::UNREGISTER_BROKER, timeout: TIMEOUT };
+    call.send_checked(broker, &[]).await.map(drop)
 }
 
 /// Returns all brokers by cluster.
@@ -121,8 +121,8 @@ pub async fn topic_list(client: &Client) -> Result<TopicList, RequestError> {
 pub async fn delete_topic(client: &Client, topic: &str, cluster: Option<&str>) -> Result<(), RequestError> {
     let header =
         DeleteTopicInNamesrv { topic: Cow::Borrowed(topic), cluster_name: cluster.map(Cow::Borrowed) };
-    let asked = Asked { client, code: RequestCode::DELETE_TOPIC_IN_NAMESRV, timeout: TIMEOUT };
-    asked.success(&header, &[]).await.map(drop)
+    let call = Call { client, code: RequestCode::DELETE_TOPIC_IN_NAMESRV, timeout: TIMEOUT };
+    call.send_checked(&header, &[]).await.map(drop)
 }
 
 async fn body<T: JsonBody>(
@@ -144,24 +144,25 @@ mod tests {
     use remoting::ClientOptions;
 
     use super::*;
-    use crate::scripted::{self, Answer};
+    use crate::mock_server::{self, MockResponse};
 
     #[tokio::test]
-    async fn a_topic_is_not_taken_for_missing_while_brokers_register_at_a_new_name_server() {
-        let asked = Arc::new(AtomicUsize::new(0));
-        let counted = asked.clone();
-        let server = scripted::start(move |request| match request.field("topic") {
-            Some("T") if counted.fetch_add(1, Ordering::SeqCst) < 2 => {
-                Answer::refuse(ResponseCode::TOPIC_NOT_EXIST, &format!("no route, {ROUTES_COME_IN}"))
-            }
-            Some("T") => Answer::body(scripted::route("a", "a:1", 1)),
-            _ => Answer::refuse(ResponseCode::TOPIC_NOT_EXIST, "no route"),
+    async fn route_lookup_retries_while_name_server_is_starting() {
+        let call = Arc::new(AtomicUsize::new(0));
+        let counted = call.clone();
+        let server = mock_server::start(move |request| match request.field("topic") {
+            Some("T") if counted.fetch_add(1, Ordering::SeqCst) < 2 => MockResponse::error(
+                ResponseCode::TOPIC_NOT_EXIST,
+                &format!("no route, {REGISTRATION_PENDING}"),
+            ),
+            Some("T") => MockResponse::body(mock_server::route("a", "a:1", 1)),
+            _ => MockResponse::error(ResponseCode::TOPIC_NOT_EXIST, "no route"),
         })
         .await;
         let client = Client::connect(&server, ClientOptions::default()).await.unwrap();
         assert_eq!(topic_route(&client, "T").await.unwrap().queue_datas.len(), 1);
-        assert_eq!(asked.load(Ordering::SeqCst), 3);
+        assert_eq!(call.load(Ordering::SeqCst), 3);
         let error = topic_route(&client, "U").await.unwrap_err();
-        assert_eq!(error.refusal(), Some(ResponseCode::TOPIC_NOT_EXIST));
+        assert_eq!(error.response_code(), Some(ResponseCode::TOPIC_NOT_EXIST));
     }
 }

@@ -4,7 +4,7 @@ use std::panic::resume_unwind;
 
 /// Spawns all tasks and returns their results in input order. The tasks run to completion even if this future is
 /// dropped. The caller must bound their number.
-pub async fn together<T, F>(tasks: impl IntoIterator<Item = F>) -> Vec<T>
+pub async fn spawn_all<T, F>(tasks: impl IntoIterator<Item = F>) -> Vec<T>
 where
     F: Future<Output = T> + Send + 'static,
     T: Send + 'static,

@@ -15,7 +15,7 @@ use protocol::names::AUTO_CREATE_TOPIC;
 use protocol::properties::{self, MAX_PROPERTIES, names};
 use protocol::requests::SendMessage;
 
-use crate::broker::{self, Sent};
+use crate::broker::{self, SendResult};
 use crate::error::RequestError;
 use crate::message::{Message, unique_key};
 use crate::routes::{Route, RouteError, RoutedQueue, Routes};
@@ -52,14 +52,17 @@ pub struct Receipt {
     /// Broker group.
     pub broker_name: String,
     /// The broker's response.
-    pub sent: Sent,
+    pub sent: SendResult,
 }
 
 /// Error of a send. The message may have been stored if a response was lost.
 #[derive(Debug, thiserror::Error)]
 pub enum SendError {
-    /// No broker takes the topic.
-    #[error("send to topic {topic}: no broker lets it be written{}", away(without_master))]
+    /// No broker accepts writes to the topic.
+    #[error(
+        "send to topic {topic}: no broker grants write permission{}",
+        missing_masters_suffix(without_master)
+    )]
     NotWriteable {
         topic: String,
         /// Broker groups that have the topic but no master.
@@ -67,12 +70,7 @@ pub enum SendError {
     },
     /// The route lookup failed.
     #[error("send to topic {topic}: {source}")]
-    Route {
-        /// The topic.
-        topic: String,
-        /// Why.
-        source: RouteError,
-    },
+    Route { topic: String, source: RouteError },
     /// A broker returned a non-retryable error, or all attempts failed.
     #[error("send to topic {topic} after {attempts} attempts: {source}")]
     Failed {
@@ -91,10 +89,10 @@ pub enum SendError {
     },
 }
 
-fn away(without_master: &[String]) -> String {
+fn missing_masters_suffix(without_master: &[String]) -> String {
     match without_master {
         [] => String::new(),
-        groups => format!("; no master is registered of {}", groups.join(", ")),
+        groups => format!("; no master is registered for {}", groups.join(", ")),
     }
 }
 
@@ -103,7 +101,7 @@ fn away(without_master: &[String]) -> String {
 pub struct Producer {
     options: ProducerOptions,
     routes: Routes,
-    turn: Arc<AtomicUsize>,
+    counter: Arc<AtomicUsize>,
 }
 
 struct Outgoing<'a> {
@@ -197,7 +195,7 @@ impl Producer {
                 .await
                 .map_err(|source| SendError::Route { topic: topic.to_owned(), source })?;
             let Some(queue) =
-                choose(&route.write, self.turn.fetch_add(1, Ordering::Relaxed), &failed_brokers)
+                choose(&route.write, self.counter.fetch_add(1, Ordering::Relaxed), &failed_brokers)
             else {
                 let without_master = route.without_master().into_iter().map(str::to_owned).collect();
                 return Err(SendError::NotWriteable { topic: topic.to_owned(), without_master });
@@ -208,7 +206,7 @@ impl Producer {
                     let (id, broker_name) = (outgoing.id.clone(), queue.broker_name.clone());
                     return Ok(Receipt { id, broker_name, sent });
                 }
-                Err(error) if attempts <= self.options.retries && may_help_elsewhere(&error) => {
+                Err(error) if attempts <= self.options.retries && is_retryable(&error) => {
                     tracing::debug!("send to {} failed, trying another queue: {error}", queue.addr);
                     failed_brokers.insert(queue.broker_name.clone());
                     // The failed broker may have moved. Keep the old route if the refresh fails.
@@ -237,7 +235,11 @@ impl Producer {
         }
     }
 
-    async fn attempt(&self, outgoing: &Outgoing<'_>, queue: &RoutedQueue) -> Result<Sent, RequestError> {
+    async fn attempt(
+        &self,
+        outgoing: &Outgoing<'_>,
+        queue: &RoutedQueue,
+    ) -> Result<SendResult, RequestError> {
         let client = self.routes.connections().to(&queue.addr).await?;
         let header = SendMessage {
             producer_group: FieldValue::of(&self.options.group),
@@ -262,23 +264,27 @@ fn up_to(queues: &[RoutedQueue], count: i32) -> Vec<RoutedQueue> {
     queues.iter().filter(|queue| queue.queue_id < count).cloned().collect()
 }
 
-// The queue whose turn it is, of a broker that has not failed if there is one.
-fn choose<'a>(queues: &'a [RoutedQueue], turn: usize, failed: &BTreeSet<String>) -> Option<&'a RoutedQueue> {
+// Selects a queue round-robin, preferring brokers that have not failed.
+fn choose<'a>(
+    queues: &'a [RoutedQueue],
+    counter: usize,
+    failed: &BTreeSet<String>,
+) -> Option<&'a RoutedQueue> {
     let good: Vec<&RoutedQueue> =
         queues.iter().filter(|queue| !failed.contains(&queue.broker_name)).collect();
     match (good.as_slice(), queues) {
         ([], []) => None,
-        ([], all) => Some(&all[turn % all.len()]),
-        (good, _) => Some(good[turn % good.len()]),
+        ([], all) => Some(&all[counter % all.len()]),
+        (good, _) => Some(good[counter % good.len()]),
     }
 }
 
 // Matches the codes after which the Java producer retries on another broker.
-fn may_help_elsewhere(error: &RequestError) -> bool {
+fn is_retryable(error: &RequestError) -> bool {
     match error {
         RequestError::Call(_) => true,
         RequestError::Unreadable { .. } => false,
-        RequestError::Refused { code, .. } => matches!(
+        RequestError::Rejected { code, .. } => matches!(
             *code,
             ResponseCode::TOPIC_NOT_EXIST
                 | ResponseCode::SERVICE_NOT_AVAILABLE
@@ -300,7 +306,7 @@ fn now_ms() -> i64 {
 mod tests {
     use super::*;
     use crate::Connections;
-    use crate::scripted::{self, Answer};
+    use crate::mock_server::{self, MockResponse};
     use parking_lot::Mutex;
     use protocol::codes::RequestCode;
     use protocol::json::JsonBody;
@@ -309,8 +315,8 @@ mod tests {
         RoutedQueue { broker_name: broker.into(), addr: format!("{broker}:1"), queue_id }
     }
 
-    fn sent_to(queue_id: &str) -> Answer {
-        Answer::fields(&[("msgId", "ID"), ("queueId", queue_id), ("queueOffset", "5")])
+    fn sent_to(queue_id: &str) -> MockResponse {
+        MockResponse::fields(&[("msgId", "ID"), ("queueId", queue_id), ("queueOffset", "5")])
     }
 
     fn producer(name_server: &str) -> Producer {
@@ -318,12 +324,12 @@ mod tests {
     }
 
     #[test]
-    fn queues_take_turns_and_failed_brokers_are_passed_over_while_others_are_left() {
+    fn queue_selection_is_round_robin_and_avoids_failed_brokers() {
         let queues = [queue("a", 0), queue("a", 1), queue("b", 0)];
         let names = |failed: &[&str]| -> Vec<String> {
             let failed = failed.iter().map(|name| (*name).to_owned()).collect();
             (0..3)
-                .map(|turn| choose(&queues, turn, &failed).unwrap())
+                .map(|counter| choose(&queues, counter, &failed).unwrap())
                 .map(|q| format!("{}{}", q.broker_name, q.queue_id))
                 .collect()
         };
@@ -334,16 +340,16 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_topic_that_nobody_knows_is_sent_where_it_would_be_created() {
-        let broker = scripted::start(|request| {
+    async fn unknown_topic_is_sent_to_auto_create_brokers() {
+        let broker = mock_server::start(|request| {
             assert_eq!(request.field("b"), Some("New"));
             assert_eq!(request.field("c"), Some("TBW102"));
             sent_to(request.field("e").unwrap())
         })
         .await;
-        let name_server = scripted::start(move |request| match request.field("topic") {
-            Some("TBW102") => Answer::body(scripted::route("a", &broker, 8)),
-            _ => Answer::refuse(ResponseCode::TOPIC_NOT_EXIST, "no route"),
+        let name_server = mock_server::start(move |request| match request.field("topic") {
+            Some("TBW102") => MockResponse::body(mock_server::route("a", &broker, 8)),
+            _ => MockResponse::error(ResponseCode::TOPIC_NOT_EXIST, "no route"),
         })
         .await;
         let producer = producer(&name_server);
@@ -351,13 +357,13 @@ mod tests {
         for _ in 0..5 {
             queues.push(producer.send(&Message::new("New", "body")).await.unwrap().sent.queue_id);
         }
-        let in_turn: Vec<i32> = (queues[0]..).map(|turn| turn % 4).take(5).collect();
+        let in_turn: Vec<i32> = (queues[0]..).map(|counter| counter % 4).take(5).collect();
         assert_eq!(queues, in_turn);
     }
 
     #[test]
     fn producers_that_send_one_message_each_do_not_all_take_the_first_queue() {
-        let first = |_| producer("a:1").turn.load(Ordering::Relaxed) % 16;
+        let first = |_| producer("a:1").counter.load(Ordering::Relaxed) % 16;
         assert!((0..64).map(first).collect::<BTreeSet<_>>().len() > 1);
     }
 
@@ -380,22 +386,22 @@ mod tests {
             queue_datas: vec![queues],
             ..Default::default()
         };
-        let name_server = scripted::start(move |_| Answer::body(route.encode())).await;
+        let name_server = mock_server::start(move |_| MockResponse::body(route.encode())).await;
         let error = producer(&name_server).send(&Message::new("T", "body")).await.unwrap_err();
-        let expected = "send to topic T: no broker lets it be written; no master is registered of a";
+        let expected = "send to topic T: no broker grants write permission; no master is registered for a";
         assert_eq!(error.to_string(), expected);
     }
 
     #[tokio::test]
-    async fn a_busy_broker_is_left_for_another_and_an_illegal_message_is_not_tried_again() {
-        let busy = scripted::start(|_| Answer::refuse(ResponseCode::SYSTEM_BUSY, "busy")).await;
-        let good = scripted::start(|request| match request.field("b") {
-            Some("Bad") => Answer::refuse(ResponseCode::MESSAGE_ILLEGAL, "too large"),
+    async fn busy_broker_is_retried_elsewhere_and_illegal_message_is_not() {
+        let busy = mock_server::start(|_| MockResponse::error(ResponseCode::SYSTEM_BUSY, "busy")).await;
+        let good = mock_server::start(|request| match request.field("b") {
+            Some("Bad") => MockResponse::error(ResponseCode::MESSAGE_ILLEGAL, "too large"),
             _ => sent_to("0"),
         })
         .await;
-        let name_server = scripted::start(move |_| {
-            Answer::body(scripted::routes(&[("a", busy.as_str(), 1), ("b", good.as_str(), 1)]))
+        let name_server = mock_server::start(move |_| {
+            MockResponse::body(mock_server::routes(&[("a", busy.as_str(), 1), ("b", good.as_str(), 1)]))
         })
         .await;
         let producer = producer(&name_server);
@@ -414,7 +420,7 @@ mod tests {
     async fn a_batch_is_one_request_with_one_item_per_message() {
         let bodies = Arc::new(Mutex::new(Vec::new()));
         let seen = bodies.clone();
-        let broker = scripted::start(move |request| {
+        let broker = mock_server::start(move |request| {
             assert_eq!((request.code, request.field("m")), (RequestCode::SEND_BATCH_MESSAGE.0, Some("true")));
             let mut rest = request.body.as_slice();
             while let Some((item, more)) = protocol::message::next_batch_item(rest) {
@@ -424,7 +430,8 @@ mod tests {
             sent_to("0")
         })
         .await;
-        let name_server = scripted::start(move |_| Answer::body(scripted::route("a", &broker, 1))).await;
+        let name_server =
+            mock_server::start(move |_| MockResponse::body(mock_server::route("a", &broker, 1))).await;
         let producer = producer(&name_server);
         producer.send_batch(&[Message::new("T", "one"), Message::new("T", "two")]).await.unwrap();
         assert_eq!(*bodies.lock(), ["one", "two"]);

@@ -32,7 +32,7 @@ impl Readers {
     }
 
     /// Moves the first address to the end, after it failed to respond.
-    pub fn pass_over(&mut self) {
+    pub fn rotate(&mut self) {
         self.addresses.rotate_left(1);
     }
 
@@ -41,10 +41,10 @@ impl Readers {
     /// # Errors
     /// The first member's error, if no member succeeds. An error response from the first member is returned without
     /// failover.
-    pub async fn ask<T, F>(
+    pub async fn call<T, F>(
         &mut self,
         connections: &Connections,
-        ask: impl Fn(Client) -> F,
+        call: impl Fn(Client) -> F,
     ) -> Result<T, RequestError>
     where
         F: Future<Output = Result<T, RequestError>>,
@@ -62,9 +62,9 @@ impl Readers {
                 // The master's connection error is more useful than a slave's rejection.
                 (Err(_), true) => {}
             }
-            self.pass_over();
+            self.rotate();
         }
-        Err(first_error.unwrap_or_else(|| unreachable!("there is always one, and it failed")))
+        Err(first_error.unwrap_or_else(|| unreachable!("a broker group has at least one member")))
     }
 }
 
@@ -74,26 +74,26 @@ mod tests {
 
     use super::*;
     use crate::broker::{Queue, max_offset};
-    use crate::scripted::{self, Answer};
+    use crate::mock_server::{self, MockResponse};
 
-    async fn ask(readers: &mut Readers) -> Result<i64, RequestError> {
+    async fn call(readers: &mut Readers) -> Result<i64, RequestError> {
         let connections = Connections::default();
         let queue = Queue { topic: "T", id: 0 };
-        readers.ask(&connections, |client| async move { max_offset(&client, queue).await }).await
+        readers.call(&connections, |client| async move { max_offset(&client, queue).await }).await
     }
 
     #[tokio::test]
-    async fn a_slave_is_read_while_the_master_does_not_answer_and_a_refusal_is_an_answer() {
-        let gone = testkit::ports::reserve().to_string();
-        let slave = scripted::start(|_| Answer::fields(&[("offset", "5")])).await;
-        let refusing = scripted::start(|_| Answer::refuse(ResponseCode::NO_PERMISSION, "no")).await;
+    async fn fails_over_to_slave_on_connection_error_but_not_on_error_response() {
+        let unreachable_addr = testkit::ports::reserve().to_string();
+        let slave = mock_server::start(|_| MockResponse::fields(&[("offset", "5")])).await;
+        let rejecting = mock_server::start(|_| MockResponse::error(ResponseCode::NO_PERMISSION, "no")).await;
         let of = |addresses: &[&String]| Readers { addresses: addresses.iter().copied().cloned().collect() };
-        let mut readers = of(&[&gone, &refusing, &slave]);
-        assert_eq!(ask(&mut readers).await.unwrap(), 5);
-        assert_eq!(readers, of(&[&slave, &gone, &refusing]));
-        let refused = ask(&mut of(&[&refusing, &slave])).await.unwrap_err();
-        assert_eq!(refused.refusal(), Some(ResponseCode::NO_PERMISSION));
-        let nobody = ask(&mut of(&[&gone, &refusing])).await.unwrap_err().to_string();
-        assert!(nobody.starts_with(&format!("connect to {gone}")), "{nobody}");
+        let mut readers = of(&[&unreachable_addr, &rejecting, &slave]);
+        assert_eq!(call(&mut readers).await.unwrap(), 5);
+        assert_eq!(readers, of(&[&slave, &unreachable_addr, &rejecting]));
+        let rejected = call(&mut of(&[&rejecting, &slave])).await.unwrap_err();
+        assert_eq!(rejected.response_code(), Some(ResponseCode::NO_PERMISSION));
+        let all_failed = call(&mut of(&[&unreachable_addr, &rejecting])).await.unwrap_err().to_string();
+        assert!(all_failed.starts_with(&format!("connect to {unreachable_addr}")), "{all_failed}");
     }
 }

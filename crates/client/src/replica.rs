@@ -78,7 +78,7 @@ pub struct LogBounds {
 ///
 /// # Errors
 /// Rejected if the master belongs to another group. The remark names both groups.
-pub async fn introduce(client: &Client, member: Member<'_>) -> Result<Master, RequestError> {
+pub async fn exchange_ha_info(client: &Client, member: Member<'_>) -> Result<Master, RequestError> {
     let header = ExchangeHaInfo {
         master_ha_address: None,
         master_flush_offset: None,
@@ -88,16 +88,16 @@ pub async fn introduce(client: &Client, member: Member<'_>) -> Result<Master, Re
         broker_id: Some(member.broker_id),
         store_id: Some(Cow::Borrowed(member.store_id)),
     };
-    let asked = for_table(client, RequestCode::EXCHANGE_BROKER_HA_INFO);
-    let response = asked.success(&header, &[]).await?;
-    let reply: ExchangeHaInfoReply<'_> = asked.reply(&response)?;
-    let own = reply.cluster_name.map(Cow::into_owned).zip(reply.broker_name.map(Cow::into_owned));
+    let call = table_call(client, RequestCode::EXCHANGE_BROKER_HA_INFO);
+    let response = call.send_checked(&header, &[]).await?;
+    let reply: ExchangeHaInfoReply<'_> = call.reply(&response)?;
+    let identity = reply.cluster_name.map(Cow::into_owned).zip(reply.broker_name.map(Cow::into_owned));
     let (ha_address, address) =
         (reply.master_ha_address.map(Cow::into_owned), reply.master_address.map(Cow::into_owned));
-    let gantry = match own {
+    let gantry = match identity {
         None => None,
         Some((cluster, broker_name)) => {
-            let JoinReply { dropped, elected, tables_damaged } = decode(&asked, response.body).await?;
+            let JoinReply { dropped, elected, tables_damaged } = decode(&call, response.body).await?;
             Some(GantryMaster { cluster, broker_name, dropped, elected, tables_damaged })
         }
     };
@@ -106,11 +106,11 @@ pub async fn introduce(client: &Client, member: Member<'_>) -> Result<Master, Re
 
 /// Returns the offset range of the master's commit log.
 pub async fn log_bounds(client: &Client) -> Result<LogBounds, RequestError> {
-    let asked = asked(client, RequestCode::GET_BROKER_RUNTIME_INFO);
-    let table: KvTable = body(&asked).await?;
+    let call = new_call(client, RequestCode::GET_BROKER_RUNTIME_INFO);
+    let table: KvTable = body(&call).await?;
     let number = |key: &str| {
         let text = table.table.get(key).map_or("", String::as_str);
-        text.parse().map_err(|_| asked.unreadable(format!("{key} is {text:?}, not an offset")))
+        text.parse().map_err(|_| call.unreadable(format!("{key} is {text:?}, not an offset")))
     };
     let end = number("commitLogMaxOffset")?;
     // An empty Java broker reports a minimum offset of -1.
@@ -120,29 +120,29 @@ pub async fn log_bounds(client: &Client) -> Result<LogBounds, RequestError> {
 
 /// Returns the record at a physical offset, `None` when the master has none there.
 pub async fn record_at(client: &Client, offset: u64) -> Result<Option<Bytes>, RequestError> {
-    let asked = asked(client, RequestCode::VIEW_MESSAGE_BY_ID);
-    let response = asked.any(&ViewMessage { topic: None, offset: offset as i64 }, &[]).await?;
+    let call = new_call(client, RequestCode::VIEW_MESSAGE_BY_ID);
+    let response = call.send(&ViewMessage { topic: None, offset: offset as i64 }, &[]).await?;
     match response.code {
         ResponseCode::SUCCESS => Ok(Some(response.body)),
         // Brokers use this code if there is no record at the offset.
         ResponseCode::SYSTEM_ERROR => Ok(None),
-        _ => Err(asked.refused(response)),
+        _ => Err(call.rejected(response)),
     }
 }
 
 /// Fetches the intact prefix of a commit log range from another replica.
 pub async fn log_range(client: &Client, range: &LogRange) -> Result<Bytes, RequestError> {
-    Ok(asked(client, RequestCode::GET_LOG_RANGE).success(&NoFields, &range.encode()).await?.body)
+    Ok(new_call(client, RequestCode::GET_LOG_RANGE).send_checked(&NoFields, &range.encode()).await?.body)
 }
 
 /// Returns all topics.
 pub async fn topics(client: &Client) -> Result<TopicConfigAndMappingSerializeWrapper, RequestError> {
-    body(&for_table(client, RequestCode::GET_ALL_TOPIC_CONFIG)).await
+    body(&table_call(client, RequestCode::GET_ALL_TOPIC_CONFIG)).await
 }
 
 /// Returns all subscription groups.
 pub async fn groups(client: &Client) -> Result<SubscriptionGroupWrapper, RequestError> {
-    body(&for_table(client, RequestCode::GET_ALL_SUBSCRIPTIONGROUP_CONFIG)).await
+    body(&table_call(client, RequestCode::GET_ALL_SUBSCRIPTIONGROUP_CONFIG)).await
 }
 
 /// Returns the request modes (pull or POP) of all groups. Empty for a RocketMQ 4 master.
@@ -158,26 +158,26 @@ pub async fn request_modes(client: &Client) -> Result<MessageRequestModes, Reque
 /// Returns all consumer offsets, by `topic@group`.
 pub async fn offsets(client: &Client) -> Result<BTreeMap<String, BTreeMap<i32, i64>>, RequestError> {
     let all: ConsumerOffsetSerializeWrapper =
-        body(&for_table(client, RequestCode::GET_ALL_CONSUMER_OFFSET)).await?;
+        body(&table_call(client, RequestCode::GET_ALL_CONSUMER_OFFSET)).await?;
     Ok(all.offset_table)
 }
 
 /// Returns the next offset of each delay level.
 pub async fn delay_offsets(client: &Client) -> Result<BTreeMap<i32, i64>, RequestError> {
-    let all: DelayOffsetSerializeWrapper = body(&asked(client, RequestCode::GET_ALL_DELAY_OFFSET)).await?;
+    let all: DelayOffsetSerializeWrapper = body(&new_call(client, RequestCode::GET_ALL_DELAY_OFFSET)).await?;
     Ok(all.offset_table)
 }
 
 /// Returns the timer checkpoint.
 pub async fn timers(client: &Client) -> Result<TimerCheckpoint, RequestError> {
-    let asked = asked(client, RequestCode::GET_TIMER_CHECK_POINT);
-    let response = asked.success(&NoFields, &[]).await?;
-    TimerCheckpoint::decode(&response.body).ok_or_else(|| asked.unreadable("the checkpoint is too short"))
+    let call = new_call(client, RequestCode::GET_TIMER_CHECK_POINT);
+    let response = call.send_checked(&NoFields, &[]).await?;
+    TimerCheckpoint::decode(&response.body).ok_or_else(|| call.unreadable("the checkpoint is too short"))
 }
 
 /// Returns all settings.
 pub async fn settings(client: &Client) -> Result<BTreeMap<String, String>, RequestError> {
-    let response = asked(client, RequestCode::GET_BROKER_CONFIG).success(&NoFields, &[]).await?;
+    let response = new_call(client, RequestCode::GET_BROKER_CONFIG).send_checked(&NoFields, &[]).await?;
     let text = String::from_utf8_lossy(&response.body);
     let pairs = text.lines().filter_map(|line| line.split_once('='));
     Ok(pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect())
@@ -185,7 +185,7 @@ pub async fn settings(client: &Client) -> Result<BTreeMap<String, String>, Reque
 
 /// Makes a Java master move its POP state from RocksDB into its commit log.
 pub async fn pops_to_log(client: &Client) -> Result<(), RequestError> {
-    asked(client, RequestCode::POP_ROLLBACK).success(&NoFields, &[]).await.map(drop)
+    new_call(client, RequestCode::POP_ROLLBACK).send_checked(&NoFields, &[]).await.map(drop)
 }
 
 /// Sends the master an offset that a group committed on another member.
@@ -196,56 +196,62 @@ pub async fn push_offset(
     offset: i64,
 ) -> Result<(), RequestError> {
     let header = commit(group, queue, offset);
-    asked(client, RequestCode::UPDATE_CONSUMER_OFFSET).success(&header, &[]).await.map(drop)
+    new_call(client, RequestCode::UPDATE_CONSUMER_OFFSET).send_checked(&header, &[]).await.map(drop)
 }
 
-/// As [`push_offset`], without waiting: an elected master's answer would wait for the very slave that asks.
-pub fn offer_offset(client: &Client, group: &str, queue: Queue<'_>, offset: i64) -> Result<(), RequestError> {
+/// One-way version of [`push_offset`]. An elected master would delay its response until the calling slave has
+/// replicated the commit.
+pub fn push_offset_oneway(
+    client: &Client,
+    group: &str,
+    queue: Queue<'_>,
+    offset: i64,
+) -> Result<(), RequestError> {
     Ok(client.oneway(RequestCode::UPDATE_CONSUMER_OFFSET, &commit(group, queue, offset), &[])?)
 }
 
-fn asked(client: &Client, code: RequestCode) -> Asked<'_> {
-    Asked { client, code, timeout: TIMEOUT }
+fn new_call(client: &Client, code: RequestCode) -> Call<'_> {
+    Call { client, code, timeout: TIMEOUT }
 }
 
-fn for_table(client: &Client, code: RequestCode) -> Asked<'_> {
-    Asked { client, code, timeout: TABLE_TIMEOUT }
+fn table_call(client: &Client, code: RequestCode) -> Call<'_> {
+    Call { client, code, timeout: TABLE_TIMEOUT }
 }
 
-async fn body<T: JsonBody + Send + 'static>(asked: &Asked<'_>) -> Result<T, RequestError> {
-    decode(asked, asked.success(&NoFields, &[]).await?.body).await
+async fn body<T: JsonBody + Send + 'static>(call: &Call<'_>) -> Result<T, RequestError> {
+    decode(call, call.send_checked(&NoFields, &[]).await?.body).await
 }
 
-async fn decode<T: JsonBody + Send + 'static>(asked: &Asked<'_>, body: Bytes) -> Result<T, RequestError> {
+async fn decode<T: JsonBody + Send + 'static>(call: &Call<'_>, body: Bytes) -> Result<T, RequestError> {
     let decoded = if body.len() <= MAX_DECODED_INLINE {
         T::decode(&body)
     } else {
         let task = tokio::task::spawn_blocking(move || json::from_table(&body));
-        task.await.map_err(|error| asked.unreadable(error))?
+        task.await.map_err(|error| call.unreadable(error))?
     };
-    decoded.map_err(|error| asked.unreadable(error))
+    decoded.map_err(|error| call.unreadable(error))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::Connections;
-    use crate::scripted::{self, Answer};
+    use crate::mock_server::{self, MockResponse};
 
     const SLAVE: Member<'_> = Member { cluster: "C", broker_name: "G", broker_id: 1, store_id: "ab" };
 
     #[tokio::test]
-    async fn a_gantry_master_and_a_java_master_are_told_apart_by_their_answers() {
-        let gantry = scripted::start(|request| {
+    async fn gantry_and_java_masters_are_distinguished_by_response() {
+        let gantry = mock_server::start(|request| {
             assert_eq!(request.code, RequestCode::EXCHANGE_BROKER_HA_INFO.0);
-            let said = ["clusterName", "brokerName", "brokerId", "storeId"].map(|name| request.field(name));
-            assert_eq!(said, [Some("C"), Some("G"), Some("1"), Some("ab")]);
+            let fields = ["clusterName", "brokerName", "brokerId", "storeId"].map(|name| request.field(name));
+            assert_eq!(fields, [Some("C"), Some("G"), Some("1"), Some("ab")]);
             assert_eq!(
                 request.field("masterHaAddress"),
                 None,
-                "a Java broker would take it for a master's word"
+                "a Java broker would treat the request as an update from a master"
             );
-            Answer::fields(&[
+            MockResponse::fields(&[
                 ("masterHaAddress", "m:2"),
                 ("masterFlushOffset", "7"),
                 ("masterAddress", "m:1"),
@@ -255,23 +261,24 @@ mod tests {
             .with_body(br#"{"dropped":{"T":9}}"#.to_vec())
         })
         .await;
-        let java = scripted::start(|_| {
-            Answer::fields(&[
+        let java = mock_server::start(|_| {
+            MockResponse::fields(&[
                 ("masterHaAddress", "j:2"),
                 ("masterFlushOffset", "0"),
                 ("masterAddress", "j:1"),
             ])
         })
         .await;
-        let slave = scripted::start(|_| Answer::fields(&[])).await;
+        let slave = mock_server::start(|_| MockResponse::fields(&[])).await;
         let connections = Connections::default();
-        let ask = async |addr: &str| introduce(&connections.to(addr).await.unwrap(), SLAVE).await.unwrap();
+        let ask =
+            async |addr: &str| exchange_ha_info(&connections.to(addr).await.unwrap(), SLAVE).await.unwrap();
         let dropped = BTreeMap::from([("T".to_owned(), 9)]);
-        let own =
+        let identity =
             GantryMaster { cluster: "C".into(), broker_name: "G".into(), dropped, ..Default::default() };
         let of = |name: &str| (Some(format!("{name}:2")), Some(format!("{name}:1")));
         let (ha_address, address) = of("m");
-        assert_eq!(ask(&gantry).await, Master { ha_address, address, gantry: Some(own) });
+        assert_eq!(ask(&gantry).await, Master { ha_address, address, gantry: Some(identity) });
         let (ha_address, address) = of("j");
         assert_eq!(ask(&java).await, Master { ha_address, address, gantry: None });
         assert_eq!(ask(&slave).await, Master::default());
@@ -279,12 +286,16 @@ mod tests {
 
     #[tokio::test]
     async fn the_bounds_of_a_log_are_numbers_or_an_error_that_names_them() {
-        let table = |text: &'static str| move |_: &scripted::Asked| Answer::body(text.as_bytes().to_vec());
+        let table = |text: &'static str| {
+            move |_: &mock_server::MockRequest| MockResponse::body(text.as_bytes().to_vec())
+        };
         let good =
-            scripted::start(table(r#"{"table":{"commitLogMinOffset":"5","commitLogMaxOffset":"90"}}"#)).await;
+            mock_server::start(table(r#"{"table":{"commitLogMinOffset":"5","commitLogMaxOffset":"90"}}"#))
+                .await;
         let empty =
-            scripted::start(table(r#"{"table":{"commitLogMinOffset":"-1","commitLogMaxOffset":"0"}}"#)).await;
-        let bad = scripted::start(table(r#"{"table":{"commitLogMinOffset":"0"}}"#)).await;
+            mock_server::start(table(r#"{"table":{"commitLogMinOffset":"-1","commitLogMaxOffset":"0"}}"#))
+                .await;
+        let bad = mock_server::start(table(r#"{"table":{"commitLogMinOffset":"0"}}"#)).await;
         let connections = Connections::default();
         let bounds = log_bounds(&connections.to(&good).await.unwrap()).await.unwrap();
         assert_eq!(bounds, LogBounds { begin: 5, end: 90 });

@@ -9,7 +9,7 @@ use crate::message::{Message, Received, WRONG_CHECKSUM, unique_key_of};
 use crate::words::{one_line, times, utc};
 
 /// System properties that producers, brokers and consumers set. They are not copied to the new message.
-const OF_THE_WAY: [&str; 57] = [
+const SYSTEM_PROPERTIES: [&str; 57] = [
     names::TAGS,
     names::KEYS,
     names::WAIT,
@@ -71,15 +71,15 @@ const OF_THE_WAY: [&str; 57] = [
 
 /// Returns whether a record is in a schedule, timer, transaction, retry or dead-letter topic instead of its original
 /// topic.
-pub fn is_on_its_way(stored: &Received) -> bool {
+pub fn is_in_internal_topic(stored: &ReceivedMessage) -> bool {
     [SCHEDULE_TOPIC, TIMER_TOPIC, HALF_TOPIC, CHECK_MAX_TIME_TOPIC].contains(&stored.topic.as_str())
         || [RETRY_PREFIX, DLQ_PREFIX].iter().any(|prefix| stored.topic.starts_with(prefix))
 }
 
 /// Returns the topic that a message was originally sent to, or `None` if a record in an internal topic does not name
 /// it.
-pub fn first_topic(stored: &Received) -> Option<&str> {
-    if !is_on_its_way(stored) {
+pub fn original_topic(stored: &ReceivedMessage) -> Option<&str> {
+    if !is_in_internal_topic(stored) {
         return Some(&stored.topic);
     }
     let named = [names::RETRY_TOPIC, names::DLQ_ORIGIN_TOPIC, names::REAL_TOPIC];
@@ -87,8 +87,8 @@ pub fn first_topic(stored: &Received) -> Option<&str> {
 }
 
 /// Returns a new message with the body, tag, keys and user properties of a stored one.
-pub fn again(stored: &Received, topic: &str) -> Message {
-    let of_the_application = |(name, _): &&(String, String)| !OF_THE_WAY.contains(&name.as_str());
+pub fn to_new_message(stored: &ReceivedMessage, topic: &str) -> Message {
+    let is_user_property = |(name, _): &&(String, String)| !SYSTEM_PROPERTIES.contains(&name.as_str());
     let keys = stored.property(names::KEYS).unwrap_or_default();
     Message {
         topic: topic.to_owned(),
@@ -98,19 +98,19 @@ pub fn again(stored: &Received, topic: &str) -> Message {
         flag: stored.flag,
         tag: stored.tag().filter(|tag| !tag.is_empty()).map(str::to_owned),
         keys: keys.split(' ').filter(|key| !key.is_empty()).map(str::to_owned).collect(),
-        properties: stored.properties.iter().filter(of_the_application).cloned().collect(),
+        properties: stored.properties.iter().filter(is_user_property).cloned().collect(),
     }
 }
 
 /// Checks that a message may be resent. `records` are all records with its id.
-pub fn check(message: &Received, records: &[Received]) -> Result<(), String> {
+pub fn check(message: &ReceivedMessage, records: &[ReceivedMessage]) -> Result<(), String> {
     let id = one_line(&message.id);
     if [HALF_TOPIC, CHECK_MAX_TIME_TOPIC].contains(&message.topic.as_str()) {
         return Err(format!(
             "message {id} belongs to a transaction that is not committed: its producer decides about it"
         ));
     }
-    let recalls = |record: &Received| record.property(names::TIMER_DEL_UNIQKEY).is_some();
+    let recalls = |record: &ReceivedMessage| record.property(names::TIMER_DEL_UNIQKEY).is_some();
     if message.topic == TIMER_TOPIC && records.iter().any(recalls) {
         return Err(format!("message {id} was recalled: have its producer send it again"));
     }
@@ -123,14 +123,14 @@ pub fn check(message: &Received, records: &[Received]) -> Result<(), String> {
 }
 
 /// Returns the id for the resent copy of a dead letter. It must never change, or dead letters would be resent twice.
-pub fn copy_id(letter: &Received) -> String {
+pub fn copy_id(letter: &ReceivedMessage) -> String {
     unique_key_of(&letter.offset_id(), letter.store_timestamp)
 }
 
 /// Describes how a message reached its topic (delay, retry, transaction). Returns `None` for a plain send.
-pub fn way(message: &Received) -> Option<String> {
+pub fn describe_origin(message: &ReceivedMessage) -> Option<String> {
     let property = |name| message.property(name).filter(|value| !value.is_empty());
-    let first = first_topic(message).unwrap_or("unknown");
+    let first = original_topic(message).unwrap_or("unknown");
     let failed = format!("after it failed {}; first in topic {first}", times(message.reconsume_times));
     let delay = property(names::DELAY).map(|level| format!("delay level {}", one_line(level)));
     let producer = one_line(property(names::PRODUCER_GROUP).unwrap_or("unknown"));
@@ -180,7 +180,7 @@ mod tests {
     use super::*;
     use crate::message::read_records;
 
-    fn stored(topic: &str, properties: &str) -> Received {
+    fn stored(topic: &str, properties: &str) -> ReceivedMessage {
         let mut bytes = Vec::new();
         let record = NewRecord {
             flag: 7,
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_message_has_what_its_application_gave_it_and_nothing_of_its_way() {
+    fn new_message_keeps_user_properties_and_drops_system_ones() {
         let dead = "colour\u{1}red\u{2}TAGS\u{1}a\u{2}KEYS\u{1}k1 k2\u{2}__SHARDINGKEY\u{1}s\u{2}UNIQ_KEY\u{1}u\u{2}DELAY\u{1}3\u{2}\
                     RETRY_TOPIC\u{1}T\u{2}TRAN_MSG\u{1}true\u{2}PGROUP\u{1}p\u{2}MAX_RECONSUME_TIMES\u{1}16\u{2}POP_CK\u{1}x\u{2}";
         let pair = |name: &str, value: &str| (name.to_owned(), value.to_owned());
@@ -207,11 +207,11 @@ mod tests {
             flag: 7,
             compression: SYS_COMPRESSED,
         };
-        assert_eq!(again(&stored("%DLQ%g", dead), "T"), expected);
+        assert_eq!(to_new_message(&stored("%DLQ%g", dead), "T"), expected);
     }
 
     #[test]
-    fn the_first_topic_is_known_wherever_a_message_is() {
+    fn original_topic_is_found_in_every_internal_topic() {
         let cases = [
             ("T", "RETRY_TOPIC\u{1}other", Some("T")),
             ("%RETRY%g", "RETRY_TOPIC\u{1}T", Some("T")),
@@ -221,7 +221,7 @@ mod tests {
             ("%DLQ%g", "", None),
         ];
         for (topic, properties, expected) in cases {
-            assert_eq!(first_topic(&stored(topic, properties)), expected, "{topic} {properties}");
+            assert_eq!(original_topic(&stored(topic, properties)), expected, "{topic} {properties}");
         }
     }
 }

@@ -14,7 +14,7 @@ use crate::error::RequestError;
 use crate::{Client, Connections, namesrv};
 
 /// How long a cached route is used before it is fetched again.
-pub const FRESH_FOR: Duration = Duration::from_secs(30);
+pub const ROUTE_TTL: Duration = Duration::from_secs(30);
 
 /// Maximum number of cached routes. The cache is cleared when it is full.
 pub const MAX_ROUTES: usize = 10_000;
@@ -82,12 +82,12 @@ pub struct Routes {
     name_servers: Arc<[String]>,
     /// If set, routes include only brokers of this cluster.
     cluster: Option<Arc<str>>,
-    known: Arc<Mutex<HashMap<String, Known>>>,
+    cache: Arc<Mutex<HashMap<String, CachedRoute>>>,
 }
 
 #[derive(Clone)]
-struct Known {
-    asked_at: Instant,
+struct CachedRoute {
+    fetched_at: Instant,
     route: Arc<Route>,
 }
 
@@ -98,11 +98,11 @@ pub enum RouteError {
     #[error("topic {0} does not exist")]
     NoTopic(String),
     /// All name servers failed. Holds the first error response, or else the last error.
-    #[error("no name server answers, the last says: {0}")]
+    #[error("all name servers failed: {0}")]
     NoNameServer(#[source] RequestError),
     /// The list of name servers is empty.
-    #[error("no name server is given; allowed is host:port, several joined by `;`")]
-    NoneGiven,
+    #[error("no name server is given; expected host:port, several joined by `;`")]
+    NotConfigured,
 }
 
 impl Routes {
@@ -110,13 +110,13 @@ impl Routes {
     pub fn new(connections: Connections, name_servers: &str) -> Self {
         let addresses = name_servers.split(';').map(str::trim).filter(|addr| !addr.is_empty());
         let name_servers = addresses.map(str::to_owned).collect();
-        Self { connections, name_servers, cluster: None, known: Arc::default() }
+        Self { connections, name_servers, cluster: None, cache: Arc::default() }
     }
 
     /// Restricts routes to one cluster, for name servers that serve several.
-    pub fn only(mut self, cluster: &str) -> Self {
+    pub fn for_cluster(mut self, cluster: &str) -> Self {
         self.cluster = Some(cluster.into());
-        self.known = Arc::default();
+        self.cache = Arc::default();
         self
     }
 
@@ -142,21 +142,22 @@ impl Routes {
 
     /// Returns a route that is at most [`ROUTE_TTL`] old.
     pub async fn get(&self, topic: &str) -> Result<Arc<Route>, RouteError> {
-        let known = self.known.lock().get(topic).cloned();
+        let known = self.cache.lock().get(topic).cloned();
         match known {
-            Some(known) if known.asked_at.elapsed() < FRESH_FOR => Ok(known.route),
+            Some(known) if known.fetched_at.elapsed() < ROUTE_TTL => Ok(known.route),
             _ => self.refresh(topic).await,
         }
     }
 
     /// Fetches a route, bypassing the cache, and caches it.
     pub async fn refresh(&self, topic: &str) -> Result<Arc<Route>, RouteError> {
-        let answer = self.ask_first(|client| async move { namesrv::topic_route(&client, topic).await }).await;
-        let mut data = match answer {
+        let response =
+            self.call_name_server(|client| async move { namesrv::topic_route(&client, topic).await }).await;
+        let mut data = match response {
             Err(RouteError::NoNameServer(error))
-                if error.refusal() == Some(ResponseCode::TOPIC_NOT_EXIST) =>
+                if error.response_code() == Some(ResponseCode::TOPIC_NOT_EXIST) =>
             {
-                self.known.lock().remove(topic);
+                self.cache.lock().remove(topic);
                 return Err(RouteError::NoTopic(topic.to_owned()));
             }
             other => other?,
@@ -165,21 +166,21 @@ impl Routes {
             data.broker_datas.retain(|broker| *broker.cluster == **cluster);
         }
         let route = Arc::new(Route::new(&data));
-        let mut known = self.known.lock();
+        let mut known = self.cache.lock();
         if known.len() >= MAX_ROUTES {
             known.clear();
         }
-        known.insert(topic.to_owned(), Known { asked_at: Instant::now(), route: route.clone() });
+        known.insert(topic.to_owned(), CachedRoute { fetched_at: Instant::now(), route: route.clone() });
         Ok(route)
     }
 
     /// Tries the name servers in order until one succeeds. If all fail, an error response takes precedence over a
     /// connection error.
-    pub async fn ask_first<T, F>(&self, ask: impl Fn(Client) -> F) -> Result<T, RouteError>
+    pub async fn call_name_server<T, F>(&self, call: impl Fn(Client) -> F) -> Result<T, RouteError>
     where
         F: Future<Output = Result<T, RequestError>>,
     {
-        let mut failed = RouteError::NoneGiven;
+        let mut failed = RouteError::NotConfigured;
         for addr in self.name_servers.iter() {
             let answer = match self.connections.to(addr).await {
                 Ok(client) => ask(client).await,
@@ -199,7 +200,7 @@ impl Routes {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scripted::{self, Answer};
+    use crate::mock_server::{self, MockResponse};
     use protocol::bodies::route::{BrokerData, QueueData};
     use protocol::codes::RequestCode;
 
@@ -222,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn a_route_respects_permissions_and_without_a_master_a_group_is_only_read() {
+    fn route_respects_permissions_and_group_without_master_is_read_only() {
         let data = TopicRouteData {
             broker_datas: vec![broker("b", 0), broker("a", 0), broker("slaves-only", 1)],
             queue_datas: vec![
@@ -252,24 +253,24 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_next_name_server_is_asked_when_one_is_gone() {
-        let server = scripted::start(|request| {
+    async fn lookup_fails_over_to_next_name_server() {
+        let server = mock_server::start(|request| {
             assert_eq!(request.code, RequestCode::GET_ROUTEINFO_BY_TOPIC.0);
             match request.field("topic") {
-                Some("T") => Answer::body(scripted::route("a", "a:1", 1)),
-                _ => Answer::refuse(ResponseCode::TOPIC_NOT_EXIST, "No topic route info"),
+                Some("T") => MockResponse::body(mock_server::route("a", "a:1", 1)),
+                _ => MockResponse::error(ResponseCode::TOPIC_NOT_EXIST, "No topic route info"),
             }
         })
         .await;
-        let gone = testkit::ports::reserve().to_string();
-        let routes = Routes::new(Connections::default(), &format!("{gone}; {server}"));
+        let unreachable_addr = testkit::ports::reserve().to_string();
+        let routes = Routes::new(Connections::default(), &format!("{unreachable_addr}; {server}"));
         let expected = RoutedQueue { broker_name: "a".into(), addr: "a:1".into(), queue_id: 0 };
         assert_eq!(routes.get("T").await.unwrap().write, [expected]);
         let error = routes.get("U").await.unwrap_err();
         assert_eq!(error.to_string(), "topic U does not exist");
-        let last_gone = Routes::new(Connections::default(), &format!("{server}; {gone}"));
-        assert_eq!(last_gone.get("U").await.unwrap_err().to_string(), "topic U does not exist");
+        let last_unreachable = Routes::new(Connections::default(), &format!("{server}; {unreachable_addr}"));
+        assert_eq!(last_unreachable.get("U").await.unwrap_err().to_string(), "topic U does not exist");
         let none = Routes::new(Connections::default(), " ; ");
-        assert!(matches!(none.get("T").await, Err(RouteError::NoneGiven)));
+        assert!(matches!(none.get("T").await, Err(RouteError::NotConfigured)));
     }
 }

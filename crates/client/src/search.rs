@@ -51,18 +51,18 @@ struct Group {
 
 /// Parameters of a lookup by key.
 #[derive(Clone, Debug)]
-pub struct Wanted {
+pub struct KeyQuery {
     /// The topics to search.
     pub topics: Vec<String>,
     /// A user key or the unique key.
-    pub key: KeyOf,
+    pub key: SearchKey,
     /// Range of store times, in Unix ms.
     pub times: RangeInclusive<i64>,
 }
 
 /// The key to look up.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum KeyOf {
+pub enum SearchKey {
     /// Its unique key, which clients show as its id.
     Message(String),
     /// A key set by the application, which several messages may share.
@@ -83,7 +83,7 @@ pub struct Found {
 /// A broker group that did not respond.
 #[derive(Debug, thiserror::Error)]
 #[error("broker group {broker_name} does not answer: {source}")]
-pub struct Silent {
+pub struct UnreachableGroup {
     /// The group.
     pub broker_name: String,
     pub source: RequestError,
@@ -113,7 +113,7 @@ impl Search {
             let search = search.clone();
             async move { search.groups[index].connect(&search.connections).await }
         };
-        together((0..search.groups.len()).map(connect)).await;
+        spawn_all((0..search.groups.len()).map(connect)).await;
         Ok(search)
     }
 
@@ -128,17 +128,17 @@ impl Search {
     }
 
     /// Finds messages by a key.
-    pub async fn by_key(&self, wanted: &Wanted) -> Found {
-        let wanted = Arc::new(wanted.clone());
-        let ask = |index: usize| {
-            let (search, wanted) = (self.clone(), wanted.clone());
-            async move { search.by_key_in(&search.groups[index], &wanted).await }
+    pub async fn by_key(&self, criteria: &KeyQuery) -> SearchResult {
+        let criteria = Arc::new(criteria.clone());
+        let call = |index: usize| {
+            let (search, criteria) = (self.clone(), criteria.clone());
+            async move { search.by_key_in(&search.groups[index], &criteria).await }
         };
-        let mut found = Found::default();
-        for part in together((0..self.groups.len()).map(ask)).await {
+        let mut found = SearchResult::default();
+        for part in spawn_all((0..self.groups.len()).map(call)).await {
             found.messages.extend(part.messages);
-            found.silent.extend(part.silent);
-            found.is_cut |= part.is_cut;
+            found.unreachable.extend(part.unreachable);
+            found.is_truncated |= part.is_truncated;
         }
         found.messages.sort_by_key(|message| (message.store_timestamp, message.log_offset));
         found
@@ -152,20 +152,20 @@ impl Search {
             let records = match asked {
                 Ok(records) => records,
                 Err(source) => {
-                    found.silent.push(Silent { broker_name: group.name.clone(), source });
+                    found.unreachable.push(UnreachableGroup { broker_name: group.name.clone(), source });
                     break;
                 }
             };
             let messages = read_records(&records, &group.name).messages;
-            found.is_cut |= messages.len() >= MOST_OF_A_BROKER;
-            found.messages.extend(messages.into_iter().filter(|message| wanted.is(message)));
+            found.is_truncated |= messages.len() >= MAX_RESULTS_PER_BROKER;
+            found.messages.extend(messages.into_iter().filter(|message| criteria.matches(message)));
         }
         found
     }
 
     /// Finds messages by unique key or offset message id. A unique key also matches the message's delay, retry and
     /// dead-letter records.
-    pub async fn by_id(&self, id: &str, topics: Vec<String>) -> Found {
+    pub async fn by_id(&self, id: &str, topics: Vec<String>) -> SearchResult {
         if let Some((address, offset)) = read_offset_msg_id(id) {
             let found = self.by_offset_id(address, offset).await;
             if !found.messages.is_empty() {
@@ -183,43 +183,45 @@ impl Search {
         let mut groups: Vec<&Group> = self.groups.iter().collect();
         groups.sort_by_key(|group| !group.addresses.contains(&text));
         for group in groups {
-            match self.ask(group, |client| async move { view(&client, None, offset).await }).await {
+            match self.call(group, |client| async move { view(&client, None, offset).await }).await {
                 Ok(record) => {
                     let mut messages = read_records(&record, &group.name).messages;
                     messages.retain(|message| message.store_host == address && message.log_offset == offset);
                     if !messages.is_empty() {
-                        return Found { messages, ..Found::default() };
+                        return SearchResult { messages, ..SearchResult::default() };
                     }
                 }
-                // That there is none.
-                Err(RequestError::Refused { .. }) => {}
-                Err(source) => found.silent.push(Silent { broker_name: group.name.clone(), source }),
+                // The broker has no record at this offset.
+                Err(RequestError::Rejected { .. }) => {}
+                Err(source) => {
+                    found.unreachable.push(UnreachableGroup { broker_name: group.name.clone(), source })
+                }
             }
         }
         found
     }
 
     /// Sends a request to the named group. Returns `None` if the group is unknown.
-    pub(crate) async fn ask_group<T, F>(
+    pub(crate) async fn call_group<T, F>(
         &self,
         name: &str,
-        ask: impl Fn(Client) -> F,
+        call: impl Fn(Client) -> F,
     ) -> Option<Result<T, RequestError>>
     where
         F: Future<Output = Result<T, RequestError>>,
     {
         let group = self.groups.iter().find(|group| group.name == name)?;
-        Some(self.ask(group, ask).await)
+        Some(self.call(group, call).await)
     }
 
-    async fn ask<T, F>(&self, group: &Group, ask: impl Fn(Client) -> F) -> Result<T, RequestError>
+    async fn call<T, F>(&self, group: &Group, call: impl Fn(Client) -> F) -> Result<T, RequestError>
     where
         F: Future<Output = Result<T, RequestError>>,
     {
         let mut readers = group.readers.lock().clone();
-        let answer = readers.ask(&self.connections, ask).await;
+        let result = readers.call(&self.connections, call).await;
         *group.readers.lock() = readers;
-        answer
+        result
     }
 }
 
@@ -243,7 +245,7 @@ impl Group {
             if connections.to(readers.first()).await.is_ok() {
                 break;
             }
-            readers.pass_over();
+            readers.rotate();
         }
         *self.readers.lock() = readers;
     }
@@ -265,6 +267,7 @@ impl Wanted {
             index_type: None,
         }
     }
+}
 
     /// Brokers look for both kinds of keys at once, and for a unique key at any time. Trace records have those of others.
     fn is(&self, message: &Received) -> bool {
@@ -294,8 +297,8 @@ pub async fn query(client: &Client, header: &QueryMessage<'_>) -> Result<Bytes, 
 /// # Errors
 /// The broker returns an error response if there is no such record.
 pub async fn view(client: &Client, topic: Option<&str>, offset: i64) -> Result<Bytes, RequestError> {
-    let asked = Asked { client, code: RequestCode::VIEW_MESSAGE_BY_ID, timeout: TIMEOUT };
-    Ok(asked.success(&ViewMessage { topic: topic.map(Cow::Borrowed), offset }, &[]).await?.body)
+    let call = Call { client, code: RequestCode::VIEW_MESSAGE_BY_ID, timeout: TIMEOUT };
+    Ok(call.send_checked(&ViewMessage { topic: topic.map(Cow::Borrowed), offset }, &[]).await?.body)
 }
 
 #[cfg(test)]
@@ -330,64 +333,64 @@ mod tests {
             };
             info.broker_addr_table.insert((*name).to_owned(), group);
         }
-        let name_server = scripted::start(move |_| Answer::body(info.encode())).await;
+        let name_server = mock_server::start(move |_| MockResponse::body(info.encode())).await;
         Search::start(&Routes::new(Connections::default(), &name_server)).await.unwrap()
     }
 
-    fn wanted(key: KeyOf) -> Wanted {
-        Wanted { topics: vec!["T".to_owned()], key, times: 0..=i64::MAX }
+    fn criteria(key: SearchKey) -> KeyQuery {
+        KeyQuery { topics: vec!["T".to_owned()], key, times: 0..=i64::MAX }
     }
 
     #[tokio::test]
-    async fn what_others_have_is_found_though_a_master_or_a_whole_group_is_away() {
+    async fn lookup_returns_partial_results_when_brokers_are_unavailable() {
         let gone = testkit::ports::reserve().to_string();
-        let slave = scripted::start(|_| Answer::body(record(7, "UNIQ_KEY\u{1}K"))).await;
-        let other = scripted::start(|_| Answer::refuse(ResponseCode::QUERY_NOT_FOUND, "none")).await;
+        let slave = mock_server::start(|_| MockResponse::body(record(7, "UNIQ_KEY\u{1}K"))).await;
+        let other = mock_server::start(|_| MockResponse::error(ResponseCode::QUERY_NOT_FOUND, "none")).await;
         let search = search(&[("a", &[&gone, &slave]), ("b", &[&other]), ("c", &[&gone])]).await;
-        let found = search.by_key(&wanted(KeyOf::Message("K".to_owned()))).await;
+        let found = search.by_key(&criteria(SearchKey::Message("K".to_owned()))).await;
         let ids: Vec<&str> = found.messages.iter().map(|message| message.id.as_str()).collect();
-        assert_eq!((ids, found.is_cut), (vec!["K"], false));
-        let silent: Vec<&str> = found.silent.iter().map(|silent| silent.broker_name.as_str()).collect();
+        assert_eq!((ids, found.is_truncated), (vec!["K"], false));
+        let silent: Vec<&str> = found.unreachable.iter().map(|silent| silent.broker_name.as_str()).collect();
         assert_eq!(silent, ["c"]);
     }
 
     #[tokio::test]
-    async fn only_messages_with_the_very_key_are_found() {
+    async fn only_exact_key_matches_are_returned() {
         let records = ["UNIQ_KEY\u{1}K", "UNIQ_KEY\u{1}1\u{2}KEYS\u{1}J K", "UNIQ_KEY\u{1}2\u{2}KEYS\u{1}KK"];
         let records: Vec<u8> =
             records.iter().enumerate().flat_map(|(at, text)| record(at as i64, text)).collect();
-        let broker = scripted::start(move |_| Answer::body(records.clone())).await;
+        let broker = mock_server::start(move |_| MockResponse::body(records.clone())).await;
         let search = search(&[("a", &[&broker])]).await;
         for (key, expected) in
-            [(KeyOf::Message("K".to_owned()), "K"), (KeyOf::Application("K".to_owned()), "1")]
+            [(SearchKey::Message("K".to_owned()), "K"), (SearchKey::Application("K".to_owned()), "1")]
         {
-            let found = search.by_key(&wanted(key)).await.messages;
+            let found = search.by_key(&criteria(key)).await.messages;
             assert_eq!(found.iter().map(|message| message.id.as_str()).collect::<Vec<_>>(), [expected]);
         }
-        let later = Wanted { times: 1..=9, ..wanted(KeyOf::Message("K".to_owned())) };
+        let later = KeyQuery { times: 1..=9, ..criteria(SearchKey::Message("K".to_owned())) };
         assert!(search.by_key(&later).await.messages.is_empty());
     }
 
     /// An id is untrusted input, so the lookup must not connect to the address in it.
     #[tokio::test]
-    async fn an_offset_id_is_looked_for_at_the_clusters_brokers_wherever_it_points() {
+    async fn offset_id_lookup_contacts_only_cluster_brokers() {
         let outside = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         outside.set_nonblocking(true).unwrap();
         let address = outside.local_addr().unwrap();
-        let answer = move |request: &Request| match request.field("offset") {
-            Some("7") => Answer::body(stored_by(address, 7, "")),
-            Some("8") => Answer::body(record(8, "")),
-            _ => Answer::refuse(ResponseCode::SYSTEM_ERROR, "can not find message by the offset"),
+        let result = move |request: &Request| match request.field("offset") {
+            Some("7") => MockResponse::body(stored_by(address, 7, "")),
+            Some("8") => MockResponse::body(record(8, "")),
+            _ => MockResponse::error(ResponseCode::SYSTEM_ERROR, "can not find message by the offset"),
         };
-        let broker = scripted::start(answer).await;
+        let broker = mock_server::start(result).await;
         let search = search(&[("a", &[&broker])]).await;
         // The broker's address has changed, but the group still has the record.
         let moved = search.by_offset_id(address, 7).await.messages;
         assert_eq!(moved[0].offset_id(), protocol::message::offset_msg_id(address, 7));
         for missing in [8, 9] {
             let found = search.by_offset_id(address, missing).await;
-            assert!(found.messages.is_empty() && found.silent.is_empty(), "{missing}");
+            assert!(found.messages.is_empty() && found.unreachable.is_empty(), "{missing}");
         }
-        assert!(outside.accept().is_err(), "somebody connected to it");
+        assert!(outside.accept().is_err(), "the lookup connected to the address in the id");
     }
 }

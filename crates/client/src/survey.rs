@@ -15,8 +15,8 @@ use protocol::json::JsonBody;
 use protocol::requests::{ConsumerGroup, EncodeExt, GetLiteGroupInfo, NoFields, TopicName};
 use remoting::Client;
 
-use crate::broker::TIMEOUT;
-use crate::error::{Asked, RequestError};
+use crate::broker::body;
+use crate::error::{RequestError, none_on};
 
 /// Returns the broker's system topics, including those named after the broker and its cluster.
 pub async fn system_topics(client: &Client) -> Result<BTreeSet<String>, RequestError> {
@@ -27,16 +27,16 @@ pub async fn system_topics(client: &Client) -> Result<BTreeSet<String>, RequestE
 /// Returns the offset range of each queue of a topic. Empty if the broker does not have the topic.
 pub async fn queues(client: &Client, topic: &str) -> Result<BTreeMap<i32, TopicOffset>, RequestError> {
     let header = TopicName { topic: Cow::Borrowed(topic) };
-    let asked = body::<TopicStatsTable>(client, RequestCode::GET_TOPIC_STATS_INFO, &header);
-    let table = unless(ResponseCode::TOPIC_NOT_EXIST, asked.await)?.unwrap_or_default();
+    let response = body::<TopicStatsTable>(client, RequestCode::GET_TOPIC_STATS_INFO, &header);
+    let table = none_on(ResponseCode::TOPIC_NOT_EXIST, response.await)?.unwrap_or_default();
     Ok(table.offset_table.into_iter().map(|(queue, offsets)| (queue.queue_id, offsets)).collect())
 }
 
 /// Returns a group's connected consumers and their subscriptions, or `None` if none is connected.
 pub async fn consumers(client: &Client, group: &str) -> Result<Option<ConsumerConnection>, RequestError> {
     let header = ConsumerGroup { consumer_group: Cow::Borrowed(group) };
-    let asked = body::<ConsumerConnection>(client, RequestCode::GET_CONSUMER_CONNECTION_LIST, &header);
-    let connected = unless(ResponseCode::CONSUMER_NOT_ONLINE, asked.await)?;
+    let response = body::<ConsumerConnection>(client, RequestCode::GET_CONSUMER_CONNECTION_LIST, &header);
+    let connected = none_on(ResponseCode::CONSUMER_NOT_ONLINE, response.await)?;
     Ok(connected.filter(|connected| !connected.connection_set.is_empty()))
 }
 
@@ -48,9 +48,10 @@ pub async fn producers(client: &Client) -> Result<ProducerTableInfo, RequestErro
 /// Returns the number of pending timer messages. 0 on a broker without timers, such as RocketMQ 4.
 pub async fn pending_timers(client: &Client) -> Result<u64, RequestError> {
     match body::<TimerMetrics>(client, RequestCode::GET_TIMER_METRICS, &NoFields).await {
-        Err(RequestError::Refused { remark, .. }) if remark == "The timer message store is null" => Ok(0),
-        asked => {
-            Ok(unless(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, asked)?.map_or(0, |timers| timers.total()))
+        Err(RequestError::Rejected { remark, .. }) if remark == "The timer message store is null" => Ok(0),
+        response => {
+            Ok(none_on(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, response)?
+                .map_or(0, |timers| timers.total()))
         }
     }
 }
@@ -67,9 +68,8 @@ pub async fn pending_timers_by_topic(client: &Client) -> Result<BTreeMap<String,
 
 /// Returns the next offset of each delay level. Waits longer than a slave does in [`crate::replica::delay_offsets`].
 pub async fn delay_offsets(client: &Client) -> Result<BTreeMap<i32, i64>, RequestError> {
-    let offsets: DelayOffsetSerializeWrapper =
-        body(client, RequestCode::GET_ALL_DELAY_OFFSET, &NoFields).await?;
-    Ok(offsets.offset_table)
+    let all: DelayOffsetSerializeWrapper = body(client, RequestCode::GET_ALL_DELAY_OFFSET, &NoFields).await?;
+    Ok(all.offset_table)
 }
 
 /// Returns how many messages a group has not acknowledged in the lite topics of its parent.
@@ -101,42 +101,44 @@ fn unless<T>(none: ResponseCode, asked: Result<T, RequestError>) -> Result<Optio
 mod tests {
     use super::*;
     use crate::Connections;
-    use crate::scripted::{self, Answer};
+    use crate::mock_server::{self, MockResponse};
 
-    async fn client(script: impl Fn(&scripted::Asked) -> Answer + Clone + Send + Sync + 'static) -> Client {
-        Connections::default().to(&scripted::start(script).await).await.unwrap()
+    async fn client(
+        script: impl Fn(&mock_server::MockRequest) -> MockResponse + Clone + Send + Sync + 'static,
+    ) -> Client {
+        Connections::default().to(&mock_server::start(script).await).await.unwrap()
     }
 
     #[tokio::test]
-    async fn a_topic_or_group_that_a_broker_does_not_know_is_none_and_any_other_refusal_is_an_error() {
+    async fn unknown_topic_or_group_is_empty_and_other_rejections_are_errors() {
         let unknown = client(|request| match RequestCode(request.code) {
             RequestCode::GET_CONSUMER_CONNECTION_LIST => {
-                Answer::refuse(ResponseCode::CONSUMER_NOT_ONLINE, "off")
+                MockResponse::error(ResponseCode::CONSUMER_NOT_ONLINE, "off")
             }
-            _ => Answer::refuse(ResponseCode::TOPIC_NOT_EXIST, "no"),
+            _ => MockResponse::error(ResponseCode::TOPIC_NOT_EXIST, "no"),
         })
         .await;
         assert_eq!(queues(&unknown, "T").await.unwrap(), BTreeMap::new());
         assert_eq!(consumers(&unknown, "g").await.unwrap(), None);
-        let busy = client(|_| Answer::refuse(ResponseCode::SYSTEM_BUSY, "later")).await;
-        assert_eq!(queues(&busy, "T").await.unwrap_err().refusal(), Some(ResponseCode::SYSTEM_BUSY));
-        assert_eq!(consumers(&busy, "g").await.unwrap_err().refusal(), Some(ResponseCode::SYSTEM_BUSY));
+        let busy = client(|_| MockResponse::error(ResponseCode::SYSTEM_BUSY, "later")).await;
+        assert_eq!(queues(&busy, "T").await.unwrap_err().response_code(), Some(ResponseCode::SYSTEM_BUSY));
+        assert_eq!(consumers(&busy, "g").await.unwrap_err().response_code(), Some(ResponseCode::SYSTEM_BUSY));
     }
 
     #[tokio::test]
-    async fn a_group_without_connections_has_nobody_connected() {
-        let empty = client(|_| Answer::body(ConsumerConnection::default().encode())).await;
+    async fn group_without_connections_is_none() {
+        let empty = client(|_| MockResponse::body(ConsumerConnection::default().encode())).await;
         assert_eq!(consumers(&empty, "g").await.unwrap(), None);
     }
 
     #[tokio::test]
-    async fn queues_are_told_apart_by_their_numbers() {
+    async fn queue_stats_are_keyed_by_queue_id() {
         let stats = br#"{"offsetTable":{
             {"brokerName":"b","queueId":0,"topic":"T"}:{"lastUpdateTimestamp":5,"maxOffset":9,"minOffset":2},
             {"brokerName":"b","queueId":3,"topic":"T"}:{"lastUpdateTimestamp":0,"maxOffset":0,"minOffset":0}}}"#;
         let broker = client(|request| {
             assert_eq!(request.field("topic"), Some("T"));
-            Answer::body(stats.to_vec())
+            MockResponse::body(stats.to_vec())
         })
         .await;
         let first = TopicOffset { last_update_timestamp: 5, max_offset: 9, min_offset: 2 };

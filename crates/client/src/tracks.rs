@@ -25,7 +25,7 @@ pub enum State {
     /// Consumed, with no retry pending.
     Consumed,
     /// Consumption failed and a retry is pending.
-    TriedAgain,
+    Retrying,
     /// Moved to the group's dead-letter topic.
     DeadLetter,
     /// The group does not subscribe to its tag.
@@ -58,56 +58,60 @@ pub struct Tracks {
     /// Sorted by group name.
     pub groups: Vec<Track>,
     /// Broker groups that did not respond and may have more retry records.
-    pub silent: Vec<Silent>,
+    pub unreachable: Vec<UnreachableGroup>,
 }
 
-/// Asks the broker group of a message, or while its master is away a slave, for all groups that consume its topic. Groups that
-/// brokers have forgotten are found too, if `records` has one of their tries.
-pub async fn tracks(search: &Search, message: &Received, records: &[Received]) -> Result<Tracks, AdminError> {
-    let place = Place { search, message };
+/// Returns the status of a message for all groups that consume its topic. Queries a slave if the master is unavailable.
+/// Includes groups unknown to the broker if `records` contains one of their retries.
+pub async fn tracks(
+    search: &Search,
+    message: &ReceivedMessage,
+    records: &[ReceivedMessage],
+) -> Result<Tracks, AdminError> {
+    let tracker = Tracker { search, message };
     let topic = message.topic.as_str();
-    let names = place.ask(&message.broker_name, |client| async move { groups_of(&client, topic).await });
+    let names = tracker.call(&message.broker_name, |client| async move { groups_of(&client, topic).await });
     let mut names = names.await?.group_list;
-    let tries = records.iter().filter(|record| record.id == message.id);
-    names.extend(tries.filter_map(group_of_try).map(str::to_owned));
+    let retries = records.iter().filter(|record| record.id == message.id);
+    names.extend(retries.filter_map(group_of_retry).map(str::to_owned));
     let mut topics = vec![SCHEDULE_TOPIC.to_owned()];
     topics.extend(names.iter().flat_map(|name| [retry_topic(name), dlq_topic(name)]));
     let wanted = Wanted { topics, key: KeyOf::Message(message.id.clone()), times: 0..=i64::MAX };
     let tries = search.by_key(&wanted).await;
     let mut groups = Vec::new();
     for name in names {
-        groups.push(place.track(name, &tries.messages).await?);
+        groups.push(tracker.track(name, &retries.messages).await?);
     }
-    Ok(Tracks { groups, silent: tries.silent })
+    Ok(Tracks { groups, unreachable: retries.unreachable })
 }
 
-struct Place<'a> {
+struct Tracker<'a> {
     search: &'a Search,
-    message: &'a Received,
+    message: &'a ReceivedMessage,
 }
 
-impl Place<'_> {
-    async fn track(&self, name: String, tries: &[Received]) -> Result<Track, AdminError> {
-        let Received { broker_name, topic, .. } = self.message;
+impl Tracker<'_> {
+    async fn track(&self, name: String, retries: &[ReceivedMessage]) -> Result<Track, AdminError> {
+        let ReceivedMessage { broker_name, topic, .. } = self.message;
         let group = name.as_str();
         let next_offset = self.next_offset(group, self.message).await?;
         let connected =
-            self.ask(broker_name, |client| async move { survey::consumers(&client, group).await });
+            self.call(broker_name, |client| async move { survey::consumers(&client, group).await });
         // Ignore consumers that subscribe only to other topics.
         let online = connected.await?.filter(|connected| connected.subscription_table.contains_key(topic));
-        let last = last_try(tries, group);
+        let last = last_retry(retries, group);
         let last_try = match last {
             None => None,
-            Some(last) if last.topic == dlq_topic(group) => Some(Try::Dead),
-            Some(last) if last.topic == SCHEDULE_TOPIC => Some(Try::Waits),
+            Some(last) if last.topic == dlq_topic(group) => Some(RetryState::Dead),
+            Some(last) if last.topic == SCHEDULE_TOPIC => Some(RetryState::Pending),
             Some(last) => match self.next_offset(group, last).await? {
-                Some(next) if next > last.queue_offset => Some(Try::Taken),
-                _ => Some(Try::Waits),
+                Some(next) if next > last.queue_offset => Some(RetryState::Consumed),
+                _ => Some(RetryState::Pending),
             },
         };
-        let is_taken = next_offset.is_some_and(|next| next > self.message.queue_offset);
+        let is_past_offset = next_offset.is_some_and(|next| next > self.message.queue_offset);
         Ok(Track {
-            state: decide(self.message, is_taken, online.as_ref(), last_try),
+            state: decide(self.message, is_past_offset, online.as_ref(), last_try),
             failed: last.map_or(0, |last| last.reconsume_times),
             next_offset,
             clients: online.map_or(0, |online| online.connection_set.len()),
@@ -116,37 +120,37 @@ impl Place<'_> {
     }
 
     /// Returns a group's committed offset in the queue of a message.
-    async fn next_offset(&self, group: &str, message: &Received) -> Result<Option<i64>, AdminError> {
+    async fn next_offset(&self, group: &str, message: &ReceivedMessage) -> Result<Option<i64>, AdminError> {
         let queue = Queue { topic: &message.topic, id: message.queue_id };
-        let asked = |client| async move { consumer_offset(&client, group, queue).await };
-        self.ask(&message.broker_name, asked).await
+        let request = |client| async move { consumer_offset(&client, group, queue).await };
+        self.call(&message.broker_name, request).await
     }
 
-    async fn ask<T, F>(&self, broker_name: &str, ask: impl Fn(Client) -> F) -> Result<T, AdminError>
+    async fn call<T, F>(&self, broker_name: &str, call: impl Fn(Client) -> F) -> Result<T, AdminError>
     where
         F: Future<Output = Result<T, RequestError>>,
     {
         let topic = &self.message.topic;
-        let Some(answer) = self.search.ask_group(broker_name, ask).await else {
+        let Some(response) = self.search.call_group(broker_name, call).await else {
             return Err(AdminError::NotReadable { topic: topic.clone() });
         };
-        let doing = || format!("ask {broker_name} who consumes topic {topic}");
-        answer.map_err(|source| AdminError::Server { doing: doing(), source })
+        let operation = || format!("query {broker_name} for the consumers of topic {topic}");
+        response.map_err(|source| AdminError::Server { operation: operation(), source })
     }
 }
 
 /// State of a group's latest retry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Try {
+enum RetryState {
     /// Waiting for its delay or for a consumer.
-    Waits,
-    Taken,
+    Pending,
+    Consumed,
     Dead,
 }
 
 /// Returns the consumer group of a retry or dead-letter record. A scheduled retry names its retry topic in
 /// `REAL_TOPIC`.
-fn group_of_try(record: &Received) -> Option<&str> {
+fn group_of_retry(record: &ReceivedMessage) -> Option<&str> {
     let topic = match record.topic.as_str() {
         SCHEDULE_TOPIC => record.property(names::REAL_TOPIC)?,
         topic => topic,
@@ -156,34 +160,34 @@ fn group_of_try(record: &Received) -> Option<&str> {
     popping.or(topic.strip_prefix(RETRY_PREFIX)).or_else(|| topic.strip_prefix(DLQ_PREFIX))
 }
 
-fn last_try<'r>(tries: &'r [Received], group: &str) -> Option<&'r Received> {
-    let tries = tries.iter().filter(|record| group_of_try(record) == Some(group));
-    tries.max_by_key(|record| (record.reconsume_times, record.store_timestamp, record.log_offset))
+fn last_retry<'r>(retries: &'r [ReceivedMessage], group: &str) -> Option<&'r ReceivedMessage> {
+    let retries = retries.iter().filter(|record| group_of_retry(record) == Some(group));
+    retries.max_by_key(|record| (record.reconsume_times, record.store_timestamp, record.log_offset))
 }
 
 fn decide(
-    message: &Received,
-    is_taken: bool,
+    message: &ReceivedMessage,
+    is_past_offset: bool,
     online: Option<&ConsumerConnection>,
-    last_try: Option<Try>,
+    last_retry: Option<RetryState>,
 ) -> State {
     if online.is_some_and(|online| online.message_model == MessageModel::Broadcasting) {
         return State::Broadcast;
     }
     let subscription = online.and_then(|online| online.subscription_table.get(&message.topic));
-    match last_try {
-        Some(Try::Dead) => State::DeadLetter,
-        Some(Try::Waits) => State::TriedAgain,
-        Some(Try::Taken) => State::Consumed,
+    match last_retry {
+        Some(RetryState::Dead) => State::DeadLetter,
+        Some(RetryState::Pending) => State::Retrying,
+        Some(RetryState::Consumed) => State::Consumed,
         None if subscription.is_some_and(|subscription| !passes(message, subscription)) => State::Filtered,
-        None if is_taken => State::Consumed,
+        None if is_past_offset => State::Consumed,
         None if online.is_some() => State::NotYet,
         None => State::NotOnline,
     }
 }
 
 /// Returns whether a message passes a tag filter. SQL filters are not evaluated here.
-fn passes(message: &Received, subscription: &SubscriptionData) -> bool {
+fn passes(message: &ReceivedMessage, subscription: &SubscriptionData) -> bool {
     let tags = &subscription.tags_set;
     tags.is_empty() || tags.contains(message.tag().unwrap_or_default())
 }
@@ -202,7 +206,7 @@ mod tests {
     use super::*;
     use crate::message::read_records;
 
-    fn stored(topic: &str, reconsume_times: i32, properties: &str) -> Received {
+    fn stored(topic: &str, reconsume_times: i32, properties: &str) -> ReceivedMessage {
         let mut bytes = Vec::new();
         NewRecord { reconsume_times, properties, ..NewRecord::of(topic, 0, b"x") }.encode(&mut bytes);
         assign(&mut bytes, 5, 0, i64::from(reconsume_times));
@@ -220,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn what_became_of_a_message_is_more_than_the_groups_offset() {
+    fn state_depends_on_offset_filter_and_retries() {
         let all = online(&[], MessageModel::Clustering);
         let others = online(&["b", "c"], MessageModel::Clustering);
         let with_ours = online(&["a", "b"], MessageModel::Clustering);
@@ -234,28 +238,28 @@ mod tests {
             (false, Some(&others), None, State::Filtered),
             (false, Some(&with_ours), None, State::NotYet),
             (false, Some(&each), None, State::Broadcast),
-            (true, Some(&all), Some(Try::Waits), State::TriedAgain),
-            (true, None, Some(Try::Taken), State::Consumed),
-            (true, Some(&all), Some(Try::Dead), State::DeadLetter),
+            (true, Some(&all), Some(RetryState::Pending), State::Retrying),
+            (true, None, Some(RetryState::Consumed), State::Consumed),
+            (true, Some(&all), Some(RetryState::Dead), State::DeadLetter),
         ];
         let message = stored("T", 0, "TAGS\u{1}a");
-        for (is_taken, online, last_try, expected) in cases {
-            let found = decide(&message, is_taken, online, last_try);
-            assert_eq!(found, expected, "{is_taken} {last_try:?} {online:?}");
+        for (is_past_offset, online, last_retry, expected) in cases {
+            let found = decide(&message, is_past_offset, online, last_retry);
+            assert_eq!(found, expected, "{is_past_offset} {last_retry:?} {online:?}");
         }
     }
 
     #[test]
-    fn the_last_try_of_a_group_is_found_among_those_of_all() {
-        let tries = [
+    fn last_retry_is_selected_per_group() {
+        let retries = [
             stored("SCHEDULE_TOPIC_XXXX", 1, "REAL_TOPIC\u{1}%RETRY%g"),
             stored("%RETRY%g", 1, ""),
             stored("SCHEDULE_TOPIC_XXXX", 2, "REAL_TOPIC\u{1}%RETRY%g"),
             stored("%DLQ%other", 3, ""),
         ];
-        assert_eq!(last_try(&tries, "g"), Some(&tries[2]));
-        assert_eq!(last_try(&tries[..2], "g"), Some(&tries[1]));
-        assert_eq!(last_try(&tries, "other"), Some(&tries[3]));
-        assert_eq!(last_try(&tries, "nobody"), None);
+        assert_eq!(last_retry(&retries, "g"), Some(&retries[2]));
+        assert_eq!(last_retry(&retries[..2], "g"), Some(&retries[1]));
+        assert_eq!(last_retry(&retries, "other"), Some(&retries[3]));
+        assert_eq!(last_retry(&retries, "nobody"), None);
     }
 }

@@ -18,13 +18,13 @@ use crate::Client;
 use crate::admin::AdminError;
 use crate::broker::{self, Found, Queue, TIMEOUT};
 use crate::broker_groups::{BrokerGroup, broker_groups};
-use crate::error::{Asked, RequestError};
-use crate::message::{Received, read_records};
+use crate::error::{RequestError, none_on};
+use crate::message::{ReceivedMessage, read_records};
 use crate::replica;
 use crate::routes::Routes;
 
 /// How long a pull may take.
-const PULL_WITHIN: Duration = Duration::from_secs(10);
+const PULL_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum number of messages per pull.
 const BATCH: i32 = 32;
 /// Maximum number of transactions per response.
@@ -50,7 +50,7 @@ pub enum Open {
 /// A transaction that the broker discarded after the maximum number of checks. Its message is retained but not
 /// delivered.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct GivenUp {
+pub struct DiscardedTransaction {
     /// The id to use in requests.
     pub offset_msg_id: String,
     /// The unique key, which is the transaction's id as well; empty where the producer gave none.
@@ -62,7 +62,7 @@ pub struct GivenUp {
     /// When the producer sent it, ms since 1970.
     pub born_at: i64,
     /// When it was discarded, in Unix ms.
-    pub given_up_at: i64,
+    pub discarded_at: i64,
 }
 
 impl Transactions {
@@ -76,16 +76,16 @@ impl Transactions {
     pub async fn open(
         &self,
         producer_group: Option<&str>,
-        most: usize,
+        limit: usize,
     ) -> Result<BTreeMap<String, Open>, AdminError> {
         let mut all = BTreeMap::new();
         for broker in broker_groups(&self.routes).await? {
             let open = match broker.master {
                 None => Open::NoMaster,
                 Some(_) => {
-                    let ask = |client| async move { open_at(&client, producer_group, most).await };
-                    let doing = "ask which transactions are open";
-                    broker.ask_master(self.routes.connections(), doing, ask).await?
+                    let request = |client| async move { open_at(&client, producer_group, limit).await };
+                    let operation = "list open transactions";
+                    broker.call_master(self.routes.connections(), operation, request).await?
                 }
             };
             all.insert(broker.name, open);
@@ -93,14 +93,17 @@ impl Transactions {
         Ok(all)
     }
 
-    /// Returns the last `most` transactions that each broker group has given up, newest first.
-    pub async fn given_up(&self, most: usize) -> Result<BTreeMap<String, Vec<GivenUp>>, AdminError> {
+    /// Returns the last `limit` discarded transactions of each broker group, newest first.
+    pub async fn discarded(
+        &self,
+        limit: usize,
+    ) -> Result<BTreeMap<String, Vec<DiscardedTransaction>>, AdminError> {
         let mut all = BTreeMap::new();
         for broker in broker_groups(&self.routes).await? {
-            let ask = |client| async move { given_up_at(&client, most).await };
-            let doing = "read which transactions were given up";
-            let given_up = broker.ask(self.routes.connections(), doing, ask).await?;
-            all.insert(broker.name.clone(), given_up);
+            let request = |client| async move { list_discarded(&client, limit).await };
+            let operation = "list discarded transactions";
+            let discarded = broker.call(self.routes.connections(), operation, request).await?;
+            all.insert(broker.name.clone(), discarded);
         }
         Ok(all)
     }
@@ -110,14 +113,14 @@ impl Transactions {
         &self,
         broker_name: &str,
         offset_msg_id: &str,
-    ) -> Result<Option<Received>, AdminError> {
-        let doing = format!("read message {offset_msg_id}");
+    ) -> Result<Option<ReceivedMessage>, AdminError> {
+        let operation = format!("read message {offset_msg_id}");
         let Some(offset) = physical_offset(offset_msg_id).and_then(|at| u64::try_from(at).ok()) else {
             return Ok(None);
         };
         let read = |client| async move { replica::record_at(&client, offset).await };
-        let broker = self.broker(broker_name, &doing).await?;
-        let record = broker.ask(self.routes.connections(), &doing, read).await?;
+        let broker = self.broker(broker_name, &operation).await?;
+        let record = broker.call(self.routes.connections(), &operation, read).await?;
         Ok(record.and_then(|record| read_records(&record, broker_name).messages.pop()))
     }
 
@@ -128,7 +131,7 @@ impl Transactions {
         topic: &str,
         msg_id: &str,
     ) -> Result<bool, AdminError> {
-        let doing = format!("look for message {msg_id} in topic {topic}");
+        let operation = format!("look for message {msg_id} in topic {topic}");
         let find = |client: Client| async move {
             let header = QueryMessage {
                 topic: topic.into(),
@@ -145,32 +148,33 @@ impl Transactions {
                 other => other.map(|_| true),
             }
         };
-        self.broker(broker_name, &doing).await?.ask(self.routes.connections(), &doing, find).await
+        self.broker(broker_name, &operation).await?.call(self.routes.connections(), &operation, find).await
     }
 
-    async fn broker(&self, name: &str, doing: &str) -> Result<BrokerGroup, AdminError> {
+    async fn broker(&self, name: &str, operation: &str) -> Result<BrokerGroup, AdminError> {
         let brokers = broker_groups(&self.routes).await?;
-        let away = || AdminError::MasterAway { doing: doing.to_owned(), groups: name.to_owned() };
-        brokers.into_iter().find(|broker| broker.name == name).ok_or_else(away)
+        let unavailable =
+            || AdminError::MasterUnavailable { operation: operation.to_owned(), groups: name.to_owned() };
+        brokers.into_iter().find(|broker| broker.name == name).ok_or_else(unavailable)
     }
 
     /// Makes the broker check a half message with its producer immediately. Reopens a discarded transaction.
     pub async fn resume(&self, broker_name: &str, offset_msg_id: &str) -> Result<(), AdminError> {
-        let doing = format!("have the producer of {offset_msg_id} asked");
-        let broker = self.broker(broker_name, &doing).await?;
+        let operation = format!("request a transaction check of {offset_msg_id}");
+        let broker = self.broker(broker_name, &operation).await?;
         let resume = |client: Client| async move {
             let asked =
                 Asked { client: &client, code: RequestCode::RESUME_CHECK_HALF_MESSAGE, timeout: TIMEOUT };
             asked.success(&ResumeCheckHalfMessage { msg_id: offset_msg_id.into() }, &[]).await.map(drop)
         };
-        broker.ask_master(self.routes.connections(), &doing, resume).await
+        broker.call_master(self.routes.connections(), &operation, resume).await
     }
 }
 
-async fn open_at(client: &Client, producer_group: Option<&str>, most: usize) -> Result<Open, RequestError> {
+async fn open_at(client: &Client, producer_group: Option<&str>, limit: usize) -> Result<Open, RequestError> {
     let mut halves: Vec<OpenTransaction> = Vec::new();
     loop {
-        let left = i32::try_from(most - halves.len()).unwrap_or(PAGE).min(PAGE);
+        let left = i32::try_from(limit - halves.len()).unwrap_or(PAGE).min(PAGE);
         let header = GetOpenTransactions {
             producer_group: producer_group.map(Into::into),
             from: halves.last().map_or(0, |last| last.physical_offset + 1),
@@ -185,24 +189,24 @@ async fn open_at(client: &Client, producer_group: Option<&str>, most: usize) -> 
         };
         let is_last = (page.halves.len() as i32) < left;
         halves.append(&mut page.halves);
-        if is_last || halves.len() >= most {
+        if is_last || halves.len() >= limit {
             return Ok(Open::Known(OpenTransactions { halves, ..page }));
         }
     }
 }
 
 /// Returns the number of half messages from the first unresolved one on. Uses only requests that all brokers support.
-async fn unsettled(client: &Client) -> Result<i64, RequestError> {
+async fn max_unresolved(client: &Client) -> Result<i64, RequestError> {
     let queue = Queue { topic: HALF_TOPIC, id: 0 };
     let settled = broker::consumer_offset(client, HALF_READER, queue).await?.unwrap_or(0);
     let settled = settled.max(broker::min_offset(client, queue).await?);
     Ok((broker::max_offset(client, queue).await? - settled).max(0))
 }
 
-async fn given_up_at(client: &Client, most: usize) -> Result<Vec<GivenUp>, RequestError> {
+async fn list_discarded(client: &Client, limit: usize) -> Result<Vec<DiscardedTransaction>, RequestError> {
     let queue = Queue { topic: CHECK_MAX_TIME_TOPIC, id: 0 };
     let (first, end) = (broker::min_offset(client, queue).await?, broker::max_offset(client, queue).await?);
-    let mut next = first.max(end - i64::try_from(most).unwrap_or(i64::MAX));
+    let mut next = first.max(end - i64::try_from(limit).unwrap_or(i64::MAX));
     let mut found = Vec::new();
     while next < end {
         let request = PullMessage {
@@ -227,11 +231,11 @@ async fn given_up_at(client: &Client, most: usize) -> Result<Vec<GivenUp>, Reque
         };
         let mut rest = &pulled.records[..];
         while let Decoded::Record(record) = message::decode(rest, rest.len()) {
-            found.push(given_up(&record));
+            found.push(parse_discarded(&record));
             rest = &rest[record.total_size..];
         }
         // Retention may delete the messages during the scan.
-        if pulled.next_offset <= next || pulled.found == Found::NothingNew {
+        if pulled.next_offset <= next || pulled.status == PullStatus::NothingNew {
             break;
         }
         next = pulled.next_offset;
@@ -240,15 +244,15 @@ async fn given_up_at(client: &Client, most: usize) -> Result<Vec<GivenUp>, Reque
     Ok(found)
 }
 
-fn given_up(record: &Record<'_>) -> GivenUp {
+fn parse_discarded(record: &Record<'_>) -> DiscardedTransaction {
     let property = |name| properties::get(record.properties, name).unwrap_or_default().to_owned();
-    GivenUp {
+    DiscardedTransaction {
         offset_msg_id: record.offset_msg_id(),
         msg_id: property(names::UNIQ_KEY),
         producer_group: property(names::PRODUCER_GROUP),
         topic: property(names::REAL_TOPIC),
         born_at: record.born_timestamp,
-        given_up_at: record.store_timestamp,
+        discarded_at: record.store_timestamp,
     }
 }
 
@@ -256,41 +260,44 @@ fn given_up(record: &Record<'_>) -> GivenUp {
 mod tests {
     use super::*;
     use crate::Connections;
-    use crate::scripted::{self, Answer};
+    use crate::mock_server::{self, MockResponse};
 
-    async fn client(script: impl Fn(&scripted::Asked) -> Answer + Clone + Send + Sync + 'static) -> Client {
-        Connections::default().to(&scripted::start(script).await).await.unwrap()
+    async fn client(
+        script: impl Fn(&mock_server::MockRequest) -> MockResponse + Clone + Send + Sync + 'static,
+    ) -> Client {
+        Connections::default().to(&mock_server::start(script).await).await.unwrap()
     }
 
     #[tokio::test]
-    async fn a_broker_that_does_not_list_transactions_says_how_many_there_are_at_most() {
+    async fn broker_without_transaction_listing_yields_upper_bound() {
         let java = client(|request| match RequestCode(request.code) {
-            RequestCode::GET_OPEN_TRANSACTIONS => {
-                Answer::refuse(ResponseCode::REQUEST_CODE_NOT_SUPPORTED, " request type 19001 not supported")
-            }
-            RequestCode::QUERY_CONSUMER_OFFSET => Answer::fields(&[("offset", "4")]),
-            RequestCode::GET_MIN_OFFSET => Answer::fields(&[("offset", "5")]),
-            _ => Answer::fields(&[("offset", "12")]),
+            RequestCode::GET_OPEN_TRANSACTIONS => MockResponse::error(
+                ResponseCode::REQUEST_CODE_NOT_SUPPORTED,
+                " request type 19001 not supported",
+            ),
+            RequestCode::QUERY_CONSUMER_OFFSET => MockResponse::fields(&[("offset", "4")]),
+            RequestCode::GET_MIN_OFFSET => MockResponse::fields(&[("offset", "5")]),
+            _ => MockResponse::fields(&[("offset", "12")]),
         })
         .await;
         assert_eq!(open_at(&java, None, 10).await.unwrap(), Open::AtMost(7));
     }
 
     #[tokio::test]
-    async fn all_that_are_wanted_are_listed_though_an_answer_has_fewer() {
+    async fn listing_pages_up_to_the_limit() {
         let gantry = client(|request| {
             let number = |name| request.field(name).unwrap().parse::<i64>().unwrap();
-            let (from, most) = (number("from"), number("maxNum"));
-            let listed = (from..300).take(most as usize);
+            let (from, limit) = (number("from"), number("maxNum"));
+            let listed = (from..300).take(limit as usize);
             let half = |physical_offset| OpenTransaction { physical_offset, ..OpenTransaction::default() };
-            Answer::body(
+            MockResponse::body(
                 OpenTransactions { halves: listed.map(half).collect(), ..Default::default() }.encode(),
             )
         })
         .await;
-        for (most, listed) in [(0, 0), (256, 256), (290, 290), (1000, 300)] {
-            let Open::Known(open) = open_at(&gantry, None, most).await.unwrap() else { panic!() };
-            assert_eq!(open.halves.len(), listed, "{most}");
+        for (limit, listed) in [(0, 0), (256, 256), (290, 290), (1000, 300)] {
+            let Open::Known(open) = open_at(&gantry, None, limit).await.unwrap() else { panic!() };
+            assert_eq!(open.halves.len(), listed, "{limit}");
         }
     }
 }

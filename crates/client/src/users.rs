@@ -8,18 +8,18 @@ use protocol::json::JsonBody;
 use protocol::requests::Fields;
 use remoting::Client;
 
-use crate::error::{Asked, RequestError};
+use crate::error::{Call, RequestError};
 
 /// Creates a user. Fails if the name is taken.
 pub async fn create_user(client: &Client, user: &UserInfo, timeout: Duration) -> Result<(), RequestError> {
-    let asked = Asked { client, code: RequestCode::CREATE_USER, timeout };
-    change(asked, &[("username", &user.username)], &user.encode()).await
+    let call = Call { client, code: RequestCode::CREATE_USER, timeout };
+    change(call, &[("username", &user.username)], &user.encode()).await
 }
 
 /// Updates the fields of an existing user that are set in `user`.
 pub async fn update_user(client: &Client, user: &UserInfo, timeout: Duration) -> Result<(), RequestError> {
-    let asked = Asked { client, code: RequestCode::UPDATE_USER, timeout };
-    change(asked, &[("username", &user.username)], &user.encode()).await
+    let call = Call { client, code: RequestCode::UPDATE_USER, timeout };
+    change(call, &[("username", &user.username)], &user.encode()).await
 }
 
 /// Creates or changes a user.
@@ -32,7 +32,7 @@ pub async fn put_user(client: &Client, user: &UserInfo, timeout: Duration) -> Re
 
 /// Deletes a user and its ACL. Also succeeds if the user does not exist.
 pub async fn delete_user(client: &Client, name: &str, timeout: Duration) -> Result<(), RequestError> {
-    change(Asked { client, code: RequestCode::DELETE_USER, timeout }, &[("username", name)], &[]).await
+    change(Call { client, code: RequestCode::DELETE_USER, timeout }, &[("username", name)], &[]).await
 }
 
 /// Returns a user. Gantry returns passwords to super users only.
@@ -41,31 +41,31 @@ pub async fn get_user(
     name: &str,
     timeout: Duration,
 ) -> Result<Option<UserInfo>, RequestError> {
-    read(Asked { client, code: RequestCode::GET_USER, timeout }, &[("username", name)]).await
+    read(Call { client, code: RequestCode::GET_USER, timeout }, &[("username", name)]).await
 }
 
 /// Returns all users. Those from a Gantry broker's files have no password here.
 pub async fn list_users(client: &Client, timeout: Duration) -> Result<Vec<UserInfo>, RequestError> {
-    let asked = Asked { client, code: RequestCode::LIST_USER, timeout };
-    read(asked, &[]).await.map(Option::unwrap_or_default)
+    let call = Call { client, code: RequestCode::LIST_USER, timeout };
+    read(call, &[]).await.map(Option::unwrap_or_default)
 }
 
 /// Adds entries to a user's ACL. Each replaces the existing entry for its resource.
 pub async fn put_acl(client: &Client, acl: &AclInfo, timeout: Duration) -> Result<(), RequestError> {
-    let asked = Asked { client, code: RequestCode::UPDATE_ACL, timeout };
-    change(asked, &[("subject", &acl.subject)], &acl.encode()).await
+    let call = Call { client, code: RequestCode::UPDATE_ACL, timeout };
+    change(call, &[("subject", &acl.subject)], &acl.encode()).await
 }
 
 /// Replaces a user's ACL with these entries. This is atomic on Gantry brokers.
 pub async fn set_acl(client: &Client, acl: &AclInfo, timeout: Duration) -> Result<(), RequestError> {
-    let (asked, subject) = (|code| Asked { client, code, timeout }, ("subject", acl.subject.as_str()));
+    let (call, subject) = (|code| Call { client, code, timeout }, ("subject", acl.subject.as_str()));
     let wanted = keys(acl);
     if !wanted.is_empty() {
-        change(asked(RequestCode::UPDATE_ACL), &[subject, (REPLACE, "true")], &acl.encode()).await?;
+        change(call(RequestCode::UPDATE_ACL), &[subject, (REPLACE, "true")], &acl.encode()).await?;
     }
-    let Some(left) = read(asked(RequestCode::GET_ACL), &[subject]).await? else { return Ok(()) };
+    let Some(left) = read(call(RequestCode::GET_ACL), &[subject]).await? else { return Ok(()) };
     if wanted.is_empty() {
-        return change(asked(RequestCode::DELETE_ACL), &[subject], &[]).await;
+        return change(call(RequestCode::DELETE_ACL), &[subject], &[]).await;
     }
     // Java brokers only add entries, so delete the rest. Brokers normalize the spelling, so ignore case.
     for (policy, resource) in keys(&left) {
@@ -74,7 +74,7 @@ pub async fn set_acl(client: &Client, acl: &AclInfo, timeout: Duration) -> Resul
             .any(|(p, r)| p.eq_ignore_ascii_case(policy) && r.trim().eq_ignore_ascii_case(resource))
         {
             let fields = [subject, ("policyType", policy), ("resource", resource)];
-            change(asked(RequestCode::DELETE_ACL), &fields, &[]).await?;
+            change(call(RequestCode::DELETE_ACL), &fields, &[]).await?;
         }
     }
     Ok(())
@@ -99,13 +99,13 @@ pub async fn get_acl(
     name: &str,
     timeout: Duration,
 ) -> Result<Option<AclInfo>, RequestError> {
-    read(Asked { client, code: RequestCode::GET_ACL, timeout }, &[("subject", &subject(name))]).await
+    read(Call { client, code: RequestCode::GET_ACL, timeout }, &[("subject", &subject(name))]).await
 }
 
 /// Returns the ACLs of all users.
 pub async fn list_acls(client: &Client, timeout: Duration) -> Result<Vec<AclInfo>, RequestError> {
-    let asked = Asked { client, code: RequestCode::LIST_ACL, timeout };
-    read(asked, &[]).await.map(Option::unwrap_or_default)
+    let call = Call { client, code: RequestCode::LIST_ACL, timeout };
+    read(call, &[]).await.map(Option::unwrap_or_default)
 }
 
 /// Returns a Gantry master's users as it stores them, for its slaves.
@@ -124,13 +124,13 @@ fn keys(acl: &AclInfo) -> Vec<(&str, &str)> {
     keys
 }
 
-async fn change(asked: Asked<'_>, fields: &[(&str, &str)], body: &[u8]) -> Result<(), RequestError> {
-    asked.success(&Fields(&[fields, &[(MASTER_ONLY, "true")]].concat()), body).await.map(drop)
+async fn change(call: Call<'_>, fields: &[(&str, &str)], body: &[u8]) -> Result<(), RequestError> {
+    call.send_checked(&Fields(&[fields, &[(MASTER_ONLY, "true")]].concat()), body).await.map(drop)
 }
 
-async fn read<T: JsonBody>(asked: Asked<'_>, fields: &[(&str, &str)]) -> Result<Option<T>, RequestError> {
-    let body = asked.success(&Fields(fields), &[]).await?.body;
+async fn read<T: JsonBody>(call: Call<'_>, fields: &[(&str, &str)]) -> Result<Option<T>, RequestError> {
+    let body = call.send_checked(&Fields(fields), &[]).await?.body;
     // The decoder's error message could contain a password.
-    let decode = || T::decode(&body).map_err(|_| asked.unreadable("the body holds no users or rights"));
+    let decode = || T::decode(&body).map_err(|_| call.unreadable("the body is not a valid user or ACL"));
     (!body.is_empty()).then(decode).transpose()
 }

@@ -15,7 +15,7 @@ use crate::broker_groups::{BrokerGroup, broker_groups};
 use crate::survey;
 
 /// Maximum number of concurrent running info requests.
-const ASKED_AT_ONCE: usize = 64;
+const MAX_CONCURRENT_REQUESTS: usize = 64;
 
 /// A member of a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -29,12 +29,12 @@ pub struct Member {
     /// Its version as a number.
     pub version: i32,
     /// Its subscriptions and queues, or `None` if it did not report them.
-    pub doing: Option<Doing>,
+    pub running_info: Option<RunningInfo>,
 }
 
 /// The running info that a member reports.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Doing {
+pub struct RunningInfo {
     /// Filter expression by topic.
     pub subscriptions: BTreeMap<String, String>,
     /// The queues assigned to it.
@@ -56,34 +56,34 @@ pub struct Members {
 
 impl Members {
     /// Returns the id of the member that reports the queue as assigned to it.
-    pub fn holder(&self, queue: &MessageQueue) -> Option<&str> {
+    pub fn assigned_consumer(&self, queue: &MessageQueue) -> Option<&str> {
         let holds =
-            |member: &&Member| member.doing.as_ref().is_some_and(|doing| doing.queues.contains(queue));
+            |member: &&Member| member.running_info.as_ref().is_some_and(|info| info.queues.contains(queue));
         self.members.iter().find(holds).map(|member| member.id.as_str())
     }
 
     /// Returns the topics with inconsistent subscriptions, each with the client ids by filter expression. `None` means
     /// not subscribed.
-    pub fn disagreements(&self) -> BTreeMap<&str, BTreeMap<Option<&str>, Vec<&str>>> {
-        let said: Vec<(&str, &Doing)> = self
+    pub fn inconsistent_subscriptions(&self) -> BTreeMap<&str, BTreeMap<Option<&str>, Vec<&str>>> {
+        let reported: Vec<(&str, &RunningInfo)> = self
             .members
             .iter()
-            .filter_map(|member| Some((member.id.as_str(), member.doing.as_ref()?)))
+            .filter_map(|member| Some((member.id.as_str(), member.running_info.as_ref()?)))
             .collect();
         let topics: BTreeSet<&str> =
-            said.iter().flat_map(|(_, doing)| doing.subscriptions.keys().map(String::as_str)).collect();
-        let wishes = |topic: &str| {
-            let mut wishes: BTreeMap<Option<&str>, Vec<&str>> = BTreeMap::new();
-            for (id, doing) in &said {
-                let wish = doing.subscriptions.get(topic).map(String::as_str);
-                wishes.entry(wish).or_default().push(*id);
+            reported.iter().flat_map(|(_, info)| info.subscriptions.keys().map(String::as_str)).collect();
+        let expressions = |topic: &str| {
+            let mut expressions: BTreeMap<Option<&str>, Vec<&str>> = BTreeMap::new();
+            for (id, info) in &reported {
+                let expression = info.subscriptions.get(topic).map(String::as_str);
+                expressions.entry(expression).or_default().push(*id);
             }
-            wishes
+            expressions
         };
         topics
             .into_iter()
-            .map(|topic| (topic, wishes(topic)))
-            .filter(|(_, wishes)| wishes.len() > 1)
+            .map(|topic| (topic, expressions(topic)))
+            .filter(|(_, expressions)| expressions.len() > 1)
             .collect()
     }
 
@@ -95,29 +95,29 @@ impl Members {
                 self.shared_ids.insert(client_id.clone());
             }
             let known = self.members.binary_search_by(|member| member.id.cmp(&client_id));
-            let place = known.unwrap_or_else(|place| {
+            let index = known.unwrap_or_else(|index| {
                 let new = Member { id: client_id, language, version, ..Member::default() };
-                self.members.insert(place, new);
-                place
+                self.members.insert(index, new);
+                index
             });
-            self.members[place].addresses.insert(client_addr);
+            self.members[index].addresses.insert(client_addr);
         }
     }
 }
 
-impl From<ConsumerRunningInfo> for Doing {
-    fn from(info: ConsumerRunningInfo) -> Doing {
+impl From<ConsumerRunningInfo> for RunningInfo {
+    fn from(info: ConsumerRunningInfo) -> RunningInfo {
         let subscriptions = info.subscription_set.into_iter();
         let subscriptions = subscriptions.filter(|one| !one.topic.starts_with(RETRY_PREFIX));
-        Doing {
-            subscriptions: subscriptions.map(|one| (one.topic.clone(), wish(&one))).collect(),
+        RunningInfo {
+            subscriptions: subscriptions.map(|one| (one.topic.clone(), normalize_expression(&one))).collect(),
             queues: info.mq_table.into_keys().chain(info.mq_pop_table.into_keys()).collect(),
         }
     }
 }
 
 /// Returns the filter expression in a comparable form, with tags sorted.
-fn wish(subscription: &SubscriptionData) -> String {
+fn normalize_expression(subscription: &SubscriptionData) -> String {
     let expression = subscription.sub_string.trim();
     if subscription.expression_type == "SQL92" {
         return format!("SQL92 {expression}");
@@ -141,23 +141,23 @@ impl Groups {
             members.add(connected);
         }
         let known_at: Vec<(String, BrokerGroup)> = known_at.into_iter().collect();
-        for some in known_at.chunks(ASKED_AT_ONCE) {
-            let mut asked = JoinSet::new();
-            for (id, broker) in some {
+        for chunk in known_at.chunks(MAX_CONCURRENT_REQUESTS) {
+            let mut tasks = JoinSet::new();
+            for (id, broker) in chunk {
                 let (id, broker, group) = (id.clone(), broker.clone(), group.to_owned());
                 let connections = self.routes.connections().clone();
-                asked.spawn(async move {
+                tasks.spawn(async move {
                     let (id, group) = (&id, &group);
-                    let ask = |client| async move { requests::running_info(&client, group, id).await };
+                    let call = |client| async move { requests::running_info(&client, group, id).await };
                     // Non-Java clients may not respond. They are listed without running info.
-                    let info = broker.ask(&connections, "ask a consumer what it does", ask).await.ok();
-                    (id.clone(), info.map(Doing::from))
+                    let info = broker.call(&connections, "get a consumer's running info", call).await.ok();
+                    (id.clone(), info.map(RunningInfo::from))
                 });
             }
-            while let Some(said) = asked.join_next().await {
-                let Ok((id, doing)) = said else { continue };
-                if let Ok(place) = members.members.binary_search_by(|member| member.id.cmp(&id)) {
-                    members.members[place].doing = doing;
+            while let Some(reported) = tasks.join_next().await {
+                let Ok((id, info)) = reported else { continue };
+                if let Ok(index) = members.members.binary_search_by(|member| member.id.cmp(&id)) {
+                    members.members[index].running_info = info;
                 }
             }
         }
@@ -175,37 +175,37 @@ mod tests {
             sub_string: (*wanted).to_owned(),
             ..SubscriptionData::default()
         };
-        let info = |wishes: &[_]| ConsumerRunningInfo {
-            subscription_set: wishes.iter().map(subscribe).collect(),
+        let info = |expressions: &[_]| ConsumerRunningInfo {
+            subscription_set: expressions.iter().map(subscribe).collect(),
             ..ConsumerRunningInfo::default()
         };
         Member {
             id: id.to_owned(),
-            doing: subscriptions.map(|wishes| info(wishes).into()),
+            running_info: subscriptions.map(|expressions| info(expressions).into()),
             ..Member::default()
         }
     }
 
     #[test]
-    fn members_that_subscribe_differently_are_found_and_the_order_of_tags_says_nothing() {
+    fn inconsistent_subscriptions_ignore_tag_order() {
         let members = |members: &[Member]| Members { members: members.to_vec(), ..Members::default() };
         let same = members(&[
             member("a", Some(&[("T", "x || y"), ("%RETRY%G", "*")])),
             member("b", Some(&[("T", "y||x")])),
             member("silent", None),
         ]);
-        assert_eq!(same.disagreements(), BTreeMap::new());
+        assert_eq!(same.inconsistent_subscriptions(), BTreeMap::new());
         let differ = members(&[
             member("a", Some(&[("T", "x"), ("U", "")])),
             member("b", Some(&[("T", "*"), ("U", "*")])),
             member("c", Some(&[("U", "*")])),
         ]);
-        let wishes = BTreeMap::from([(None, vec!["c"]), (Some("*"), vec!["b"]), (Some("x"), vec!["a"])]);
-        assert_eq!(differ.disagreements(), BTreeMap::from([("T", wishes)]));
+        let expressions = BTreeMap::from([(None, vec!["c"]), (Some("*"), vec!["b"]), (Some("x"), vec!["a"])]);
+        assert_eq!(differ.inconsistent_subscriptions(), BTreeMap::from([("T", expressions)]));
     }
 
     #[test]
-    fn a_member_is_listed_once_though_several_brokers_know_it_and_an_id_of_two_is_named() {
+    fn members_are_merged_across_brokers_and_duplicate_ids_are_reported() {
         let connection = |id: &str, port: u16| Connection {
             client_id: id.to_owned(),
             client_addr: format!("10.0.0.1:{port}"),

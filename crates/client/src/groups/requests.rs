@@ -36,9 +36,9 @@ pub enum Target {
 /// Returns a group's settings; `None` when the broker does not know the group.
 pub async fn settings(client: &Client, group: &str) -> Result<Option<SubscriptionGroupConfig>, RequestError> {
     match body(client, RequestCode::GET_SUBSCRIPTIONGROUP_CONFIG, &GroupName { group: group.into() }).await {
-        Err(error) if error.refusal() == Some(ResponseCode::SUBSCRIPTION_GROUP_NOT_EXIST) => Ok(None),
+        Err(error) if error.response_code() == Some(ResponseCode::SUBSCRIPTION_GROUP_NOT_EXIST) => Ok(None),
         // RocketMQ 4 only lists all of them.
-        Err(error) if error.refusal() == Some(ResponseCode::REQUEST_CODE_NOT_SUPPORTED) => {
+        Err(error) if error.response_code() == Some(ResponseCode::REQUEST_CODE_NOT_SUPPORTED) => {
             Ok(crate::replica::groups(client).await?.subscription_group_table.remove(group))
         }
         other => other.map(Some),

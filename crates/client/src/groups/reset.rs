@@ -7,7 +7,7 @@ use protocol::bodies::subscription_group::SubscriptionGroupConfig;
 use protocol::names::RETRY_PREFIX;
 
 use super::requests::{self, Target};
-use super::{Groups, Position, owned, place, positions};
+use super::{Groups, Position, owned, positions, sort_key};
 use crate::admin::AdminError;
 use crate::broker::{self, Queue};
 use crate::broker_groups::{BrokerGroup, broker_groups, without_master};
@@ -16,7 +16,7 @@ use crate::{Client, survey};
 
 /// Error of an offset reset or copy.
 #[derive(Debug, thiserror::Error)]
-pub enum MoveError {
+pub enum ResetError {
     /// A server failed. Earlier servers have applied the change, and a retry is safe.
     #[error(transparent)]
     Admin(#[from] AdminError),
@@ -58,7 +58,7 @@ pub enum MoveError {
 
 /// The position to reset a group to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Goal {
+pub enum ResetTarget {
     /// At the oldest message.
     Earliest,
     /// After the newest message.
@@ -71,11 +71,11 @@ pub enum Goal {
 
 /// Parameters of an offset reset.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Wish {
+pub struct ResetRequest {
     /// The group.
     pub group: String,
     /// The new position.
-    pub goal: Goal,
+    pub target: ResetTarget,
     /// Limits the reset to this topic. By default it covers all topics that the group consumes.
     pub topic: Option<String>,
     /// Only on this broker group.
@@ -88,16 +88,16 @@ pub struct Wish {
 
 /// An offset change in one queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Move {
+pub struct OffsetChange {
     /// The current position.
     pub from: Position,
     /// The new offset.
     pub to: i64,
 }
 
-impl Move {
+impl OffsetChange {
     /// Returns the number of messages that the group will consume again.
-    pub fn again(&self) -> i64 {
+    pub fn replayed(&self) -> i64 {
         (self.from.next().min(self.from.max_offset) - self.to.max(self.from.min_offset)).max(0)
     }
 
@@ -111,7 +111,7 @@ impl Move {
 #[derive(Clone, Debug, Default)]
 pub struct Plan {
     /// Sorted by topic, broker group and queue.
-    pub moves: Vec<Move>,
+    pub moves: Vec<OffsetChange>,
     /// Broker groups without a master, whose offsets stay unchanged.
     pub without_master: Vec<String>,
     brokers: Vec<BrokerGroup>,
@@ -125,7 +125,7 @@ impl Plan {
     }
 
     /// Returns the broker groups that have a master, optionally filtered by name.
-    fn masters(&self, name: Option<&str>, doing: &str) -> Result<Vec<&BrokerGroup>, MoveError> {
+    fn masters(&self, name: Option<&str>, operation: &str) -> Result<Vec<&BrokerGroup>, ResetError> {
         let names = |groups: &[&BrokerGroup]| {
             groups.iter().map(|broker| broker.name.as_str()).collect::<Vec<_>>().join(", ")
         };
@@ -133,7 +133,7 @@ impl Plan {
         let wanted: Vec<_> =
             all.iter().copied().filter(|broker| name.is_none_or(|name| broker.name == name)).collect();
         if let (Some(name), true) = (name, wanted.is_empty()) {
-            return Err(MoveError::NoBroker { name: name.to_owned(), known: names(&all) });
+            return Err(ResetError::NoBroker { name: name.to_owned(), known: names(&all) });
         }
         let masters: Vec<_> = wanted.iter().copied().filter(|broker| broker.master.is_some()).collect();
         match masters.is_empty() {
@@ -146,25 +146,25 @@ impl Plan {
     pub fn on(&self, broker_name: &str) -> Plan {
         let mut part = self.clone();
         part.brokers.retain(|broker| broker.name == broker_name);
-        part.moves.retain(|one| one.from.broker_name == broker_name);
+        part.moves.retain(|change| change.from.broker_name == broker_name);
         part
     }
 
     /// Returns whether applying the plan creates the destination group.
-    pub fn makes_group(&self) -> bool {
+    pub fn creates_group(&self) -> bool {
         !self.missing.is_empty()
     }
 }
 
 impl Groups {
     /// Computes the changes of a reset without applying them.
-    pub async fn plan_reset(&self, wish: &Wish) -> Result<Plan, MoveError> {
+    pub async fn plan_reset(&self, request: &ResetRequest) -> Result<Plan, ResetError> {
         let mut plan = Plan::new(broker_groups(&self.routes).await?);
-        let doing = format!("look at consumer group {}", wish.group);
+        let operation = format!("query consumer group {}", request.group);
         let (mut is_known, mut moves) = (false, Vec::new());
-        for broker in plan.masters(wish.broker_name.as_deref(), &doing)? {
-            let ask = |client| async move { planned_at(&client, wish).await };
-            let Some(found) = broker.ask_master(self.routes.connections(), &doing, ask).await? else {
+        for broker in plan.masters(request.broker_name.as_deref(), &operation)? {
+            let call = |client| async move { plan_reset_on(&client, request).await };
+            let Some(found) = broker.call_master(self.routes.connections(), &operation, call).await? else {
                 continue;
             };
             is_known = true;
@@ -173,25 +173,25 @@ impl Groups {
             }
         }
         if !is_known {
-            return Err(MoveError::NoGroup(wish.group.clone()));
+            return Err(ResetError::NoGroup(request.group.clone()));
         }
-        if let Goal::Offset(_) = wish.goal {
+        if let ResetTarget::Offset(_) = request.target {
             moves.iter().try_for_each(check_offset)?;
         }
-        moves.sort_by(|a, b| place(&a.from).cmp(&place(&b.from)));
+        moves.sort_by(|a, b| sort_key(&a.from).cmp(&sort_key(&b.from)));
         plan.moves = moves;
         Ok(plan)
     }
 
     /// Applies a reset and updates the plan with the actual offsets, which may differ if messages arrived after
     /// planning.
-    pub async fn reset(&self, wish: &Wish, plan: &mut Plan) -> Result<(), AdminError> {
-        let whole = match wish.goal {
-            _ if wish.queue_id.is_some() => None,
-            Goal::Earliest => Some(Target::Time(0)),
-            Goal::Latest => Some(Target::End),
-            Goal::Time(ms) => Some(Target::Time(ms)),
-            Goal::Offset(_) => None,
+    pub async fn reset(&self, request: &ResetRequest, plan: &mut Plan) -> Result<(), AdminError> {
+        let whole = match request.target {
+            _ if request.queue_id.is_some() => None,
+            ResetTarget::Earliest => Some(Target::Time(0)),
+            ResetTarget::Latest => Some(Target::End),
+            ResetTarget::Time(ms) => Some(Target::Time(ms)),
+            ResetTarget::Offset(_) => None,
         };
         let Plan { moves, brokers, .. } = plan;
         for broker in brokers {
@@ -222,18 +222,18 @@ impl Groups {
     }
 
     /// Computes the changes of copying one group's offsets to another, without applying them.
-    pub async fn plan_copy(&self, from: &str, to: &str, topic: Option<&str>) -> Result<Plan, MoveError> {
+    pub async fn plan_copy(&self, from: &str, to: &str, topic: Option<&str>) -> Result<Plan, ResetError> {
         let mut plan = Plan::new(broker_groups(&self.routes).await?);
-        let doing = format!("look at consumer groups {from} and {to}");
+        let operation = format!("query consumer groups {from} and {to}");
         let (mut is_known, mut moves, mut missing) = (false, Vec::new(), BTreeMap::new());
-        for broker in plan.masters(None, &doing)? {
-            let ask = |client| async move { copied_at(&client, from, to, topic).await };
-            let Some(copied) = broker.ask_master(self.routes.connections(), &doing, ask).await? else {
+        for broker in plan.masters(None, &operation)? {
+            let call = |client| async move { plan_copy_on(&client, from, to, topic).await };
+            let Some(copied) = broker.call_master(self.routes.connections(), &operation, call).await? else {
                 continue;
             };
             is_known = true;
             if copied.is_broadcasting {
-                return Err(MoveError::Broadcasting(to.to_owned()));
+                return Err(ResetError::Broadcasting(to.to_owned()));
             }
             if let Some(settings) = copied.missing.filter(|_| !copied.moves.is_empty()) {
                 missing.insert(broker.name.clone(), settings);
@@ -246,9 +246,9 @@ impl Groups {
             );
         }
         if !is_known {
-            return Err(MoveError::NoGroup(from.to_owned()));
+            return Err(ResetError::NoGroup(from.to_owned()));
         }
-        moves.sort_by(|a, b| place(&a.from).cmp(&place(&b.from)));
+        moves.sort_by(|a, b| sort_key(&a.from).cmp(&sort_key(&b.from)));
         (plan.moves, plan.missing) = (moves, missing);
         Ok(plan)
     }
@@ -257,16 +257,16 @@ impl Groups {
     pub async fn copy(&self, from: &str, to: &str, plan: &Plan) -> Result<(), AdminError> {
         for broker in &plan.brokers {
             if let Some(settings) = plan.missing.get(&broker.name) {
-                let make = |client| async move { broker::create_group(&client, settings).await };
-                let doing = format!("make consumer group {to}");
-                broker.ask_master(self.routes.connections(), &doing, make).await?;
+                let create = |client| async move { broker::create_group(&client, settings).await };
+                let operation = format!("create consumer group {to}");
+                broker.call_master(self.routes.connections(), &operation, create).await?;
             }
-            let ours = plan.moves.iter().filter(|one| one.from.broker_name == broker.name);
-            let topics: BTreeSet<&str> = ours.map(|one| one.from.topic.as_str()).collect();
+            let broker_moves = plan.moves.iter().filter(|change| change.from.broker_name == broker.name);
+            let topics: BTreeSet<&str> = broker_moves.map(|change| change.from.topic.as_str()).collect();
             for topic in topics {
                 let copy = |client| async move { requests::copy(&client, from, to, topic).await };
-                let doing = format!("copy the offsets of consumer group {from} on topic {topic}");
-                broker.ask_master(self.routes.connections(), &doing, copy).await?;
+                let operation = format!("copy the offsets of consumer group {from} on topic {topic}");
+                broker.call_master(self.routes.connections(), &operation, copy).await?;
             }
         }
         Ok(())
@@ -289,33 +289,33 @@ fn check_offset(one: &Move) -> Result<(), MoveError> {
 }
 
 /// Plans a reset on one broker. Returns `None` if the broker does not know the group.
-async fn planned_at(
+async fn plan_reset_on(
     client: &Client,
     wish: &Wish,
 ) -> Result<Option<Result<Vec<(Position, i64)>, MoveError>>, RequestError> {
     if requests::settings(client, &wish.group).await?.is_none() {
         return Ok(None);
     }
-    if wish.queue_id.is_some() || matches!(wish.goal, Goal::Offset(_)) {
-        requests::check_resets_by_offset(client, &wish.group).await?;
+    if request.queue_id.is_some() || matches!(request.target, ResetTarget::Offset(_)) {
+        requests::check_resets_by_offset(client, &request.group).await?;
     }
-    if is_broadcasting(client, &wish.group).await? {
-        return Ok(Some(Err(MoveError::Broadcasting(wish.group.clone()))));
+    if is_broadcasting(client, &request.group).await? {
+        return Ok(Some(Err(ResetError::Broadcasting(request.group.clone()))));
     }
     let mut planned = Vec::new();
-    for position in positions(client, &wish.group, &wish.topic.iter().cloned().collect()).await? {
-        let is_wanted = match &wish.topic {
+    for position in positions(client, &request.group, &request.topic.iter().cloned().collect()).await? {
+        let is_wanted = match &request.topic {
             Some(topic) => *topic == position.topic,
-            None => wish.retries || !position.topic.starts_with(RETRY_PREFIX),
+            None => request.retries || !position.topic.starts_with(RETRY_PREFIX),
         };
-        if !is_wanted || wish.queue_id.is_some_and(|queue_id| queue_id != position.queue_id) {
+        if !is_wanted || request.queue_id.is_some_and(|queue_id| queue_id != position.queue_id) {
             continue;
         }
-        let to = match wish.goal {
-            Goal::Earliest => position.min_offset,
-            Goal::Latest => position.max_offset,
-            Goal::Offset(offset) => offset,
-            Goal::Time(ms) => {
+        let to = match request.target {
+            ResetTarget::Earliest => position.min_offset,
+            ResetTarget::Latest => position.max_offset,
+            ResetTarget::Offset(offset) => offset,
+            ResetTarget::Time(ms) => {
                 let queue = Queue { topic: &position.topic, id: position.queue_id };
                 broker::search_offset(client, queue, ms).await?
             }
@@ -326,19 +326,19 @@ async fn planned_at(
 }
 
 /// One broker's part of an offset copy.
-struct Copied {
-    moves: Vec<Move>,
+struct BrokerCopyPlan {
+    moves: Vec<OffsetChange>,
     /// Settings for the destination group, if the broker lacks it.
     missing: Option<SubscriptionGroupConfig>,
     is_broadcasting: bool,
 }
 
-async fn copied_at(
+async fn plan_copy_on(
     client: &Client,
     from: &str,
     to: &str,
     topic: Option<&str>,
-) -> Result<Option<Copied>, RequestError> {
+) -> Result<Option<BrokerCopyPlan>, RequestError> {
     let Some(settings) = requests::settings(client, from).await? else { return Ok(None) };
     let missing = match requests::settings(client, to).await? {
         Some(_) => None,
@@ -353,9 +353,9 @@ async fn copied_at(
         let Some(offset) = source.committed.filter(|_| is_wanted) else { continue };
         let queue = Queue { topic: &source.topic, id: source.queue_id };
         let committed = broker::consumer_offset(client, to, queue).await?;
-        moves.push(Move { from: Position { committed, ..source }, to: offset });
+        moves.push(OffsetChange { from: Position { committed, ..source }, to: offset });
     }
-    Ok(Some(Copied { moves, missing, is_broadcasting: is_broadcasting(client, to).await? }))
+    Ok(Some(BrokerCopyPlan { moves, missing, is_broadcasting: is_broadcasting(client, to).await? }))
 }
 
 async fn is_broadcasting(client: &Client, group: &str) -> Result<bool, RequestError> {
@@ -370,7 +370,7 @@ mod tests {
 
     use super::*;
 
-    fn moved(committed: Option<i64>, to: i64) -> Move {
+    fn moved(committed: Option<i64>, to: i64) -> OffsetChange {
         let from = Position {
             topic: "T".to_owned(),
             broker_name: "b".to_owned(),
@@ -379,11 +379,11 @@ mod tests {
             min_offset: 10,
             max_offset: 30,
         };
-        Move { from, to }
+        OffsetChange { from, to }
     }
 
     #[test]
-    fn a_move_says_how_many_messages_come_again_or_never() {
+    fn offset_change_counts_replayed_and_skipped_messages() {
         let cases = [
             (Some(20), 15, (5, 0)),
             (Some(20), 20, (0, 0)),
@@ -395,13 +395,13 @@ mod tests {
             (Some(40), 10, (20, 0)),
         ];
         for (committed, to, expected) in cases {
-            let one = moved(committed, to);
-            assert_eq!((one.again(), one.skipped()), expected, "{committed:?} to {to}");
+            let change = moved(committed, to);
+            assert_eq!((change.replayed(), change.skipped()), expected, "{committed:?} to {to}");
         }
     }
 
     #[test]
-    fn a_group_is_not_taken_for_missing_where_nobody_can_be_asked() {
+    fn unavailable_master_is_not_reported_as_missing_group() {
         let broker = |name: &str, id| BrokerData {
             broker_name: name.to_owned(),
             broker_addrs: [(id, "h:1".to_owned())].into(),
@@ -416,15 +416,16 @@ mod tests {
         let masters = |name| plan.masters(name, "reset g").map(names).map_err(|error| error.to_string());
         let a = || Ok(vec!["a".to_owned()]);
         assert_eq!((masters(None), masters(Some("a"))), (a(), a()));
-        let away = "reset g: no master is registered of b; nothing is done before it is back".to_owned();
-        assert_eq!(masters(Some("b")), Err(away));
+        let unavailable =
+            "reset g: no master is registered for b; nothing is done until it is available".to_owned();
+        assert_eq!(masters(Some("b")), Err(unavailable));
         assert_eq!(masters(Some("c")), Err("there is no broker group c; there are: a, b".to_owned()));
     }
 
     #[test]
-    fn an_offset_that_is_not_there_is_named_with_those_that_are() {
+    fn out_of_range_offset_error_names_the_valid_range() {
         assert!(check_offset(&moved(None, 10)).is_ok() && check_offset(&moved(None, 30)).is_ok());
-        let refused = check_offset(&moved(None, 31)).unwrap_err().to_string();
-        assert_eq!(refused, "offset 31 is not in queue 1 of topic T on b, which has 10 to 30");
+        let error = check_offset(&moved(None, 31)).unwrap_err().to_string();
+        assert_eq!(error, "offset 31 is not in queue 1 of topic T on b, which has 10 to 30");
     }
 }

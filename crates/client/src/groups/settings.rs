@@ -15,9 +15,9 @@ impl Groups {
         group: &str,
         edit: impl Fn(&mut SubscriptionGroupConfig),
     ) -> Result<Vec<(String, SubscriptionGroupConfig)>, AdminError> {
-        let (doing, edit) = (format!("create consumer group {group}"), &edit);
+        let (operation, edit) = (format!("create consumer group {group}"), &edit);
         let mut all = Vec::new();
-        for broker in self.all_with_master(&doing).await? {
+        for broker in self.all_with_master(&operation).await? {
             let put = |client| async move {
                 let mut settings = requests::settings(&client, group).await?.unwrap_or_default();
                 settings.group_name = group.to_owned();
@@ -26,7 +26,7 @@ impl Groups {
                 edit(&mut settings);
                 broker::create_group(&client, &settings).await.map(|()| settings)
             };
-            let settings = broker.ask_master(self.routes.connections(), &doing, put).await?;
+            let settings = broker.call_master(self.routes.connections(), &operation, put).await?;
             all.push((broker.name, settings));
         }
         Ok(all)
@@ -34,20 +34,20 @@ impl Groups {
 
     /// Deletes the settings and offsets of a group. Its retry and dead-letter topics stay.
     pub async fn delete(&self, group: &str) -> Result<(), AdminError> {
-        let doing = format!("delete consumer group {group}");
-        for broker in self.all_with_master(&doing).await? {
+        let operation = format!("delete consumer group {group}");
+        for broker in self.all_with_master(&operation).await? {
             let delete = |client| async move { requests::delete(&client, group).await };
-            broker.ask_master(self.routes.connections(), &doing, delete).await?;
+            broker.call_master(self.routes.connections(), &operation, delete).await?;
         }
         Ok(())
     }
 
     /// Returns all broker groups. Fails if one has no master, because the brokers would end up with different settings.
-    async fn all_with_master(&self, doing: &str) -> Result<Vec<BrokerGroup>, AdminError> {
+    async fn all_with_master(&self, operation: &str) -> Result<Vec<BrokerGroup>, AdminError> {
         let brokers = broker_groups(&self.routes).await?;
         let groups = without_master(&brokers).join(", ");
         if !groups.is_empty() {
-            return Err(AdminError::MasterAway { doing: doing.to_owned(), groups });
+            return Err(AdminError::MasterUnavailable { operation: operation.to_owned(), groups });
         }
         Ok(brokers)
     }

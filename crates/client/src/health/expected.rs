@@ -37,12 +37,12 @@ pub struct Expected {
 /// it, with the controllers' state.
 pub async fn assess(routes: &Routes, observed: Vec<Observed>, expected: Option<Expected>) -> Status {
     let of_controllers = async {
-        let answers = observed.iter().filter_map(|broker| broker.answer.as_ref().ok());
-        let lists = answers.filter_map(|answer| answer.facts.get(CONTROLLERS)).filter(|_| expected.is_none());
-        ask_controllers(routes.connections(), lists.map(String::as_str).collect()).await
+        let reports = observed.iter().filter_map(|broker| broker.report.as_ref().ok());
+        let lists = reports.filter_map(|report| report.stats.get(CONTROLLERS)).filter(|_| expected.is_none());
+        query_controllers(routes.connections(), lists.map(String::as_str).collect()).await
     };
     let (name_servers, elections) = tokio::join!(check_name_servers(routes), of_controllers);
-    let mut status = judge(observed);
+    let mut status = evaluate(observed);
     let differences = match expected {
         Some(expected) => compare(&status, expected),
         None => compare_elections(&status, &elections),
@@ -59,15 +59,16 @@ pub async fn missing_groups(routes: &Routes, expected: Option<Expected>) -> Vec<
     let mut groups: Vec<String> = match expected {
         Some(expected) => expected.groups.into_keys().collect(),
         None => {
-            let ours =
+            let first_group =
                 registered.values().find(|group| routes.cluster().is_none_or(|name| name == group.cluster));
-            let facts = async {
-                let client = routes.connections().to(ours?.broker_addrs.values().next()?).await.ok()?;
+            let stats = async {
+                let client =
+                    routes.connections().to(first_group?.broker_addrs.values().next()?).await.ok()?;
                 broker::runtime_info(&client).await.ok()?.remove(CONTROLLERS)
             };
-            let list = timeout(CONTROLLERS_TIMEOUT, facts).await.ok().flatten();
+            let list = timeout(CONTROLLERS_TIMEOUT, stats).await.ok().flatten();
             let elections =
-                ask_controllers(routes.connections(), list.as_deref().into_iter().collect()).await;
+                query_controllers(routes.connections(), list.as_deref().into_iter().collect()).await;
             elections.into_iter().filter(|(_, group)| is_down(group)).map(|(name, _)| name).collect()
         }
     };
@@ -122,25 +123,28 @@ async fn check_name_servers(routes: &Routes) -> Vec<String> {
     let check = |address: &String| {
         let (connections, address) = (routes.connections().clone(), address.clone());
         async move {
-            let asked = async { namesrv::cluster_info(&connections.to(&address).await?).await };
-            let error = asked.await.err().filter(|error| error.refusal().is_none())?;
-            Some(format!("name server {address} does not answer: {}", in_full(&error)))
+            let call = async { namesrv::cluster_info(&connections.to(&address).await?).await };
+            let error = call.await.err().filter(|error| error.response_code().is_none())?;
+            Some(format!("name server {address} does not answer: {}", error_chain(&error)))
         }
     };
-    together(routes.name_servers().iter().map(check)).await.into_iter().flatten().collect()
+    spawn_all(routes.name_servers().iter().map(check)).await.into_iter().flatten().collect()
 }
 
 /// Returns the groups that the leader of each list of controllers knows; none if it cannot be reached.
-async fn ask_controllers(connections: &Connections, lists: BTreeSet<&str>) -> BTreeMap<String, ReplicasInfo> {
+async fn query_controllers(
+    connections: &Connections,
+    lists: BTreeSet<&str>,
+) -> BTreeMap<String, ReplicasInfo> {
     let mut groups = BTreeMap::new();
     for list in lists {
-        let mut asked = JoinSet::new();
+        let mut tasks = JoinSet::new();
         for address in list.split(';').filter(|address| !address.is_empty()) {
-            asked.spawn(timeout(CONTROLLERS_TIMEOUT, all_groups(connections.clone(), address.to_owned())));
+            tasks.spawn(timeout(CONTROLLERS_TIMEOUT, all_groups(connections.clone(), address.to_owned())));
         }
         // Followers reject the request.
-        while let Some(answer) = asked.join_next().await {
-            if let Ok(Ok(Ok(known))) = answer {
+        while let Some(response) = tasks.join_next().await {
+            if let Ok(Ok(Ok(known))) = response {
                 groups.extend(known.replicas_info_table);
                 break;
             }
@@ -152,29 +156,31 @@ async fn ask_controllers(connections: &Connections, lists: BTreeSet<&str>) -> BT
 async fn all_groups(connections: Connections, address: String) -> Result<BrokerReplicasInfo, RequestError> {
     let client = connections.to(&address).await?;
     let code = RequestCode::CONTROLLER_GET_SYNC_STATE_DATA;
-    let asked = Asked { client: &client, code, timeout: CONTROLLERS_TIMEOUT };
-    let response = asked.success(&NoFields, b"[]").await?;
-    BrokerReplicasInfo::decode(&response.body).map_err(|error| asked.unreadable(error))
+    let call = Call { client: &client, code, timeout: CONTROLLERS_TIMEOUT };
+    let response = call.send_checked(&NoFields, b"[]").await?;
+    BrokerReplicasInfo::decode(&response.body).map_err(|error| call.unreadable(error))
 }
 
 #[cfg(test)]
 mod tests {
     use protocol::bodies::replicas_info::Replica;
 
-    use super::super::Answer;
+    use super::super::BrokerReport;
     use super::*;
 
     /// Group `a` with its master alone, in epoch 3.
     fn status() -> Status {
-        let facts = [("memberId", "0"), ("masterEpoch", "3"), ("syncStateSet", "0")];
-        let answer =
-            Ok(Answer::read(&facts.map(|(key, value)| (key.to_owned(), value.to_owned())).into(), None));
+        let stats = [("memberId", "0"), ("masterEpoch", "3"), ("syncStateSet", "0")];
+        let report = Ok(BrokerReport::read(
+            &stats.map(|(key, value)| (key.to_owned(), value.to_owned())).into(),
+            None,
+        ));
         let [cluster, group, address] = ["C", "a", "h:1"].map(str::to_owned);
-        judge(vec![Observed { cluster, group, id: 0, address, answer, denied: false }])
+        evaluate(vec![Observed { cluster, group, id: 0, address, report, denied: false }])
     }
 
     #[test]
-    fn groups_and_members_of_the_manifest_are_missed() {
+    fn missing_groups_and_members_are_reported() {
         let groups = [("a".to_owned(), 2), ("b".to_owned(), 2)].into();
         assert_eq!(
             compare(&status(), Expected { groups, problems: vec!["more".to_owned()] }),

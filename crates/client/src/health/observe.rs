@@ -7,7 +7,7 @@ use protocol::bodies::cluster_info::ClusterInfo;
 use protocol::codes::ResponseCode;
 use tokio::task::JoinSet;
 
-use super::{Answer, Observed};
+use super::{BrokerReport, Observed};
 use crate::admin::{Admin, AdminError};
 use crate::broker;
 use crate::error::RequestError;
@@ -24,17 +24,18 @@ pub async fn observe(routes: &Routes, cluster: Option<&str>) -> Result<Vec<Obser
         None => admin.cluster_info().await?,
     };
     let wanted = |broker: &Observed| cluster.is_none_or(|name| name == broker.cluster);
-    let mut asked = JoinSet::new();
+    let mut tasks = JoinSet::new();
     for broker in brokers(info).filter(wanted) {
         let routes = routes.clone();
-        asked.spawn(async move {
-            let answer = ask(&routes, &broker.address).await;
-            let denied =
-                answer.as_ref().is_err_and(|error| error.refusal() == Some(ResponseCode::NO_PERMISSION));
-            Observed { answer: answer.map_err(|error| in_full(&error)), denied, ..broker }
+        tasks.spawn(async move {
+            let report = fetch_report(&routes, &broker.address).await;
+            let denied = report
+                .as_ref()
+                .is_err_and(|error| error.response_code() == Some(ResponseCode::NO_PERMISSION));
+            Observed { report: report.map_err(|error| error_chain(&error)), denied, ..broker }
         });
     }
-    Ok(asked.join_all().await)
+    Ok(tasks.join_all().await)
 }
 
 fn brokers(info: ClusterInfo) -> impl Iterator<Item = Observed> {
@@ -44,21 +45,21 @@ fn brokers(info: ClusterInfo) -> impl Iterator<Item = Observed> {
             group: group.broker_name.clone(),
             id,
             address,
-            answer: Err("not asked yet".to_owned()),
+            report: Err("not asked yet".to_owned()),
             denied: false,
         })
     })
 }
 
-async fn ask(routes: &Routes, address: &str) -> Result<Answer, RequestError> {
+async fn fetch_report(routes: &Routes, address: &str) -> Result<BrokerReport, RequestError> {
     let client = routes.connections().to(address).await?;
     // Query both concurrently, so that the log end and the slave offsets are from the same moment.
-    let (facts, followers) = tokio::join!(broker::runtime_info(&client), broker::ha_status(&client));
-    let facts = facts?;
-    let replication = match followers {
+    let (stats, ha_status) = tokio::join!(broker::runtime_info(&client), broker::ha_status(&client));
+    let stats = stats?;
+    let replication = match ha_status {
         Ok(replication) => Some(replication),
         // Brokers before 5.0 do not support the request.
-        Err(error) if error.refusal().is_some() => None,
+        Err(error) if error.response_code().is_some() => None,
         Err(error) => return Err(error),
     };
     Ok(Answer::read(&facts, replication))
