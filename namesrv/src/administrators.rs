@@ -25,6 +25,8 @@ impl Administrators {
             Some(list) => all.insert(connection, list),
             None => all.remove(&connection),
         };
-        access.gate.set_accounts(all.values().flat_map(|list| &list.users).map(|user| user.account(&keys)));
+        access
+            .authorizer
+            .set_accounts(all.values().flat_map(|list| &list.users).map(|user| user.account(&keys)));
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use daemon::config::{ConfigErrors, Reader, Unit, UnknownKey};
 use daemon::logs::{LOG_FORMATS, LogFormat};
 use protocol::listeners::{INTERNAL, MAX_LISTENERS, is_listener_name};
-use remoting::networks::NotNetworks;
+use remoting::networks::ParseNetworksError;
 use remoting::{Limits, Networks};
 
 use crate::routes::Rules;
@@ -149,7 +149,7 @@ impl Config {
         };
         let taken = [config.listen_port, config.health_port];
         if config.listener_ports.iter().any(|(_, port)| taken.contains(port)) {
-            read.refuse("listenerPorts", "ports that are neither listenPort nor healthPort");
+            read.reject("listenerPorts", "ports that are neither listenPort nor healthPort");
         }
         config.unknown = read.finish()?;
         Ok(config)
@@ -274,8 +274,8 @@ impl Live {
     }
 }
 
-const LISTENER_PORTS: &str = "name=port separated by commas, 7 at most, each name and port once; a name is a small letter, \
-     then small letters and digits, 12 at most, and not `internal`, whose port is listenPort";
+const LISTENER_PORTS: &str = "name=port separated by commas, 7 at most, each name and port once; a name is a lowercase letter, \
+     then lowercase letters and digits, 12 at most, and not `internal`, whose port is listenPort";
 
 fn listener_ports(text: &str) -> Option<Vec<(String, u16)>> {
     let one = |entry: &str| {
@@ -312,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn without_settings_the_defaults_are_the_reference_implementations() {
+    fn defaults_match_java_rocketmq() {
         let config = Config::from_properties(&[]).unwrap();
         let numbers = (config.listen_port, config.live.wait_for_service.as_secs(), config.max_connections);
         assert_eq!(numbers, (9876, 45, 20_000));
@@ -325,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_survive_being_written() {
+    fn properties_round_trip() {
         let text = "listenPort=1\nbindAddress=::1\nlogFormat=json\nsupportActingMaster=true\nenableTopicList=false\n\
                     waitSecondsForService=7\nkvConfigPath=/x y/kv\nconfigStorePath=/z\nmaxBufferedBytes=32MiB\n\
                     listenerPorts=external=9877,other=9878\nwarmUpMillis=10000\n\
@@ -337,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn ports_of_listeners_that_cannot_be_used_are_refused_with_what_can() {
+    fn invalid_listener_ports_are_rejected_with_the_allowed_format() {
         let read = |value: &str| {
             Config::from_properties(&pairs(&format!("listenerPorts={value}\nhealthPort=5557\n")))
         };
@@ -363,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_are_all_named_and_unknown_settings_remembered() {
+    fn all_errors_are_reported_and_unknown_keys_are_collected() {
         let error =
             Config::from_properties(&pairs("listenPort=99999\nenableTopicList=perhaps\n")).unwrap_err();
         let keys: Vec<_> = error.0.iter().map(|problem| problem.key.as_str()).collect();

@@ -2,15 +2,15 @@
 //! rejects the same request.
 
 use protocol::codes::{RequestCode, ResponseCode};
-use protocol::listeners::BadListeners;
-use protocol::requests::{MissingField, ROUTES_COME_IN};
+use protocol::listeners::ParseListenersError;
+use protocol::requests::{MissingField, REGISTRATION_PENDING};
 
 use crate::kv_config::ChangeError;
-use crate::routes::RegisterRefusal;
+use crate::routes::RegisterError;
 
 /// An error response. Its `Display` text is the remark.
 #[derive(Debug, thiserror::Error)]
-pub enum Refusal {
+pub enum ResponseError {
     /// The request code is not supported.
     #[error(" request type {} not supported", .0.0)]
     Unsupported(RequestCode),
@@ -25,10 +25,10 @@ pub enum Refusal {
     ChecksumMismatch,
     /// The addresses for additional listeners are invalid.
     #[error("gantryListeners: {0}")]
-    BadListeners(#[from] BadListeners),
+    BadListeners(#[from] ParseListenersError),
     /// The route table rejected the registration.
     #[error(transparent)]
-    Register(#[from] RegisterRefusal),
+    Register(#[from] RegisterError),
     /// No registered broker has the topic. Clients match the first words of the remark and show the rest to users.
     #[error(
         "No topic route info in name server for the topic: {0}\nSee https://rocketmq.apache.org/docs/bestPractice/06FAQ \
@@ -37,7 +37,7 @@ pub enum Refusal {
     TopicUnknown(String),
     /// No registered broker has the topic, but the server has just started and more brokers may be about to register.
     #[error(
-        "No topic route info in name server for the topic: {0}\nIt has just started, and {ROUTES_COME_IN}: ask again."
+        "No topic route info in name server for the topic: {0}\nIt has just started, and {REGISTRATION_PENDING}: ask again."
     )]
     TopicNotKnownYet(String),
     /// A request that only brokers may send came from a peer that is not authenticated as a member.
@@ -45,7 +45,7 @@ pub enum Refusal {
     NotMember,
     /// Access control denied the request.
     #[error(transparent)]
-    Gate(#[from] access::Refused),
+    Unauthorized(#[from] access::AccessDenied),
     /// The server has just started, and brokers have not had time to register.
     #[error("name server not ready")]
     NotReady,
@@ -77,11 +77,11 @@ pub enum Refusal {
     Setting(String),
 }
 
-impl Refusal {
+impl ResponseError {
     /// Converts a missing namespace or key in a KV put (PUT_KV_CONFIG) to the error that Java RocketMQ returns.
     #[must_use]
-    pub fn of_kv_put(refusal: Self) -> Self {
-        match refusal {
+    pub fn for_kv_put(error: Self) -> Self {
+        match error {
             Self::Missing(MissingField("namespace" | "key")) => Self::NoNamespaceOrKey,
             other => other,
         }
@@ -94,7 +94,7 @@ impl Refusal {
             Self::Unsupported(_) => ResponseCode::REQUEST_CODE_NOT_SUPPORTED,
             Self::TopicUnknown(_) | Self::TopicNotKnownYet(_) => ResponseCode::TOPIC_NOT_EXIST,
             Self::NoConfigItem { .. } | Self::NoNamespace(_) => ResponseCode::QUERY_NOT_FOUND,
-            Self::BlackListed | Self::NotMember | Self::Gate(_) => ResponseCode::NO_PERMISSION,
+            Self::BlackListed | Self::NotMember | Self::Unauthorized(_) => ResponseCode::NO_PERMISSION,
             Self::Missing(_)
             | Self::BadBody(_)
             | Self::ChecksumMismatch
@@ -114,30 +114,30 @@ mod tests {
     use super::*;
 
     #[test]
-    fn codes_and_remarks_are_the_reference_implementations() {
-        for (refusal, code, remark) in [
-            (Refusal::Unsupported(RequestCode(9999)), 3, " request type 9999 not supported"),
-            (Refusal::Missing(MissingField("topic")), 1, "the custom field <topic> is null"),
-            (Refusal::ChecksumMismatch, 1, "crc32 not match"),
-            (Refusal::Register(RegisterRefusal::SingleTopicFirst), 1, "register broker failed"),
+    fn codes_and_remarks_match_java_rocketmq() {
+        for (error, code, remark) in [
+            (ResponseError::Unsupported(RequestCode(9999)), 3, " request type 9999 not supported"),
+            (ResponseError::Missing(MissingField("topic")), 1, "the custom field <topic> is null"),
+            (ResponseError::ChecksumMismatch, 1, "crc32 not match"),
+            (ResponseError::Register(RegisterError::SingleTopicFirst), 1, "register broker failed"),
             (
-                Refusal::TopicUnknown("T".to_owned()),
+                ResponseError::TopicUnknown("T".to_owned()),
                 17,
                 "No topic route info in name server for the topic: T\nSee \
                  https://rocketmq.apache.org/docs/bestPractice/06FAQ for further details.",
             ),
-            (Refusal::NotReady, 1, "name server not ready"),
-            (Refusal::Disabled, 1, "disable"),
-            (Refusal::NoNamespaceOrKey, 1, "namespace or key is null"),
+            (ResponseError::NotReady, 1, "name server not ready"),
+            (ResponseError::Disabled, 1, "disable"),
+            (ResponseError::NoNamespaceOrKey, 1, "namespace or key is null"),
             (
-                Refusal::NoConfigItem { namespace: "n".to_owned(), key: "k".to_owned() },
+                ResponseError::NoConfigItem { namespace: "n".to_owned(), key: "k".to_owned() },
                 22,
                 "No config item, Namespace: n Key: k",
             ),
-            (Refusal::NoNamespace("n".to_owned()), 22, "No config item, Namespace: n"),
-            (Refusal::BlackListed, 16, "Can not update config in black list."),
+            (ResponseError::NoNamespace("n".to_owned()), 22, "No config item, Namespace: n"),
+            (ResponseError::BlackListed, 16, "Can not update config in black list."),
         ] {
-            assert_eq!((refusal.code().0, refusal.to_string().as_str()), (code, remark));
+            assert_eq!((error.code().0, error.to_string().as_str()), (code, remark));
         }
     }
 }

@@ -22,7 +22,7 @@ pub use history::{History, MAX_DELETED};
 pub const ORDER_TOPIC_CONFIG: &str = "ORDER_TOPIC_CONFIG";
 
 /// Maximum size of the file. It is rewritten in full at every change, so it should stay small.
-pub const MAX_FILE: usize = 8 * 1024 * 1024;
+pub const MAX_FILE_SIZE: usize = 8 * 1024 * 1024;
 
 /// An error while loading the file. The process should not start, or it would overwrite the file's content.
 #[derive(Debug, thiserror::Error)]
@@ -49,7 +49,7 @@ pub enum LoadError {
 #[derive(Debug, thiserror::Error)]
 pub enum ChangeError {
     /// The file would exceed its maximum size.
-    #[error("kv config would take {0} bytes, allowed is {MAX_FILE}; delete entries that are not needed")]
+    #[error("kv config would take {0} bytes, allowed is {MAX_FILE_SIZE}; delete entries that are not needed")]
     TooLarge(usize),
     /// Writing the file failed.
     #[error(transparent)]
@@ -62,7 +62,7 @@ pub struct KvConfig {
     path: PathBuf,
     tables: RwLock<Arc<History>>,
     /// Held from the copy until the swap, to serialize changes.
-    changing: Mutex<()>,
+    write_lock: Mutex<()>,
 }
 
 impl KvConfig {
@@ -78,7 +78,7 @@ impl KvConfig {
             Err(error) if error.kind() == io::ErrorKind::NotFound => History::default(),
             Err(source) => return Err(LoadError::Read { path, source }),
         };
-        Ok(Self { path, tables: RwLock::new(Arc::new(tables)), changing: Mutex::new(()) })
+        Ok(Self { path, tables: RwLock::new(Arc::new(tables)), write_lock: Mutex::new(()) })
     }
 
     /// Returns one entry.
@@ -112,7 +112,7 @@ impl KvConfig {
 
     /// Serializes all entries, including deletion markers, for another name server.
     #[must_use]
-    pub fn whole(&self) -> Vec<u8> {
+    pub fn export(&self) -> Vec<u8> {
         self.tables.read().encode()
     }
 
@@ -127,7 +127,7 @@ impl KvConfig {
 
     fn change(&self, edit: impl FnOnce(&mut History)) -> Result<bool, ChangeError> {
         persist::blocking(|| {
-            let _changing = self.changing.lock();
+            let _guard = self.write_lock.lock();
             let before = self.tables.read().clone();
             let mut tables = History::clone(&before);
             edit(&mut tables);
@@ -135,7 +135,7 @@ impl KvConfig {
                 return Ok(false);
             }
             let text = tables.encode();
-            if text.len() > MAX_FILE {
+            if text.len() > MAX_FILE_SIZE {
                 return Err(ChangeError::TooLarge(text.len()));
             }
             persist::replace(&self.path, &text)?;
@@ -161,8 +161,8 @@ mod tests {
 
     #[test]
     fn entries_survive_a_restart() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("namesrv/kvConfig.json");
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("namesrv/kvConfig.json");
         let kv = KvConfig::load(path.clone()).unwrap();
         kv.put(ORDER_TOPIC_CONFIG, "T1", "a:4;b:4").unwrap();
         kv.put("other", "k", "é").unwrap();
@@ -179,21 +179,21 @@ mod tests {
     }
 
     #[test]
-    fn a_file_of_java_is_read_and_its_entries_are_older_than_any_change() {
-        let folder = tempfile::tempdir().unwrap();
-        let [java, ours] = ["java.json", "ours.json"].map(|name| folder.path().join(name));
+    fn java_file_is_read_and_its_entries_are_older_than_any_change() {
+        let dir = tempfile::tempdir().unwrap();
+        let [java, ours] = ["java.json", "ours.json"].map(|name| dir.path().join(name));
         fs::write(&java, r#"{"configTable":{"n":{"gone":"x","k":"v"}}}"#).unwrap();
         let (java, ours) = (KvConfig::load(java).unwrap(), KvConfig::load(ours).unwrap());
         ours.delete("n", "gone").unwrap();
-        assert!(java.merge(&History::decode(&ours.whole()).unwrap()).unwrap());
+        assert!(java.merge(&History::decode(&ours.export()).unwrap()).unwrap());
         assert_eq!(java.namespace("n"), table(&[("k", "v")]));
-        assert!(!java.merge(&History::decode(&ours.whole()).unwrap()).unwrap());
+        assert!(!java.merge(&History::decode(&ours.export()).unwrap()).unwrap());
     }
 
     #[test]
     fn unknown_entries_are_none_and_an_emptied_namespace_is_empty() {
-        let folder = tempfile::tempdir().unwrap();
-        let kv = KvConfig::load(folder.path().join("kv.json")).unwrap();
+        let dir = tempfile::tempdir().unwrap();
+        let kv = KvConfig::load(dir.path().join("kv.json")).unwrap();
         assert_eq!((kv.get("n", "k"), kv.namespace("n")), (None, None));
         kv.put("n", "k", "v").unwrap();
         kv.delete("n", "k").unwrap();
@@ -202,12 +202,12 @@ mod tests {
     }
 
     #[test]
-    fn a_change_the_disk_refuses_is_not_made() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("kv.json");
+    fn failed_write_leaves_the_table_unchanged() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("kv.json");
         let kv = KvConfig::load(path.clone()).unwrap();
         kv.put("n", "k", "old").unwrap();
-        fs::create_dir(folder.path().join("kv.json.tmp")).unwrap();
+        fs::create_dir(dir.path().join("kv.json.tmp")).unwrap();
         assert!(matches!(kv.put("n", "k", "new"), Err(ChangeError::Replace(_))));
         assert!(matches!(kv.delete("n", "k"), Err(ChangeError::Replace(_))));
         assert_eq!(kv.get("n", "k").as_deref(), Some("old"));
@@ -215,17 +215,17 @@ mod tests {
     }
 
     #[test]
-    fn the_file_has_a_largest_size() {
-        let folder = tempfile::tempdir().unwrap();
-        let kv = KvConfig::load(folder.path().join("kv.json")).unwrap();
-        assert!(matches!(kv.put("n", "k", &"v".repeat(MAX_FILE)), Err(ChangeError::TooLarge(_))));
+    fn file_size_is_limited() {
+        let dir = tempfile::tempdir().unwrap();
+        let kv = KvConfig::load(dir.path().join("kv.json")).unwrap();
+        assert!(matches!(kv.put("n", "k", &"v".repeat(MAX_FILE_SIZE)), Err(ChangeError::TooLarge(_))));
         assert_eq!(kv.get("n", "k"), None);
     }
 
     #[test]
-    fn a_file_that_is_something_else_is_refused_by_name() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("kv.json");
+    fn invalid_file_is_rejected_with_its_path() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("kv.json");
         fs::write(&path, "no json").unwrap();
         let error = KvConfig::load(path.clone()).unwrap_err().to_string();
         assert!(error.contains(&format!("{}", path.display())) && error.contains("move it away"), "{error}");

@@ -19,7 +19,7 @@ pub mod kv_config;
 pub mod metrics;
 pub mod name_server;
 pub mod notify;
-pub mod others;
+pub mod peers;
 pub mod persist;
 pub mod refusal;
 pub mod router;

@@ -19,11 +19,11 @@ use protocol::codes::ResponseCode;
 use remoting::Stats;
 
 use crate::name_server::NameServer;
-use crate::router::ANSWERED;
+use crate::router::SUPPORTED_CODES;
 
 /// Registers all metrics of `server` and its connections. Returns the request metrics, which the router updates.
 pub fn register(metrics: &Metrics, server: &Arc<NameServer>, stats: &Arc<Stats>) -> RequestMetrics {
-    let named = ANSWERED.map(|code| (code.0, code.name()));
+    let named = SUPPORTED_CODES.map(|code| (code.0, code.name()));
     let requests = RequestMetrics::new("gantry_namesrv", named, |code| ResponseCode(code).name());
     metrics.collector(requests.clone());
 
@@ -34,7 +34,7 @@ pub fn register(metrics: &Metrics, server: &Arc<NameServer>, stats: &Arc<Stats>)
     let table = server.clone();
     metrics.gauges(
         "gantry_namesrv_listener_brokers",
-        "Broker processes that named an address for a further listener.",
+        "Broker processes that registered an address for an additional listener.",
         move |emit| {
             for (listener, _) in &table.settings().listener_ports {
                 emit(&[("listener", listener)], table.routes.read().brokers_at(listener) as f64);
@@ -71,13 +71,13 @@ fn register_connections(metrics: &Metrics, stats: &Arc<Stats>) {
     );
     counter(
         "gantry_namesrv_connections_malformed",
-        "Connections closed because of bytes that are no frame.",
+        "Connections closed because of a malformed frame.",
         |stats| &stats.malformed,
     );
     counter(
         "gantry_namesrv_connections_expelled",
         "Connections closed because of a timeout or a budget.",
-        |stats| &stats.expelled,
+        |stats| &stats.evicted,
     );
     counter("gantry_namesrv_network_read_bytes", "Bytes read from the remoting port.", |stats| {
         &stats.bytes_in

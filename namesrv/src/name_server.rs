@@ -19,7 +19,7 @@ use crate::warm_up::Seen;
 
 /// Maximum number of queued notifications about a changed minimum broker id. Members also poll for it, so a dropped
 /// notification only delays them by a second.
-pub const MAX_WAITING_CHANGES: usize = 1024;
+pub const MAX_PENDING_CHANGES: usize = 1024;
 
 /// The state of one name server.
 pub struct NameServer {
@@ -50,7 +50,7 @@ impl NameServer {
         access: Arc<Access>,
         started: Instant,
     ) -> (Self, mpsc::Receiver<MinBrokerIdChange>) {
-        let (changes, waiting) = mpsc::channel(MAX_WAITING_CHANGES);
+        let (changes, receiver) = mpsc::channel(MAX_PENDING_CHANGES);
         let server = Self {
             routes: RwLock::default(),
             kv,
@@ -62,7 +62,7 @@ impl NameServer {
             connections: Mutex::default(),
             changes,
         };
-        (server, waiting)
+        (server, receiver)
     }
 
     /// Returns the current settings.
@@ -117,7 +117,7 @@ impl NameServer {
             "lowest broker id changed"
         );
         if self.changes.try_send(change).is_err() {
-            warn!("too many changes of lowest broker ids wait to be sent: one is dropped");
+            warn!("too many pending notifications of a lowest broker id, dropping one");
         }
     }
 

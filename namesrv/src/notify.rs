@@ -31,7 +31,7 @@ pub async fn run(mut changes: mpsc::Receiver<MinBrokerIdChange>, tls: Connector,
                 if let Err(error) =
                     timeout(TIMEOUT, send(&tls, &addr, &frame)).await.unwrap_or_else(|late| Err(late.into()))
                 {
-                    info!(addr, "broker not told of the new lowest id: {error}");
+                    info!(addr, "broker not notified of the new lowest id: {error}");
                 }
             });
         }
@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn every_member_that_can_be_reached_is_told_one_way() {
+    async fn every_reachable_member_gets_a_oneway_notification() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let reachable = listener.local_addr().unwrap().to_string();
         let unreachable = testkit::ports::reserve().to_string();

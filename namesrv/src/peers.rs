@@ -19,54 +19,56 @@ use crate::name_server::NameServer;
 /// Timeout for connecting to a peer, and for its response.
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// Delay between attempts.
-const PAUSE: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Queries each peer until it responds, for at most `kvConfigWaitMillis` in total. Cancel safe.
-pub async fn ask_for_kv_config(server: &Arc<NameServer>) {
+pub async fn sync_kv_config(server: &Arc<NameServer>) {
     let settings = server.settings();
-    let mut asking = JoinSet::new();
+    let mut tasks = JoinSet::new();
     for addr in settings.name_servers.iter().cloned() {
-        asking.spawn(ask_until_answered(addr, server.clone()));
+        tasks.spawn(sync_from(addr, server.clone()));
     }
-    let all = async { while asking.join_next().await.is_some() {} };
+    let all = async { while tasks.join_next().await.is_some() {} };
     if tokio::time::timeout(settings.kv_config_wait, all).await.is_err() {
         info!(
-            silent = asking.len(),
-            "not all other name servers have answered (namesrvAddr, kvConfigWaitMillis): the kv config may lack what only \
+            silent = tasks.len(),
+            "not all other name servers have responded (namesrvAddr, kvConfigWaitMillis): the kv config may lack what only \
              they know"
         );
     }
 }
 
-async fn ask_until_answered(addr: String, server: Arc<NameServer>) {
+async fn sync_from(addr: String, server: Arc<NameServer>) {
     loop {
-        if let Some(theirs) = ask(&server, &addr).await {
-            match server.kv.merge(&theirs) {
-                Ok(true) => info!(from = addr, "kv config taken over from another name server"),
+        if let Some(remote) = fetch(&server, &addr).await {
+            match server.kv.merge(&remote) {
+                Ok(true) => info!(from = addr, "kv config synced from another name server"),
                 Ok(false) => {}
-                Err(error) => warn!(from = addr, "kv config of another name server not taken over: {error}"),
+                Err(error) => warn!(from = addr, "kv config of another name server not applied: {error}"),
             }
             return;
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
 }
 
 /// Fetches a name server's KV configuration, or returns `None` if it does not respond yet. A Java name server returns
 /// only the order configurations.
-async fn ask(server: &NameServer, addr: &str) -> Option<History> {
+async fn fetch(server: &NameServer, addr: &str) -> Option<History> {
     let options =
         ClientOptions { connect_timeout: TIMEOUT, tls: server.tls.connector(), ..ClientOptions::default() };
     let client = Client::connect(addr, options).await.ok()?;
     let request = KvNamespace { namespace: ORDER_TOPIC_CONFIG.into(), whole: Some(true) };
-    let answer = client.call(RequestCode::GET_KVLIST_BY_NAMESPACE, &request, b"", TIMEOUT).await.ok()?;
-    if answer.code != ResponseCode::SUCCESS {
+    let response = client.call(RequestCode::GET_KVLIST_BY_NAMESPACE, &request, b"", TIMEOUT).await.ok()?;
+    if response.code != ResponseCode::SUCCESS {
         return Some(History::default());
     }
-    let whole = KvNamespaceReply::decode(&answer.fields()).is_ok_and(|reply| reply.whole == Some(true));
+    let whole = KvNamespaceReply::decode(&response.fields()).is_ok_and(|reply| reply.whole == Some(true));
     let read = match whole {
-        true => History::decode(&answer.body),
-        false => KvTable::decode(&answer.body).map(|table| History::of(ORDER_TOPIC_CONFIG, table)),
+        true => History::decode(&response.body),
+        false => {
+            KvTable::decode(&response.body).map(|table| History::from_namespace(ORDER_TOPIC_CONFIG, table))
+        }
     };
     // A retry would not make it readable.
     Some(read.unwrap_or_else(|error| {

@@ -41,9 +41,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_is_created_with_its_folder_and_replaced() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("deep/er/file.json");
+    fn file_is_created_with_its_directory_and_replaced() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("deep/er/file.json");
         replace(&path, b"one").unwrap();
         replace(&path, b"two").unwrap();
         assert_eq!(fs::read(&path).unwrap(), b"two");
@@ -54,10 +54,10 @@ mod tests {
 
     #[test]
     fn a_failure_names_the_file_and_leaves_it_alone() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("file");
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("file");
         replace(&path, b"one").unwrap();
-        fs::create_dir(folder.path().join("file.tmp")).unwrap();
+        fs::create_dir(dir.path().join("file.tmp")).unwrap();
         let error = replace(&path, b"two").unwrap_err().to_string();
         assert!(error.starts_with(&format!("replace {}: ", path.display())), "{error}");
         assert_eq!(fs::read(&path).unwrap(), b"one");

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use access::Visitor;
+use access::AuthCache;
 use daemon::metrics::{RequestMetrics, Sample};
 use protocol::bodies::data_version::DataVersion;
 use protocol::bodies::route::TopicRouteData;
@@ -24,7 +24,7 @@ use crate::refusal::Refusal;
 use crate::routes::{ConnectionId, UnitTopics};
 
 /// All request codes that the name server supports.
-pub const ANSWERED: [RequestCode; 23] = [
+pub const SUPPORTED_CODES: [RequestCode; 23] = [
     RequestCode::GET_ROUTEINFO_BY_TOPIC,
     RequestCode::REGISTER_BROKER,
     RequestCode::UNREGISTER_BROKER,
@@ -95,7 +95,7 @@ impl Router {
             | RequestCode::BROKER_HEARTBEAT
                 if !peer.tls.may_act_as_member() =>
             {
-                return Err(Refusal::NotMember);
+                return Err(ResponseError::NotMember);
             }
             RequestCode::REGISTER_BROKER => {
                 let (reply, order) =
@@ -107,8 +107,8 @@ impl Router {
                 Reply::default()
             }
             RequestCode::QUERY_DATA_VERSION => {
-                let asked: DataVersion = decode_body(text)?;
-                let (reply, known) = query_data_version::handle(server, &decode(request)?, &asked, now);
+                let query: DataVersion = decode_body(text)?;
+                let (reply, known) = query_data_version::handle(server, &decode(request)?, &query, now);
                 fields_and_body(reply, known.as_ref())
             }
             RequestCode::BROKER_HEARTBEAT => {
@@ -148,7 +148,7 @@ impl Router {
             }
 
             RequestCode::PUT_KV_CONFIG => {
-                kv_config::put(server, &decode(request).map_err(Refusal::of_kv_put)?)?;
+                kv_config::put(server, &decode(request).map_err(ResponseError::for_kv_put)?)?;
                 Reply::default()
             }
             RequestCode::GET_KV_CONFIG => fields(kv_config::get(server, &decode(request)?)?),
@@ -164,7 +164,7 @@ impl Router {
                     reply.body = body;
                     return Ok(reply);
                 }
-                body(&kv_config::list(server, &asked)?)
+                body(&kv_config::list(server, &query)?)
             }
 
             RequestCode::UPDATE_NAMESRV_CONFIG => {
@@ -173,21 +173,21 @@ impl Router {
             }
             RequestCode::GET_NAMESRV_CONFIG => bytes(settings::show(server).into_bytes()),
 
-            other => return Err(Refusal::Unsupported(other)),
+            other => return Err(ResponseError::Unsupported(other)),
         })
     }
 }
 
 impl Handler for Router {
     fn handle(&self, peer: &Peer, request: &Request<'_>, reply: &mut Reply) {
-        let begun = Instant::now();
+        let started = Instant::now();
         // Uses the runtime's clock, so that tests can pause it.
         let now = tokio::time::Instant::now().into_std();
-        match self.admit_and_answer(peer, request, now) {
-            Ok(answer) => *reply = answer,
-            Err(refusal) => {
-                debug!(peer = %peer.addr, request = %request.code(), "refused: {refusal}");
-                reply.refuse(refusal.code(), refusal.to_string());
+        match self.authorize_and_dispatch(peer, request, now) {
+            Ok(response) => *reply = response,
+            Err(error) => {
+                debug!(peer = %peer.addr, request = %request.code(), "rejected: {error}");
+                reply.set_error(error.code(), error.to_string());
             }
         }
         self.metrics.record(Sample {
@@ -195,7 +195,7 @@ impl Handler for Router {
             result: reply.code.0,
             bytes_in: request.body.len(),
             bytes_out: reply.body.len(),
-            latency: begun.elapsed(),
+            latency: started.elapsed(),
         });
     }
 
@@ -210,15 +210,15 @@ impl Handler for Router {
     }
 }
 
-fn decode<'a, T: DecodeExt<'a>>(request: &Request<'a>) -> Result<T, Refusal> {
+fn decode<'a, T: DecodeExt<'a>>(request: &Request<'a>) -> Result<T, ResponseError> {
     Ok(T::decode(&request.header.ext)?)
 }
 
-fn decode_body<T: JsonBody + Default>(body: &[u8]) -> Result<T, Refusal> {
+fn decode_body<T: JsonBody + Default>(body: &[u8]) -> Result<T, ResponseError> {
     if body.is_empty() {
         return Ok(T::default());
     }
-    T::decode(body).map_err(|error| Refusal::BadBody(error.to_string()))
+    T::decode(body).map_err(|error| ResponseError::BadBody(error.to_string()))
 }
 
 fn fields(fields: impl EncodeExt + Send + 'static) -> Reply {

@@ -29,7 +29,7 @@ use protocol::bodies::route::{BrokerData, QueueData};
 use protocol::bodies::topic_queue_mapping::TopicQueueMappingInfo;
 use protocol::listeners::ListenerAddresses;
 
-pub use register::{MasterAddress, RegisterRefusal, Registered, Registration};
+pub use register::{MasterAddress, RegisterError, Registered, Registration};
 pub use topics::UnitTopics;
 pub use unregister::Departed;
 pub use unregister::Left;
@@ -96,7 +96,7 @@ pub struct Routes {
 /// The state of a registered broker process, apart from its group membership.
 #[derive(Debug)]
 struct LiveBroker {
-    came: Instant,
+    registered_at: Instant,
     last_seen: Instant,
     timeout: Duration,
     data_version: DataVersion,
@@ -137,8 +137,8 @@ impl Routes {
 
     /// Returns when the newest of the registered brokers first registered.
     #[must_use]
-    pub fn last_came(&self) -> Option<Instant> {
-        self.live.values().map(|live| live.came).max()
+    pub fn last_joined_at(&self) -> Option<Instant> {
+        self.live.values().map(|live| live.registered_at).max()
     }
 
     /// Returns how many topics have a route.

@@ -22,10 +22,10 @@ use crate::kv_config::{KvConfig, LoadError};
 use crate::name_server::NameServer;
 use crate::router::Router;
 use crate::warm_up::WarmUp;
-use crate::{metrics, notify, others, warm_up};
+use crate::{metrics, notify, peers, warm_up};
 
 /// How often to check for new brokers during warm-up.
-const WARM_UP_LOOK: Duration = Duration::from_millis(200);
+const WARM_UP_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// An error that prevents a name server from starting or continuing.
 #[derive(Debug, thiserror::Error)]
@@ -52,7 +52,7 @@ pub struct Listeners {
     /// For brokers and clients.
     pub remoting: TcpListener,
     /// The additional listeners, by name. Their clients see the brokers' addresses for that listener.
-    pub further: Vec<(String, TcpListener)>,
+    pub additional: Vec<(String, TcpListener)>,
     /// For probes and metrics.
     pub http: Option<TcpListener>,
 }
@@ -65,11 +65,11 @@ impl Listeners {
     pub async fn bind(config: &Config) -> Result<Self, RunError> {
         let http = bind_optional(config.bind_address, config.health_port, "healthPort").await?;
         let remoting = bind(config.bind_address, config.listen_port, "listenPort").await?;
-        let mut further = Vec::new();
+        let mut additional = Vec::new();
         for (listener, port) in &config.listener_ports {
-            further.push((listener.clone(), bind(config.bind_address, *port, "listenerPorts").await?));
+            additional.push((listener.clone(), bind(config.bind_address, *port, "listenerPorts").await?));
         }
-        Ok(Self { remoting, further, http })
+        Ok(Self { remoting, additional, http })
     }
 }
 
@@ -98,12 +98,12 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
     tasks.spawn(notify::run(changes, server.tls.connector(), server.access.signer()));
     tasks.spawn(server.access.clone().watch());
     health.set_started();
-    tasks.spawn(health.clone().keep_beating(shutdown.clone()));
+    tasks.spawn(health.clone().run_heartbeat(shutdown.clone()));
 
     let mut servers = JoinSet::new();
     let mut serve = |listener: Option<String>, socket: TcpListener| {
         if let Ok(addr) = socket.local_addr() {
-            info!(%addr, listener = listener.as_deref().unwrap_or(INTERNAL), "name server listens");
+            info!(%addr, listener = listener.as_deref().unwrap_or(INTERNAL), "name server listening");
         }
         let acceptor = server.tls.acceptor(listener.clone().map_or(Port::Main, Port::Listener));
         let router = Router::new(server.clone(), requests.clone(), listener);
@@ -119,7 +119,7 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
         ));
     };
     serve(None, listeners.remoting);
-    for (listener, socket) in listeners.further {
+    for (listener, socket) in listeners.additional {
         serve(Some(listener), socket);
     }
 
@@ -131,8 +131,8 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
     };
     let readiness = async {
         let begin = async {
-            health.set_not_ready("asking the other name servers for the kv config (kvConfigWaitMillis)");
-            others::ask_for_kv_config(&server).await;
+            health.set_not_ready("fetching the kv config from the other name servers (kvConfigWaitMillis)");
+            peers::sync_kv_config(&server).await;
             warm_up(&server, &health).await;
         };
         tokio::select! {
@@ -144,7 +144,7 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
     };
     tokio::select! {
         () = async { while servers.join_next().await.is_some() {} } => {}
-        broken = http => return broken.map_err(RunError::Http),
+        result = http => return result.map_err(RunError::Http),
         () = readiness => {}
     }
     info!("name server stopped");
@@ -155,16 +155,16 @@ pub async fn run(config: Config, listeners: Listeners, shutdown: Shutdown) -> Re
 async fn warm_up(server: &NameServer, health: &Health) {
     loop {
         let now = tokio::time::Instant::now().into_std();
-        let (seen, longest) = (server.seen(), server.settings().warm_up);
-        match warm_up::decide(server.started, longest, &seen, now) {
+        let (progress, max_wait) = (server.warm_up_progress(), server.settings().warm_up);
+        match warm_up::decide(server.started, max_wait, &progress, now) {
             WarmUp::Over => {
                 health.set_ready();
-                info!(brokers = seen.brokers, "name server ready");
+                info!(brokers = progress.brokers, "name server ready");
                 return;
             }
             WarmUp::Waiting { wait, reason } => {
                 health.set_not_ready(reason);
-                tokio::time::sleep(wait.min(WARM_UP_LOOK)).await;
+                tokio::time::sleep(wait.min(WARM_UP_POLL_INTERVAL)).await;
             }
         }
     }

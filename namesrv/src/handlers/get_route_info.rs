@@ -17,7 +17,7 @@ const STANDARD_JSON_SINCE: i32 = 401;
 
 /// Brokers reconnect to a lost name server every half second, so all running brokers have registered this long after
 /// startup.
-const BROKERS_BACK: Duration = Duration::from_secs(1);
+const REGISTRATION_GRACE: Duration = Duration::from_secs(1);
 
 /// Returns the route and the JSON dialect that the client expects. If the request came in on an additional listener,
 /// the route has that listener's addresses.
@@ -30,16 +30,16 @@ pub fn handle(
     request: &GetRouteInfo<'_>,
     client_version: i32,
     now: Instant,
-) -> Result<(TopicRouteData, Dialect), Refusal> {
+) -> Result<(TopicRouteData, Dialect), ResponseError> {
     let live = server.live();
     if is_too_early(&live, server.started, now) {
-        return Err(Refusal::NotReady);
+        return Err(ResponseError::NotReady);
     }
     let Some(mut route) = find(server, listener, request, &live) else {
         let topic = request.topic.clone().into_owned();
-        return Err(match now.saturating_duration_since(server.started) < BROKERS_BACK {
-            true => Refusal::TopicNotKnownYet(topic),
-            false => Refusal::TopicUnknown(topic),
+        return Err(match now.saturating_duration_since(server.started) < REGISTRATION_GRACE {
+            true => ResponseError::TopicNotKnownYet(topic),
+            false => ResponseError::TopicUnknown(topic),
         });
     };
     if live.order_message_enable {

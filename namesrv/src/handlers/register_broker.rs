@@ -33,9 +33,9 @@ pub fn handle(
     body: &[u8],
     sender_version: i32,
     now: Instant,
-) -> Result<(RegisterBrokerReply<'static>, Option<KvTable>), Refusal> {
+) -> Result<(RegisterBrokerReply<'static>, Option<KvTable>), ResponseError> {
     if request.body_crc32 != 0 && request.body_crc32 != body_crc32(body) {
-        return Err(Refusal::ChecksumMismatch);
+        return Err(ResponseError::ChecksumMismatch);
     }
     let listeners = ListenerAddresses::parse(request.listeners.as_deref().unwrap_or_default())?;
     let body = decode_body(request, body, sender_version)?;
@@ -45,7 +45,7 @@ pub fn handle(
         ..registration(peer, request, body)
     };
     let live = server.live();
-    server.keep_connection(peer);
+    server.track_connection(peer);
     let registered = server.routes.write().register(registration, &live.rules, now)?;
 
     let mut reply =

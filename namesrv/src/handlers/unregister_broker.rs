@@ -5,7 +5,7 @@ use remoting::Peer;
 use tracing::info;
 
 use crate::name_server::NameServer;
-use crate::routes::{BrokerAddress, ConnectionId, Left};
+use crate::routes::{BrokerAddress, ConnectionId, Unregistered};
 
 /// Removes the broker immediately, unless another process has replaced it. An unknown broker is not an error, because
 /// its connection may have closed first.
@@ -15,14 +15,14 @@ pub fn handle(server: &NameServer, peer: &Peer, request: &BrokerIdentity<'_>) {
     let rules = server.rules();
     let left = server.routes.write().leave(ConnectionId(peer.id), &address, broker_name, &rules);
     match left {
-        Left::Gone { change, earlier } => {
-            info!(%cluster_name, %broker_name, broker_id, %broker_addr, "broker unregistered: it asked to");
+        Unregistered::Removed { change, earlier } => {
+            info!(%cluster_name, %broker_name, broker_id, %broker_addr, "broker unregistered: at its own request");
             server.announce(change);
             // If that process is still running, it registers again as soon as it notices the closed connection.
             earlier.into_iter().for_each(|earlier| server.close(earlier));
         }
-        Left::Replaced => {
-            info!(%cluster_name, %broker_name, broker_id, %broker_addr, "a broker leaves that was replaced before");
+        Unregistered::Replaced => {
+            info!(%cluster_name, %broker_name, broker_id, %broker_addr, "unregistration ignored: the broker was already replaced");
         }
     }
 }

@@ -31,7 +31,7 @@ impl JsonBody for History {}
 
 impl History {
     /// Creates a history from one namespace, without timestamps.
-    pub fn of(namespace: &str, table: KvTable) -> History {
+    pub fn from_namespace(namespace: &str, table: KvTable) -> History {
         History { config_table: [(namespace.to_owned(), table.table)].into(), ..History::default() }
     }
 
@@ -43,9 +43,9 @@ impl History {
     /// Sets an entry, or deletes it if `value` is `None`. `now_ms` is Unix time.
     pub fn set(&mut self, namespace: &str, key: &str, value: Option<&str>, now_ms: i64) {
         // Always newer than the previous version, even if the clock went backwards.
-        let at = self.word(namespace, key).map_or(now_ms, |(before, _)| now_ms.max(before + 1));
+        let at = self.version(namespace, key).map_or(now_ms, |(before, _)| now_ms.max(before + 1));
         self.put(namespace, key, at, value);
-        self.forget_oldest();
+        self.prune_deletions();
     }
 
     /// Applies every entry that is newer in `other`.
@@ -54,13 +54,13 @@ impl History {
             self.config_table.entry(namespace.clone()).or_default();
         }
         for (namespace, key) in other.entries() {
-            let theirs = other.word(namespace, key);
+            let remote = other.version(namespace, key);
             // Equal timestamps are ordered by value, so that all name servers pick the same version.
-            if let Some((at, value)) = theirs.filter(|_| theirs > self.word(namespace, key)) {
+            if let Some((at, value)) = remote.filter(|_| remote > self.version(namespace, key)) {
                 self.put(namespace, key, at, value);
             }
         }
-        self.forget_oldest();
+        self.prune_deletions();
     }
 
     fn put(&mut self, namespace: &str, key: &str, at: i64, value: Option<&str>) {
@@ -78,7 +78,7 @@ impl History {
     }
 
     /// Returns the latest version of an entry: its timestamp, and its value unless it was deleted.
-    fn word(&self, namespace: &str, key: &str) -> Option<(i64, Option<&str>)> {
+    fn version(&self, namespace: &str, key: &str) -> Option<(i64, Option<&str>)> {
         let at = self.changed_at.get(namespace).and_then(|table| table.get(key)).copied();
         let value = self.config_table.get(namespace).and_then(|table| table.get(key)).map(String::as_str);
         (at.is_some() || value.is_some()).then(|| (at.unwrap_or(0), value))
@@ -93,13 +93,13 @@ impl History {
         keys(&self.changed_at).chain(keys(&self.config_table)).collect()
     }
 
-    fn forget_oldest(&mut self) {
+    fn prune_deletions(&mut self) {
         let changes: usize = self.changed_at.values().map(BTreeMap::len).sum();
         if changes <= MAX_DELETED {
             return;
         }
         let deleted =
-            self.entries().into_iter().filter_map(|(namespace, key)| match self.word(namespace, key) {
+            self.entries().into_iter().filter_map(|(namespace, key)| match self.version(namespace, key) {
                 Some((at, None)) => Some((at, namespace.to_owned(), key.to_owned())),
                 _ => None,
             });
@@ -119,16 +119,17 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_word_about_each_entry_wins_whoever_asks_whom() {
-        let old = History::of("n", KvTable { table: [("old".to_owned(), "0".to_owned())].into() });
+    fn newest_version_of_each_entry_wins_in_either_merge_order() {
+        let old =
+            History::from_namespace("n", KvTable { table: [("old".to_owned(), "0".to_owned())].into() });
         let (mut a, mut b) = (old.clone(), old);
         a.set("n", "changed", Some("first"), 10);
         b.set("n", "changed", Some("second"), 20);
         a.set("n", "deleted", Some("x"), 10);
         b.set("n", "deleted", Some("x"), 10);
         b.set("n", "deleted", None, 30);
-        a.set("n", "made again", None, 10);
-        b.set("n", "made again", Some("y"), 11);
+        a.set("n", "recreated", None, 10);
+        b.set("n", "recreated", Some("y"), 11);
         b.set("n", "old", None, 1);
         a.set("n", "same moment", Some("1"), 5);
         b.set("n", "same moment", Some("2"), 5);
@@ -139,7 +140,7 @@ mod tests {
         for (key, wanted) in [
             ("changed", Some("second")),
             ("deleted", None),
-            ("made again", Some("y")),
+            ("recreated", Some("y")),
             ("old", None),
             ("same moment", Some("2")),
         ] {
@@ -148,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_went_back_makes_no_later_word_older() {
+    fn later_change_wins_even_if_the_clock_went_backwards() {
         let mut history = History::default();
         history.set("n", "k", Some("x"), 1_000);
         let before = history.clone();
@@ -158,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn deleted_entries_are_remembered_up_to_a_number_and_entries_for_ever() {
+    fn deletion_markers_are_limited_but_entries_are_not() {
         let mut history = History::default();
         history.set("n", "kept", Some("x"), 1);
         let mut other = History::default();
@@ -167,6 +168,6 @@ mod tests {
         }
         history.merge(&other);
         assert_eq!(history.entries().len(), MAX_DELETED + 1);
-        assert_eq!((value(&history, "kept"), history.word("n", "0")), (Some("x"), None));
+        assert_eq!((value(&history, "kept"), history.version("n", "0")), (Some("x"), None));
     }
 }

@@ -71,11 +71,11 @@ impl Routes {
 
     fn group_at(&self, listener: &str, mut group: BrokerData) -> Option<BrokerData> {
         let cluster = group.cluster;
-        let there = group.broker_addrs.into_iter().filter_map(|(id, addr)| {
+        let translated = group.broker_addrs.into_iter().filter_map(|(id, addr)| {
             let live = self.live.get(&BrokerAddress { cluster: cluster.clone(), addr })?;
             Some((id, live.listeners.get(listener)?.to_owned()))
         });
-        group.broker_addrs = there.collect();
+        group.broker_addrs = translated.collect();
         group.cluster = cluster;
         (!group.broker_addrs.is_empty()).then_some(group)
     }

@@ -73,7 +73,7 @@ pub struct MasterAddress {
 
 /// The reason why a registration was rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum RegisterRefusal {
+pub enum RegisterError {
     /// A single topic was sent by a broker that has not registered in full yet.
     #[error("register broker failed")]
     SingleTopicFirst,
@@ -93,21 +93,21 @@ impl Routes {
         registration: Registration,
         rules: &Rules,
         now: Instant,
-    ) -> Result<Registered, RegisterRefusal> {
+    ) -> Result<Registered, RegisterError> {
         let Registration { address, broker_name, broker_id, .. } = &registration;
         let holder =
             self.brokers.get(broker_name).and_then(|group| group.broker_addrs.get(broker_id)).cloned();
         if let Some(by) = self.later_holder(holder.as_deref(), &registration) {
-            self.forget(address, broker_name);
+            self.remove_superseded(address, broker_name);
             return Ok(Registered::Superseded { by });
         }
         if holder.is_none() && registration.topics.topic_config_table.len() == 1 {
-            return Err(RegisterRefusal::SingleTopicFirst);
+            return Err(RegisterError::SingleTopicFirst);
         }
 
         self.clusters.entry(address.cluster.clone()).or_default().insert(broker_name.clone());
         let previous_min = self.join_group(&registration);
-        self.take_topics(&registration, holder.is_none(), rules);
+        self.apply_topics(&registration, holder.is_none(), rules);
         let is_new = self.set_live(&registration, now);
 
         let group = &self.brokers[broker_name];
@@ -115,7 +115,8 @@ impl Routes {
         Ok(Registered::Accepted {
             is_new,
             master: self.master_for(&registration, group),
-            change: (lower && rules.notify_min_broker_id_changed).then(|| newcomer(group, &registration)),
+            change: (lower && rules.notify_min_broker_id_changed)
+                .then(|| min_id_change_on_join(group, &registration)),
         })
     }
 
@@ -146,7 +147,7 @@ impl Routes {
         (live.data_version.state_version > epoch).then(|| holder.to_owned())
     }
 
-    fn forget(&mut self, address: &BrokerAddress, broker_name: &str) {
+    fn remove_superseded(&mut self, address: &BrokerAddress, broker_name: &str) {
         self.live.remove(address);
         self.filter_servers.remove(address);
         if let Some(group) = self.brokers.get_mut(broker_name) {
@@ -171,16 +172,16 @@ impl Routes {
         previous_min
     }
 
-    fn take_topics(&mut self, registration: &Registration, is_first: bool, rules: &Rules) {
+    fn apply_topics(&mut self, registration: &Registration, is_first: bool, rules: &Rules) {
         let Registration { address, broker_name, broker_id, topics, .. } = registration;
         let group = &self.brokers[broker_name];
-        let stands_in = registration.enable_acting_master.is_some()
+        let replaces_master = registration.enable_acting_master.is_some()
             && *broker_id != MASTER_ID
             && group.broker_addrs.keys().next() == Some(broker_id);
-        if *broker_id != MASTER_ID && !stands_in {
+        if *broker_id != MASTER_ID && !replaces_master {
             return;
         }
-        let write_protected = stands_in && group.enable_acting_master;
+        let write_protected = replaces_master && group.enable_acting_master;
         let is_changed = is_first || self.is_changed(address, &topics.data_version);
 
         if rules.delete_topic_with_broker_registration && topics.topic_queue_mapping_info_map.is_empty() {
@@ -234,7 +235,7 @@ impl Routes {
             false => Some(live.connection),
         });
         let live = LiveBroker {
-            came: before.map_or(now, |live| live.came),
+            registered_at: before.map_or(now, |live| live.registered_at),
             superseded,
             last_seen: now,
             timeout: registration.heartbeat_timeout.unwrap_or(DEFAULT_HEARTBEAT_TIMEOUT),
@@ -268,9 +269,9 @@ fn queue_data(broker_name: &str, topic: &TopicConfig, write_protected: bool) -> 
 
 /// Builds the notification for a broker that joined with a new lowest id. It goes to the other members, or to the
 /// broker itself if it is alone.
-fn newcomer(group: &BrokerData, registration: &Registration) -> MinBrokerIdChange {
+fn min_id_change_on_join(group: &BrokerData, registration: &Registration) -> MinBrokerIdChange {
     let alone = group.broker_addrs.len() == 1;
-    let told = group.broker_addrs.iter().filter(|(id, _)| alone || **id != registration.broker_id);
+    let recipients = group.broker_addrs.iter().filter(|(id, _)| alone || **id != registration.broker_id);
     MinBrokerIdChange {
         broker_name: registration.broker_name.clone(),
         min_broker_id: registration.broker_id,

@@ -50,7 +50,7 @@ fn acting(registration: Registration) -> Registration {
     Registration { enable_acting_master: Some(true), ..registration }
 }
 
-fn accepted(is_new: bool) -> Result<Registered, RegisterRefusal> {
+fn accepted(is_new: bool) -> Result<Registered, RegisterError> {
     Ok(Registered::Accepted { is_new, master: None, change: None })
 }
 
@@ -116,7 +116,7 @@ fn registering_again_is_not_new() {
 }
 
 #[test]
-fn a_slave_hears_where_its_master_is_and_its_topics_do_not_count() {
+fn slave_gets_its_master_address_and_its_topics_are_ignored() {
     let mut routes = table(&PLAIN, [broker("a", 0, "a0:1")]);
     let slave = Registration { topics: topics(5, &["T1", "T9"]), ..broker("a", 1, "a1:1") };
     let master = MasterAddress { addr: "a0:1".to_owned(), ha_addr: "ha-a0:1".to_owned() };
@@ -144,7 +144,7 @@ fn topics_change_only_with_the_data_version_but_missing_ones_are_added() {
 }
 
 #[test]
-fn a_registration_can_be_the_whole_truth() {
+fn registration_can_remove_unlisted_topics() {
     let rules = Rules { delete_topic_with_broker_registration: true, ..PLAIN };
     let mut routes = table(&rules, [broker("a", 0, "a0:1"), broker("b", 0, "b0:1")]);
     let fewer = Registration { topics: topics(2, &["T1", "T3"]), ..broker("a", 0, "a0:1") };
@@ -178,7 +178,7 @@ fn a_partial_registration_removes_only_what_it_covers() {
 }
 
 #[test]
-fn an_address_has_one_id_so_a_promoted_slave_gives_its_old_one_up() {
+fn promoted_slave_loses_its_old_id() {
     let mut routes = table(&PLAIN, [broker("a", 0, "a0:1"), broker("a", 1, "a1:1")]);
     routes.register(broker("a", 0, "a1:1"), &PLAIN, Instant::now()).unwrap();
     assert_eq!(addresses(&routes.route("T1", &PLAIN).unwrap()), [("a", 0, "a1:1")]);
@@ -206,10 +206,10 @@ fn an_id_belongs_to_the_later_epoch() {
 }
 
 #[test]
-fn a_single_topic_is_refused_before_the_full_registration_and_leaves_nothing() {
+fn single_topic_is_rejected_before_the_full_registration() {
     let mut routes = Routes::default();
     let single = || Registration { topics: topics(2, &["T3"]), ..broker("a", 0, "a0:1") };
-    assert_eq!(routes.register(single(), &PLAIN, Instant::now()), Err(RegisterRefusal::SingleTopicFirst));
+    assert_eq!(routes.register(single(), &PLAIN, Instant::now()), Err(RegisterError::SingleTopicFirst));
     assert_eq!(routes.cluster_info(), ClusterInfo::default());
 
     routes.register(broker("a", 0, "a0:1"), &PLAIN, Instant::now()).unwrap();
@@ -234,7 +234,7 @@ fn the_data_version_is_compared_per_broker() {
 }
 
 #[test]
-fn silence_longer_than_the_timeout_ends_a_broker() {
+fn broker_expires_after_its_heartbeat_timeout() {
     let start = Instant::now();
     let mut routes = Routes::default();
     let brief = Registration { heartbeat_timeout: Some(Duration::from_secs(10)), ..broker("b", 0, "b0:1") };
@@ -242,8 +242,11 @@ fn silence_longer_than_the_timeout_ends_a_broker() {
     routes.register(brief.clone(), &PLAIN, start).unwrap();
 
     assert_eq!(routes.expire(&PLAIN, start + Duration::from_secs(10)), []);
-    let gone = routes.expire(&PLAIN, start + Duration::from_millis(10_001));
-    assert_eq!(gone, [Departed { address: brief.address, connection: brief.connection, changes: vec![] }]);
+    let departed_brokers = routes.expire(&PLAIN, start + Duration::from_millis(10_001));
+    assert_eq!(
+        departed_brokers,
+        [RemovedBroker { address: brief.address, connection: brief.connection, changes: vec![] }]
+    );
     assert_eq!(perms(&routes, "T1"), [("a".to_owned(), 6)]);
 
     assert_eq!(routes.expire(&PLAIN, start + Duration::from_secs(120)), []);
@@ -253,7 +256,7 @@ fn silence_longer_than_the_timeout_ends_a_broker() {
 }
 
 #[test]
-fn every_sign_of_life_counts() {
+fn heartbeat_resets_the_timeout() {
     let start = Instant::now();
     let address = BrokerAddress::new("C", "a0:1");
     let mut routes = Routes::default();
@@ -265,7 +268,7 @@ fn every_sign_of_life_counts() {
 }
 
 #[test]
-fn a_closed_connection_ends_every_broker_registered_on_it_last() {
+fn closed_connection_removes_the_brokers_last_registered_on_it() {
     let shared = ConnectionId(7);
     let on = |connection, registration| Registration { connection, ..registration };
     let mut routes = table(
@@ -277,15 +280,16 @@ fn a_closed_connection_ends_every_broker_registered_on_it_last() {
             on(ConnectionId(8), broker("c", 0, "c0:1")),
         ],
     );
-    let gone = routes.connection_closed(shared, &PLAIN);
-    let gone: Vec<_> = gone.iter().map(|departed| departed.address.addr.as_str()).collect();
-    assert_eq!(gone, ["a0:1", "b0:1"]);
+    let departed_brokers = routes.connection_closed(shared, &PLAIN);
+    let departed_brokers: Vec<_> =
+        departed_brokers.iter().map(|removed| removed.address.addr.as_str()).collect();
+    assert_eq!(departed_brokers, ["a0:1", "b0:1"]);
     assert_eq!(perms(&routes, "T1"), [("c".to_owned(), 6)]);
     assert_eq!(routes.connection_closed(shared, &PLAIN), []);
 }
 
 #[test]
-fn the_last_member_takes_group_cluster_topics_and_static_queues_along() {
+fn removing_the_last_member_removes_group_cluster_topics_and_static_queues() {
     let mut with_mapping = broker("a", 0, "a0:1");
     let mapping =
         TopicQueueMappingInfo { bname: "a".to_owned(), topic: "T1".to_owned(), ..Default::default() };
@@ -306,7 +310,7 @@ fn the_last_member_takes_group_cluster_topics_and_static_queues_along() {
 }
 
 #[test]
-fn unregistering_what_is_unknown_changes_nothing() {
+fn unregistering_an_unknown_broker_changes_nothing() {
     let mut routes = table(&PLAIN, [broker("a", 0, "a0:1")]);
     let before = format!("{routes:?}");
     assert_eq!(routes.unregister(&BrokerAddress::new("C", "a9:1"), "a", &PLAIN), None);
@@ -315,7 +319,7 @@ fn unregistering_what_is_unknown_changes_nothing() {
 }
 
 #[test]
-fn without_its_master_the_lowest_id_acts_read_only_until_the_master_is_back() {
+fn lowest_id_is_a_read_only_acting_master_until_the_master_returns() {
     let group =
         || [acting(broker("a", 0, "a0:1")), acting(broker("a", 1, "a1:1")), acting(broker("a", 2, "a2:1"))];
     let mut routes = table(&ACTING, group());
@@ -326,8 +330,8 @@ fn without_its_master_the_lowest_id_acts_read_only_until_the_master_is_back() {
     assert_eq!(addresses(&routes.route("T1", &PLAIN).unwrap()), [("a", 1, "a1:1"), ("a", 2, "a2:1")]);
 
     // The acting master registers: its topics are applied, without write permission.
-    let stand_in = Registration { topics: topics(9, &["T1", "T3"]), ..acting(broker("a", 1, "a1:1")) };
-    routes.register(stand_in, &ACTING, Instant::now()).unwrap();
+    let acting_master = Registration { topics: topics(9, &["T1", "T3"]), ..acting(broker("a", 1, "a1:1")) };
+    routes.register(acting_master, &ACTING, Instant::now()).unwrap();
     assert_eq!([perm_of(&routes, "T1"), perm_of(&routes, "T3")], [4, 4]);
 
     routes.register(acting(broker("a", 0, "a0:1")), &ACTING, Instant::now()).unwrap();
@@ -336,10 +340,10 @@ fn without_its_master_the_lowest_id_acts_read_only_until_the_master_is_back() {
 }
 
 #[test]
-fn nobody_acts_where_the_topic_can_be_written_or_members_watch_each_other_or_the_group_does_not_want_it() {
+fn no_acting_master_for_writable_topics_member_sync_topics_or_when_disabled() {
     let sync = "rmq_sys_SYNC_BROKER_MEMBER_a";
-    let slave = |wants: bool| Registration {
-        enable_acting_master: Some(wants),
+    let slave = |enabled: bool| Registration {
+        enable_acting_master: Some(enabled),
         topics: topics(1, &["T1", sync]),
         ..broker("a", 1, "a1:1")
     };
@@ -349,19 +353,19 @@ fn nobody_acts_where_the_topic_can_be_written_or_members_watch_each_other_or_the
     routes.add_write_perm("a");
     assert_eq!(addresses(&routes.route("T1", &ACTING).unwrap()), [("a", 1, "a1:1")]);
 
-    let unwilling = table(&ACTING, [slave(false)]);
-    assert_eq!(addresses(&unwilling.route("T1", &ACTING).unwrap()), [("a", 1, "a1:1")]);
+    let disabled = table(&ACTING, [slave(false)]);
+    assert_eq!(addresses(&disabled.route("T1", &ACTING).unwrap()), [("a", 1, "a1:1")]);
 }
 
 #[test]
-fn a_slave_older_than_acting_masters_brings_no_topics() {
+fn topics_of_a_slave_without_acting_master_support_are_ignored() {
     let slave = Registration { enable_acting_master: None, ..broker("a", 1, "a1:1") };
     let routes = table(&PLAIN, [slave]);
     assert_eq!(routes.topic_count(), 0);
 }
 
 #[test]
-fn members_hear_of_a_new_lowest_id() {
+fn members_are_notified_of_a_new_lowest_id() {
     let mut routes = table(&ACTING, [acting(broker("a", 2, "a2:1"))]);
     let change =
         |min: i64, addr: &str, offline: Option<&str>, ha: Option<&str>, notify: &[&str]| MinBrokerIdChange {
@@ -388,21 +392,21 @@ fn members_hear_of_a_new_lowest_id() {
 }
 
 #[test]
-fn members_hear_of_a_silent_master_too() {
+fn members_are_notified_when_the_master_expires() {
     let start = Instant::now();
     let brief =
         Registration { heartbeat_timeout: Some(Duration::from_secs(1)), ..acting(broker("a", 0, "a0:1")) };
     let mut routes = Routes::default();
     routes.register(brief, &ACTING, start).unwrap();
     routes.register(acting(broker("a", 1, "a1:1")), &ACTING, start).unwrap();
-    let gone = routes.expire(&ACTING, start + Duration::from_secs(2));
-    let changes: Vec<_> = gone.iter().flat_map(|departed| &departed.changes).collect();
+    let departed_brokers = routes.expire(&ACTING, start + Duration::from_secs(2));
+    let changes: Vec<_> = departed_brokers.iter().flat_map(|removed| &removed.changes).collect();
     assert_eq!(changes.len(), 1);
     assert_eq!((changes[0].min_broker_id, changes[0].notify.as_slice()), (1, ["a1:1".to_owned()].as_slice()));
 }
 
 #[test]
-fn topics_can_be_registered_by_hand_for_known_brokers_only() {
+fn topics_can_be_registered_manually_only_for_known_brokers() {
     let mut routes = table(&PLAIN, [broker("a", 0, "a0:1"), broker("b", 0, "b0:1")]);
     let queue = |name: &str| QueueData { broker_name: name.to_owned(), perm: 6, ..QueueData::default() };
     routes.register_topic("T7", vec![queue("a"), queue("nobody")]);
@@ -535,12 +539,12 @@ fn a_listener_shows_its_own_addresses_and_only_brokers_that_have_one() {
     assert_eq!(
         addresses(&routes.route("T1", &PLAIN).unwrap())[0],
         ("a", 0, "a0:1"),
-        "inside nothing changes"
+        "the internal listener is unaffected"
     );
 }
 
 #[test]
-fn a_listeners_address_changes_and_goes_with_the_next_registration_and_stays_with_signs_of_life() {
+fn listener_address_follows_registrations_and_survives_heartbeats() {
     let mut routes = table(&PLAIN, [at("out=mq:1", broker("a", 0, "a0:1"))]);
     let seen = |routes: &Routes| {
         let route = routes.route_at("out", routes.route("T1", &PLAIN)?)?;
@@ -555,7 +559,7 @@ fn a_listeners_address_changes_and_goes_with_the_next_registration_and_stays_wit
 }
 
 #[test]
-fn a_slave_that_stands_in_is_the_master_outside_too() {
+fn acting_master_is_also_the_master_on_additional_listeners() {
     let slave = Registration { topics: topics(1, &["T1", "T2"]), ..acting(broker("a", 1, "a1:1")) };
     let mut routes = table(&ACTING, [acting(broker("a", 0, "a0:1")), at("out=mq:2", slave)]);
     routes.unregister(&BrokerAddress::new("C", "a0:1"), "a", &ACTING);
@@ -564,13 +568,13 @@ fn a_slave_that_stands_in_is_the_master_outside_too() {
 }
 
 #[test]
-fn only_brokers_that_were_not_there_count_as_new() {
+fn registering_again_keeps_the_first_registration_time() {
     let (mut routes, start) = (Routes::default(), Instant::now());
     let later = start + Duration::from_secs(1);
-    assert_eq!(routes.last_came(), None);
+    assert_eq!(routes.last_joined_at(), None);
     routes.register(broker("a", 0, "a0:1"), &PLAIN, start).unwrap();
     routes.register(broker("a", 0, "a0:1"), &PLAIN, later).unwrap();
-    assert_eq!(routes.last_came(), Some(start));
+    assert_eq!(routes.last_joined_at(), Some(start));
     routes.register(broker("a", 1, "a1:1"), &PLAIN, later).unwrap();
-    assert_eq!(routes.last_came(), Some(later));
+    assert_eq!(routes.last_joined_at(), Some(later));
 }

@@ -8,7 +8,7 @@ use super::{BrokerAddress, ConnectionId, MinBrokerIdChange, Routes, Rules};
 
 /// A broker that was removed without having unregistered.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Departed {
+pub struct RemovedBroker {
     /// The broker's cluster and address.
     pub address: BrokerAddress,
     /// Its connection, which should be closed if it is still open.
@@ -19,9 +19,9 @@ pub struct Departed {
 
 /// The outcome of an unregister request.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Left {
+pub enum Unregistered {
     /// The broker was removed.
-    Gone {
+    Removed {
         /// The notification to send to the remaining members.
         change: Option<MinBrokerIdChange>,
         /// The connection on which the address was previously registered. If it is still open, it belongs to another
@@ -41,12 +41,12 @@ impl Routes {
         address: &BrokerAddress,
         broker_name: &str,
         rules: &Rules,
-    ) -> Left {
+    ) -> Unregistered {
         let earlier = self.live.get(address).and_then(|live| live.superseded);
         if earlier == Some(connection) {
-            return Left::Replaced;
+            return Unregistered::Replaced;
         }
-        Left::Gone { change: self.unregister(address, broker_name, rules), earlier }
+        Unregistered::Removed { change: self.unregister(address, broker_name, rules), earlier }
     }
 
     /// Removes a broker from a group. Removing the last member also removes the group and its topics. Returns the
@@ -66,7 +66,7 @@ impl Routes {
             self.remove_group(broker_name);
             return None;
         }
-        let tell =
+        let should_notify =
             rules.notify_min_broker_id_changed && group.enable_acting_master && lowest(group) != min_before;
         let change = tell.then(|| leaver(group, &address.addr)).flatten();
         self.protect_without_master(broker_name);
@@ -74,28 +74,32 @@ impl Routes {
     }
 
     /// Removes every broker that registered on a connection that has closed.
-    pub fn connection_closed(&mut self, connection: ConnectionId, rules: &Rules) -> Vec<Departed> {
-        self.depart(rules, |live| live.connection == connection)
+    pub fn connection_closed(&mut self, connection: ConnectionId, rules: &Rules) -> Vec<RemovedBroker> {
+        self.remove_where(rules, |live| live.connection == connection)
     }
 
     /// Removes every broker whose heartbeat has timed out.
-    pub fn expire(&mut self, rules: &Rules, now: Instant) -> Vec<Departed> {
-        self.depart(rules, |live| now.saturating_duration_since(live.last_seen) > live.timeout)
+    pub fn expire(&mut self, rules: &Rules, now: Instant) -> Vec<RemovedBroker> {
+        self.remove_where(rules, |live| now.saturating_duration_since(live.last_seen) > live.timeout)
     }
 
-    fn depart(&mut self, rules: &Rules, goes: impl Fn(&super::LiveBroker) -> bool) -> Vec<Departed> {
-        let gone = self.live.iter().filter(|(_, live)| goes(live));
-        let gone: Vec<_> = gone.map(|(address, live)| (address.clone(), live.connection)).collect();
-        let depart = |(address, connection): (BrokerAddress, ConnectionId)| {
+    fn remove_where(
+        &mut self,
+        rules: &Rules,
+        should_remove: impl Fn(&super::LiveBroker) -> bool,
+    ) -> Vec<RemovedBroker> {
+        let removed = self.live.iter().filter(|(_, live)| should_remove(live));
+        let removed: Vec<_> = removed.map(|(address, live)| (address.clone(), live.connection)).collect();
+        let remove = |(address, connection): (BrokerAddress, ConnectionId)| {
             // The address may already have been removed along with another member of its group, which is harmless.
             let mut changes = Vec::new();
             self.live.remove(&address);
             for broker_name in self.groups_of(&address) {
                 changes.extend(self.unregister(&address, &broker_name, rules));
             }
-            Departed { address, connection, changes }
+            RemovedBroker { address, connection, changes }
         };
-        gone.into_iter().map(depart).collect()
+        removed.into_iter().map(remove).collect()
     }
 
     /// Returns the groups that contain `address`. Normally one; more only if a broker was renamed without
@@ -128,7 +132,7 @@ fn lowest(group: &BrokerData) -> Option<i64> {
     group.broker_addrs.keys().next().copied()
 }
 
-fn leaver(group: &BrokerData, offline: &str) -> Option<MinBrokerIdChange> {
+fn min_id_change_on_leave(group: &BrokerData, offline: &str) -> Option<MinBrokerIdChange> {
     let (id, addr) = group.broker_addrs.first_key_value()?;
     Some(MinBrokerIdChange {
         broker_name: group.broker_name.clone(),

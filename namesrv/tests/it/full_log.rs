@@ -11,11 +11,11 @@ use testkit::wait::until;
 fn a_server_whose_log_is_on_a_full_disk_serves_and_stops_cleanly() {
     let slot = Slot::take();
     let port = 9876 + slot.offset;
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let full = OpenOptions::new().write(true).open("/dev/full").unwrap();
     let mut server = Command::new(env!("CARGO_BIN_EXE_gantry-namesrv"))
         .args(["--set", "bindAddress=127.0.0.1", "--set", &format!("listenPort={port}")])
-        .args(["--set", &format!("kvConfigPath={}", folder.path().join("kv.json").display())])
+        .args(["--set", &format!("kvConfigPath={}", dir.path().join("kv.json").display())])
         .stderr(full)
         .spawn()
         .unwrap();

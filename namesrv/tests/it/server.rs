@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use daemon::signals::Shutdown;
 use namesrv::{Config, Listeners, RunError};
-use protocol::bodies::broker_member_group::BrokerMemberGroupAnswer;
+use protocol::bodies::broker_member_group::BrokerMemberGroupResponse;
 use protocol::bodies::cluster_info::ClusterInfo;
 use protocol::bodies::data_version::DataVersion;
 use protocol::bodies::kv_table::KvTable;
@@ -18,7 +18,7 @@ use protocol::codes::{RequestCode, ResponseCode};
 use protocol::frame::{self, CommandHead, Decoded};
 use protocol::header::Serialization;
 use protocol::json::JsonBody;
-use protocol::requests::{BrokerIdentity, EncodeExt, Fields, NoFields, ROUTES_COME_IN, RegisterBroker};
+use protocol::requests::{BrokerIdentity, EncodeExt, Fields, NoFields, REGISTRATION_PENDING, RegisterBroker};
 use remoting::{Client, ClientOptions, Response};
 use testkit::wait::asynchronous::until_within;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -26,15 +26,15 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 
 /// Shorter than the server's own timeouts, so that no test passes by waiting for those.
-const CALL: Duration = Duration::from_secs(20);
+const CALL_TIMEOUT: Duration = Duration::from_secs(20);
 
 struct Server {
     addr: SocketAddr,
-    further: BTreeMap<String, SocketAddr>,
+    additional: BTreeMap<String, SocketAddr>,
     http: SocketAddr,
     shutdown: Shutdown,
     task: JoinHandle<Result<(), RunError>>,
-    folder: tempfile::TempDir,
+    dir: tempfile::TempDir,
 }
 
 impl Server {
@@ -42,31 +42,31 @@ impl Server {
         Self::start_in(tempfile::tempdir().unwrap(), settings).await
     }
 
-    async fn start_in(folder: tempfile::TempDir, settings: &str) -> Self {
-        let text = format!("kvConfigPath={}\n{settings}", folder.path().join("kv.json").display());
+    async fn start_in(dir: tempfile::TempDir, settings: &str) -> Self {
+        let text = format!("kvConfigPath={}\n{settings}", dir.path().join("kv.json").display());
         let config = Config::from_properties(&daemon::config::parse(&text).unwrap()).unwrap();
         let remoting = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let http = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let (mut sockets, mut further) = (Vec::new(), BTreeMap::new());
+        let (mut sockets, mut additional) = (Vec::new(), BTreeMap::new());
         for (listener, _) in &config.listener_ports {
             let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
-            further.insert(listener.clone(), socket.local_addr().unwrap());
+            additional.insert(listener.clone(), socket.local_addr().unwrap());
             sockets.push((listener.clone(), socket));
         }
         let (addr, http_addr) = (remoting.local_addr().unwrap(), http.local_addr().unwrap());
         let shutdown = Shutdown::new();
         let task = tokio::spawn(namesrv::run(
             config,
-            Listeners { remoting, further: sockets, http: Some(http) },
+            Listeners { remoting, additional: sockets, http: Some(http) },
             shutdown.clone(),
         ));
-        Self { addr, further, http: http_addr, shutdown, task, folder }
+        Self { addr, additional, http: http_addr, shutdown, task, dir }
     }
 
     async fn stop(self) -> tempfile::TempDir {
         self.shutdown.trigger();
         self.task.await.unwrap().unwrap();
-        self.folder
+        self.dir
     }
 
     async fn client(&self) -> Client {
@@ -75,7 +75,7 @@ impl Server {
 
     /// Connects a client to an additional listener.
     async fn client_at(&self, listener: &str) -> Client {
-        Client::connect(&self.further[listener].to_string(), ClientOptions::default()).await.unwrap()
+        Client::connect(&self.additional[listener].to_string(), ClientOptions::default()).await.unwrap()
     }
 
     async fn get(&self, path: &str) -> String {
@@ -84,19 +84,19 @@ impl Server {
 }
 
 async fn call(client: &Client, code: RequestCode, ext: &impl EncodeExt, body: &[u8]) -> Response {
-    client.call(code, ext, body, CALL).await.unwrap()
+    client.call(code, ext, body, CALL_TIMEOUT).await.unwrap()
 }
 
-async fn ask(client: &Client, code: RequestCode, fields: &[(&str, &str)]) -> Response {
+async fn send(client: &Client, code: RequestCode, fields: &[(&str, &str)]) -> Response {
     call(client, code, &Fields(fields), b"").await
 }
 
-fn refusal(response: &Response) -> (i32, &str) {
+fn code_and_remark(response: &Response) -> (i32, &str) {
     (response.code.0, response.remark.as_deref().unwrap_or_default())
 }
 
 async fn until(condition: impl AsyncFnMut() -> bool) {
-    until_within("the condition holds", CALL, condition).await;
+    until_within("the condition holds", CALL_TIMEOUT, condition).await;
 }
 
 fn broker(name: &'static str, id: i64, addr: &'static str) -> RegisterBroker<'static> {
@@ -137,7 +137,7 @@ async fn register(client: &Client, name: &'static str, id: i64, addr: &'static s
 }
 
 async fn route(client: &Client, topic: &str) -> Option<TopicRouteData> {
-    let response = ask(client, RequestCode::GET_ROUTEINFO_BY_TOPIC, &[("topic", topic)]).await;
+    let response = send(client, RequestCode::GET_ROUTEINFO_BY_TOPIC, &[("topic", topic)]).await;
     (response.code == ResponseCode::SUCCESS).then(|| TopicRouteData::decode(&response.body).unwrap())
 }
 
@@ -151,10 +151,10 @@ async fn exchange(
     let mut bytes = Vec::new();
     frame::encode(&mut bytes, head, ext, body);
     stream.write_all(&bytes).await.unwrap();
-    let mut answer = Vec::new();
+    let mut response = Vec::new();
     loop {
-        assert!(stream.read_buf(&mut answer).await.unwrap() > 0, "closed without an answer");
-        if let Decoded::Frame(frame, _) = frame::decode(&answer) {
+        assert!(stream.read_buf(&mut response).await.unwrap() > 0, "closed without a response");
+        if let Decoded::Frame(frame, _) = frame::decode(&response) {
             assert_eq!((frame.header.opaque, frame.header.is_response()), (head.opaque, true));
             assert_eq!(frame.header.serialization, head.serialization);
             return (frame.header.code, frame.body.to_vec());
@@ -174,7 +174,7 @@ async fn a_registered_broker_is_found_by_clients_of_every_version() {
         r#"{{"brokerDatas":[{{"brokerAddrs":{{0:"a0:1"}},"brokerName":"a","cluster":"C","enableActingMaster":false}}],{queues}"#
     );
     let standard = legacy.replace("{0:", "{\"0\":");
-    for (serialization, version, asks, wanted) in [
+    for (serialization, version, standard_only, wanted) in [
         (Serialization::Json, 393, false, &legacy),
         (Serialization::Binary, 400, false, &legacy),
         (Serialization::Json, 393, true, &standard),
@@ -183,7 +183,8 @@ async fn a_registered_broker_is_found_by_clients_of_every_version() {
     ] {
         let code = RequestCode::GET_ROUTEINFO_BY_TOPIC.0;
         let head = CommandHead { version, ..CommandHead::request(serialization, code, version) };
-        let fields = [("topic", "T1"), ("acceptStandardJsonOnly", if asks { "true" } else { "false" })];
+        let fields =
+            [("topic", "T1"), ("acceptStandardJsonOnly", if standard_only { "true" } else { "false" })];
         let (code, body) = exchange(&mut stream, &head, &Fields(&fields), b"").await;
         assert_eq!((code, String::from_utf8(body).unwrap()), (0, wanted.clone()), "version {version}");
     }
@@ -191,26 +192,26 @@ async fn a_registered_broker_is_found_by_clients_of_every_version() {
 }
 
 #[tokio::test]
-async fn an_unknown_topic_and_an_unknown_code_are_refused_in_the_reference_words() {
+async fn unknown_topic_and_unknown_code_are_rejected_with_java_remarks() {
     let server = Server::start("").await;
     let client = server.client().await;
-    let response = ask(&client, RequestCode::GET_ROUTEINFO_BY_TOPIC, &[("topic", "T9")]).await;
-    let (code, words) = refusal(&response);
+    let response = send(&client, RequestCode::GET_ROUTEINFO_BY_TOPIC, &[("topic", "T9")]).await;
+    let (code, remark) = code_and_remark(&response);
     assert_eq!(code, 17);
-    assert!(words.starts_with("No topic route info in name server for the topic: T9\n"), "{words}");
-    assert!(words.contains(ROUTES_COME_IN), "brokers may not have had the time to register: {words}");
+    assert!(remark.starts_with("No topic route info in name server for the topic: T9\n"), "{remark}");
+    assert!(remark.contains(REGISTRATION_PENDING), "brokers may not have had the time to register: {remark}");
 
     tokio::time::pause();
     tokio::time::advance(Duration::from_secs(3)).await;
     tokio::time::resume();
-    let response = ask(&client, RequestCode::GET_ROUTEINFO_BY_TOPIC, &[("topic", "T9")]).await;
+    let response = send(&client, RequestCode::GET_ROUTEINFO_BY_TOPIC, &[("topic", "T9")]).await;
     let wanted = "No topic route info in name server for the topic: T9\nSee \
                   https://rocketmq.apache.org/docs/bestPractice/06FAQ for further details.";
-    assert_eq!(refusal(&response), (17, wanted));
-    let response = ask(&client, RequestCode::SEND_MESSAGE, &[]).await;
-    assert_eq!(refusal(&response), (3, " request type 10 not supported"));
-    let response = ask(&client, RequestCode::GET_ROUTEINFO_BY_TOPIC, &[]).await;
-    assert_eq!(refusal(&response), (1, "the custom field <topic> is null"));
+    assert_eq!(code_and_remark(&response), (17, wanted));
+    let response = send(&client, RequestCode::SEND_MESSAGE, &[]).await;
+    assert_eq!(code_and_remark(&response), (3, " request type 10 not supported"));
+    let response = send(&client, RequestCode::GET_ROUTEINFO_BY_TOPIC, &[]).await;
+    assert_eq!(code_and_remark(&response), (1, "the custom field <topic> is null"));
     server.stop().await;
 }
 
@@ -256,7 +257,7 @@ async fn unregister(client: &Client, name: &'static str, addr: &'static str) {
 }
 
 #[tokio::test]
-async fn a_broker_that_was_replaced_does_not_take_its_successor_along() {
+async fn replaced_broker_does_not_unregister_its_successor() {
     let server = Server::start("").await;
     let (client, old, new) = (server.client().await, server.client().await, server.client().await);
     register(&old, "a", 0, "a0:1").await;
@@ -270,7 +271,7 @@ async fn a_broker_that_was_replaced_does_not_take_its_successor_along() {
 }
 
 #[tokio::test]
-async fn a_broker_whose_predecessor_was_the_last_to_register_is_made_to_do_it_again() {
+async fn broker_is_disconnected_when_its_predecessor_registers_last_and_unregisters() {
     let server = Server::start("").await;
     let (client, old, new) = (server.client().await, server.client().await, server.client().await);
     register(&new, "a", 0, "a0:1").await;
@@ -299,7 +300,7 @@ async fn a_silent_broker_expires_and_its_connection_is_closed() {
 }
 
 #[tokio::test]
-async fn every_form_of_the_register_body_is_understood_and_a_wrong_checksum_refused() {
+async fn all_register_body_formats_are_accepted_and_a_wrong_checksum_is_rejected() {
     let server = Server::start("").await;
     let client = server.client().await;
     let body = topics(&["T1", "T2"]);
@@ -314,13 +315,13 @@ async fn every_form_of_the_register_body_is_understood_and_a_wrong_checksum_refu
 
     let wrong = RegisterBroker { body_crc32: 77, ..broker("b", 0, "b0:1") };
     let response = call(&client, RequestCode::REGISTER_BROKER, &wrong, &plain).await;
-    assert_eq!(refusal(&response), (1, "crc32 not match"));
+    assert_eq!(code_and_remark(&response), (1, "crc32 not match"));
     let garbage = call(&client, RequestCode::REGISTER_BROKER, &broker("b", 0, "b0:1"), b"{oops").await;
     assert_eq!(garbage.code, ResponseCode::SYSTEM_ERROR);
     assert!(garbage.remark.unwrap().starts_with("Failed to decode RegisterBrokerBody: "));
     let single =
         call(&client, RequestCode::REGISTER_BROKER, &broker("b", 0, "b0:1"), &topics(&["T1"]).encode()).await;
-    assert_eq!(refusal(&single), (1, "register broker failed"));
+    assert_eq!(code_and_remark(&single), (1, "register broker failed"));
     assert_eq!(route(&client, "T1").await.unwrap().queue_datas.len(), 1);
 
     // Very old brokers send only their topics.
@@ -337,11 +338,11 @@ async fn every_form_of_the_register_body_is_understood_and_a_wrong_checksum_refu
 }
 
 #[tokio::test]
-async fn a_slave_is_told_its_masters_addresses_and_every_broker_the_order_configuration() {
+async fn registration_returns_the_master_addresses_and_the_order_configuration() {
     let server = Server::start("orderMessageEnable=true\n").await;
     let client = server.client().await;
     let put = [("namespace", "ORDER_TOPIC_CONFIG"), ("key", "T1"), ("value", "a:4")];
-    assert_eq!(ask(&client, RequestCode::PUT_KV_CONFIG, &put).await.code, ResponseCode::SUCCESS);
+    assert_eq!(send(&client, RequestCode::PUT_KV_CONFIG, &put).await.code, ResponseCode::SUCCESS);
     let body = topics(&["T1", "T2"]).encode();
     let master = call(&client, RequestCode::REGISTER_BROKER, &broker("a", 0, "a0:1"), &body).await;
     assert_eq!((master.field("masterAddr"), master.field("haServerAddr")), (None, None));
@@ -358,7 +359,7 @@ async fn a_slave_is_told_its_masters_addresses_and_every_broker_the_order_config
 }
 
 #[tokio::test]
-async fn data_versions_are_compared_and_heartbeats_and_departures_answered() {
+async fn data_version_query_heartbeat_and_unregister_are_served() {
     let server = Server::start("").await;
     let client = server.client().await;
     register(&client, "a", 0, "a0:1").await;
@@ -370,8 +371,8 @@ async fn data_versions_are_compared_and_heartbeats_and_departures_answered() {
     };
     assert_eq!(query(version(1)).await, (Some("false".to_owned()), Some(version(1))));
     assert_eq!(query(version(2)).await, (Some("true".to_owned()), Some(version(1))));
-    assert_eq!(ask(&client, RequestCode::BROKER_HEARTBEAT, &identity).await.code, ResponseCode::SUCCESS);
-    assert_eq!(ask(&client, RequestCode::UNREGISTER_BROKER, &identity).await.code, ResponseCode::SUCCESS);
+    assert_eq!(send(&client, RequestCode::BROKER_HEARTBEAT, &identity).await.code, ResponseCode::SUCCESS);
+    assert_eq!(send(&client, RequestCode::UNREGISTER_BROKER, &identity).await.code, ResponseCode::SUCCESS);
     assert_eq!(query(version(1)).await, (Some("true".to_owned()), None));
     assert_eq!(route(&client, "T1").await, None);
     server.stop().await;
@@ -382,20 +383,20 @@ async fn tools_list_and_change_brokers_and_topics() {
     let server = Server::start("").await;
     let client = server.client().await;
     register(&client, "a", 0, "a0:1").await;
-    let clusters = ask(&client, RequestCode::GET_BROKER_CLUSTER_INFO, &[]).await;
+    let clusters = send(&client, RequestCode::GET_BROKER_CLUSTER_INFO, &[]).await;
     assert_eq!(
         String::from_utf8(clusters.body.to_vec()).unwrap(),
         r#"{"brokerAddrTable":{"a":{"brokerAddrs":{0:"a0:1"},"brokerName":"a","cluster":"C","enableActingMaster":false}},"clusterAddrTable":{"C":["a"]}}"#
     );
     assert!(ClusterInfo::decode(&clusters.body).is_ok());
     let group =
-        ask(&client, RequestCode::GET_BROKER_MEMBER_GROUP, &[("clusterName", "C"), ("brokerName", "a")])
+        send(&client, RequestCode::GET_BROKER_MEMBER_GROUP, &[("clusterName", "C"), ("brokerName", "a")])
             .await;
-    let group = BrokerMemberGroupAnswer::decode(&group.body).unwrap().broker_member_group;
+    let group = BrokerMemberGroupResponse::decode(&group.body).unwrap().broker_member_group;
     assert_eq!(group.broker_addrs, BTreeMap::from([(0, "a0:1".to_owned())]));
 
     let list = async |code, fields: &[(&str, &str)]| {
-        let response = ask(&client, code, fields).await;
+        let response = send(&client, code, fields).await;
         String::from_utf8(response.body.to_vec()).unwrap()
     };
     assert_eq!(
@@ -418,9 +419,9 @@ async fn tools_list_and_change_brokers_and_topics() {
     }
 
     let perm = async || route(&client, "T1").await.unwrap().queue_datas[0].perm;
-    let wiped = ask(&client, RequestCode::WIPE_WRITE_PERM_OF_BROKER, &[("brokerName", "a")]).await;
+    let wiped = send(&client, RequestCode::WIPE_WRITE_PERM_OF_BROKER, &[("brokerName", "a")]).await;
     assert_eq!((wiped.field("wipeTopicCount").as_deref(), perm().await), (Some("2"), 4));
-    let added = ask(&client, RequestCode::ADD_WRITE_PERM_OF_BROKER, &[("brokerName", "a")]).await;
+    let added = send(&client, RequestCode::ADD_WRITE_PERM_OF_BROKER, &[("brokerName", "a")]).await;
     assert_eq!((added.field("addTopicCount").as_deref(), perm().await), (Some("2"), 6));
 
     let queue = QueueData { broker_name: "a".to_owned(), perm: 6, ..QueueData::default() };
@@ -428,9 +429,9 @@ async fn tools_list_and_change_brokers_and_topics() {
     let fields = [("topic", "T7")];
     call(&client, RequestCode::REGISTER_TOPIC_IN_NAMESRV, &Fields(&fields), &by_hand.encode()).await;
     assert!(route(&client, "T7").await.is_some());
-    ask(&client, RequestCode::DELETE_TOPIC_IN_NAMESRV, &[("topic", "T7"), ("clusterName", "D")]).await;
+    send(&client, RequestCode::DELETE_TOPIC_IN_NAMESRV, &[("topic", "T7"), ("clusterName", "D")]).await;
     assert!(route(&client, "T7").await.is_some());
-    ask(&client, RequestCode::DELETE_TOPIC_IN_NAMESRV, &fields).await;
+    send(&client, RequestCode::DELETE_TOPIC_IN_NAMESRV, &fields).await;
     assert!(route(&client, "T7").await.is_none());
     server.stop().await;
 }
@@ -440,25 +441,25 @@ async fn the_kv_configuration_survives_a_restart() {
     let server = Server::start("").await;
     let client = server.client().await;
     let item = [("namespace", "n"), ("key", "k"), ("value", "v")];
-    assert_eq!(ask(&client, RequestCode::PUT_KV_CONFIG, &item).await.code, ResponseCode::SUCCESS);
-    let nowhere = ask(&client, RequestCode::PUT_KV_CONFIG, &item[1..]).await;
-    assert_eq!(refusal(&nowhere), (1, "namespace or key is null"));
-    let nothing = ask(&client, RequestCode::PUT_KV_CONFIG, &item[..2]).await;
-    assert_eq!(refusal(&nothing), (1, "the custom field <value> is null"));
+    assert_eq!(send(&client, RequestCode::PUT_KV_CONFIG, &item).await.code, ResponseCode::SUCCESS);
+    let nowhere = send(&client, RequestCode::PUT_KV_CONFIG, &item[1..]).await;
+    assert_eq!(code_and_remark(&nowhere), (1, "namespace or key is null"));
+    let nothing = send(&client, RequestCode::PUT_KV_CONFIG, &item[..2]).await;
+    assert_eq!(code_and_remark(&nothing), (1, "the custom field <value> is null"));
 
     let server = Server::start_in(server.stop().await, "").await;
     let client = server.client().await;
     assert_eq!(
-        ask(&client, RequestCode::GET_KV_CONFIG, &item[..2]).await.field("value").as_deref(),
+        send(&client, RequestCode::GET_KV_CONFIG, &item[..2]).await.field("value").as_deref(),
         Some("v")
     );
-    let list = ask(&client, RequestCode::GET_KVLIST_BY_NAMESPACE, &item[..1]).await;
+    let list = send(&client, RequestCode::GET_KVLIST_BY_NAMESPACE, &item[..1]).await;
     assert_eq!(list.body, r#"{"table":{"k":"v"}}"#);
-    assert_eq!(ask(&client, RequestCode::DELETE_KV_CONFIG, &item[..2]).await.code, ResponseCode::SUCCESS);
-    let gone = ask(&client, RequestCode::GET_KV_CONFIG, &item[..2]).await;
-    assert_eq!(refusal(&gone), (22, "No config item, Namespace: n Key: k"));
-    let gone = ask(&client, RequestCode::GET_KVLIST_BY_NAMESPACE, &[("namespace", "m")]).await;
-    assert_eq!(refusal(&gone), (22, "No config item, Namespace: m"));
+    assert_eq!(send(&client, RequestCode::DELETE_KV_CONFIG, &item[..2]).await.code, ResponseCode::SUCCESS);
+    let gone = send(&client, RequestCode::GET_KV_CONFIG, &item[..2]).await;
+    assert_eq!(code_and_remark(&gone), (22, "No config item, Namespace: n Key: k"));
+    let gone = send(&client, RequestCode::GET_KVLIST_BY_NAMESPACE, &[("namespace", "m")]).await;
+    assert_eq!(code_and_remark(&gone), (22, "No config item, Namespace: m"));
     server.stop().await;
 }
 
@@ -469,19 +470,22 @@ async fn a_name_server_that_lost_its_file_gets_the_kv_configuration_from_the_oth
     let item = |key| [("namespace", "ORDER_TOPIC_CONFIG"), ("key", key), ("value", "a:4")];
     for client in [&to_first, &to_second] {
         for key in ["kept", "deleted"] {
-            assert_eq!(ask(client, RequestCode::PUT_KV_CONFIG, &item(key)).await.code, ResponseCode::SUCCESS);
+            assert_eq!(
+                send(client, RequestCode::PUT_KV_CONFIG, &item(key)).await.code,
+                ResponseCode::SUCCESS
+            );
         }
     }
     // Each of these changes reaches only one of the servers.
-    ask(&to_first, RequestCode::DELETE_KV_CONFIG, &item("deleted")[..2]).await;
-    ask(&to_second, RequestCode::PUT_KV_CONFIG, &[("namespace", "other"), ("key", "k"), ("value", "v")])
+    send(&to_first, RequestCode::DELETE_KV_CONFIG, &item("deleted")[..2]).await;
+    send(&to_second, RequestCode::PUT_KV_CONFIG, &[("namespace", "other"), ("key", "k"), ("value", "v")])
         .await;
 
     let new = Server::start(&format!("namesrvAddr={};{}\n", first.addr, second.addr)).await;
     until(async || new.get("/readyz").await.starts_with("HTTP/1.1 200")).await;
     let client = new.client().await;
     let list = async |namespace| {
-        ask(&client, RequestCode::GET_KVLIST_BY_NAMESPACE, &[("namespace", namespace)]).await.body
+        send(&client, RequestCode::GET_KVLIST_BY_NAMESPACE, &[("namespace", namespace)]).await.body
     };
     assert_eq!(list("ORDER_TOPIC_CONFIG").await, r#"{"table":{"kept":"a:4"}}"#);
     assert_eq!(list("other").await, r#"{"table":{"k":"v"}}"#);
@@ -491,7 +495,7 @@ async fn a_name_server_that_lost_its_file_gets_the_kv_configuration_from_the_oth
 }
 
 #[tokio::test]
-async fn a_name_server_whose_others_are_silent_is_ready_in_time() {
+async fn name_server_becomes_ready_when_its_peers_do_not_respond() {
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let others = format!("namesrvAddr={}\nkvConfigWaitMillis=50\n", silent.local_addr().unwrap());
     let server = Server::start(&others).await;
@@ -500,10 +504,10 @@ async fn a_name_server_whose_others_are_silent_is_ready_in_time() {
 }
 
 #[tokio::test]
-async fn live_settings_take_effect_at_once_and_are_stored_and_others_are_refused() {
-    let folder = tempfile::tempdir().unwrap();
-    let store = folder.path().join("namesrv.properties");
-    let server = Server::start_in(folder, &format!("configStorePath={}\n", store.display())).await;
+async fn live_settings_apply_immediately_and_persist_and_others_are_rejected() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = dir.path().join("namesrv.properties");
+    let server = Server::start_in(dir, &format!("configStorePath={}\n", store.display())).await;
     let client = server.client().await;
     let update = async |text: &str| {
         call(&client, RequestCode::UPDATE_NAMESRV_CONFIG, &NoFields, text.as_bytes()).await
@@ -514,11 +518,14 @@ async fn live_settings_take_effect_at_once_and_are_stored_and_others_are_refused
         (RequestCode::GET_TOPICS_BY_CLUSTER, vec![("cluster", "C")]),
         (RequestCode::GET_UNIT_TOPIC_LIST, vec![]),
     ] {
-        assert_eq!(refusal(&ask(&client, code, &fields).await), (1, "disable"));
+        assert_eq!(code_and_remark(&send(&client, code, &fields).await), (1, "disable"));
     }
     assert!(std::fs::read_to_string(&store).unwrap().contains("enableTopicList=false\n"));
 
-    assert_eq!(refusal(&update("kvConfigPath=/tmp/x\n").await), (16, "Can not update config in black list."));
+    assert_eq!(
+        code_and_remark(&update("kvConfigPath=/tmp/x\n").await),
+        (16, "Can not update config in black list.")
+    );
     let restart = update("enableTopicList=true\nlistenPort=1\n").await;
     assert_eq!(restart.code, ResponseCode::SYSTEM_ERROR);
     assert!(
@@ -531,19 +538,19 @@ async fn live_settings_take_effect_at_once_and_are_stored_and_others_are_refused
             .unwrap()
             .starts_with("enableTopicList=maybe: allowed is")
     );
-    let shown = ask(&client, RequestCode::GET_NAMESRV_CONFIG, &[]).await;
+    let shown = send(&client, RequestCode::GET_NAMESRV_CONFIG, &[]).await;
     let shown = String::from_utf8(shown.body.to_vec()).unwrap();
     assert!(shown.contains("listenPort=9876\n") && shown.contains("enableTopicList=false\n"), "{shown}");
     server.stop().await;
 }
 
 #[tokio::test]
-async fn routes_wait_for_brokers_when_the_settings_say_so() {
+async fn routes_wait_for_brokers_when_configured() {
     let server = Server::start("needWaitForService=true\n").await;
     let client = server.client().await;
     register(&client, "a", 0, "a0:1").await;
-    let early = ask(&client, RequestCode::GET_ROUTEINFO_BY_TOPIC, &[("topic", "T1")]).await;
-    assert_eq!(refusal(&early), (1, "name server not ready"));
+    let early = send(&client, RequestCode::GET_ROUTEINFO_BY_TOPIC, &[("topic", "T1")]).await;
+    assert_eq!(code_and_remark(&early), (1, "name server not ready"));
     call(&client, RequestCode::UPDATE_NAMESRV_CONFIG, &NoFields, b"waitSecondsForService=0").await;
     assert!(route(&client, "T1").await.is_some());
     server.stop().await;
@@ -562,7 +569,7 @@ async fn a_client_of_one_zone_sees_that_zone() {
         [("true", "WEST", 1), ("false", "west", 2), ("true", " ", 2), ("true", "north", 0)]
     {
         let fields = [("topic", "T1"), ("__ZONE_MODE", mode), ("__ZONE_NAME", zone)];
-        let response = ask(&client, RequestCode::GET_ROUTEINFO_BY_TOPIC, &fields).await;
+        let response = send(&client, RequestCode::GET_ROUTEINFO_BY_TOPIC, &fields).await;
         let route = TopicRouteData::decode(&response.body).unwrap();
         assert_eq!((route.broker_datas.len(), route.queue_datas.len()), (groups, groups), "{mode} {zone}");
     }
@@ -570,7 +577,7 @@ async fn a_client_of_one_zone_sees_that_zone() {
 }
 
 #[tokio::test]
-async fn members_are_told_of_a_new_lowest_id() {
+async fn members_are_notified_of_a_new_lowest_id() {
     let server = Server::start("notifyMinBrokerIdChanged=true\n").await;
     let client = server.client().await;
     let member = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -578,7 +585,7 @@ async fn members_are_told_of_a_new_lowest_id() {
     register(&client, "a", 1, addr).await;
     register(&client, "a", 0, "127.0.0.1:1").await;
     let mut bytes = Vec::new();
-    let (mut stream, _) = tokio::time::timeout(CALL, member.accept()).await.unwrap().unwrap();
+    let (mut stream, _) = tokio::time::timeout(CALL_TIMEOUT, member.accept()).await.unwrap().unwrap();
     stream.read_to_end(&mut bytes).await.unwrap();
     let Decoded::Frame(frame, _) = frame::decode(&bytes) else { panic!("a whole frame") };
     assert_eq!((frame.header.code, frame.header.is_oneway()), (905, true));
@@ -600,7 +607,8 @@ async fn malformed_input_closes_that_connection_only() {
     ] {
         let mut stream = TcpStream::connect(server.addr).await.unwrap();
         stream.write_all(bytes).await.unwrap();
-        let closed = tokio::time::timeout(CALL, stream.read(&mut [0; 64])).await.expect("closed in time");
+        let closed =
+            tokio::time::timeout(CALL_TIMEOUT, stream.read(&mut [0; 64])).await.expect("closed in time");
         assert_eq!(closed.unwrap_or(0), 0, "{bytes:?}");
     }
     assert!(route(&client, "T1").await.is_some());
@@ -610,7 +618,7 @@ async fn malformed_input_closes_that_connection_only() {
 }
 
 #[tokio::test]
-async fn one_way_requests_are_carried_out_and_never_answered() {
+async fn oneway_requests_are_executed_without_a_response() {
     let server = Server::start("").await;
     let mut stream = TcpStream::connect(server.addr).await.unwrap();
     let mut bytes = Vec::new();
@@ -626,7 +634,7 @@ async fn one_way_requests_are_carried_out_and_never_answered() {
 }
 
 #[tokio::test]
-async fn health_and_metrics_tell_what_the_server_does() {
+async fn health_and_metrics_reflect_the_server_state() {
     let server = Server::start("").await;
     let client = server.client().await;
     register(&client, "a", 0, "a0:1").await;
@@ -648,7 +656,7 @@ async fn health_and_metrics_tell_what_the_server_does() {
 }
 
 #[tokio::test]
-async fn several_name_servers_know_nothing_of_each_other() {
+async fn name_servers_do_not_share_routes() {
     let (one, two) = (Server::start("").await, Server::start("").await);
     let (of_one, of_two) = (one.client().await, two.client().await);
     register(&of_one, "a", 0, "a0:1").await;
@@ -671,7 +679,7 @@ async fn register_at(client: &Client, listeners: &'static str) -> Response {
 }
 
 #[tokio::test]
-async fn clients_of_every_version_get_the_addresses_of_the_listener_they_came_by() {
+async fn clients_of_every_version_get_the_addresses_of_their_listener() {
     let server = Server::start(LISTENERS).await;
     let broker = server.client().await;
     let listeners = "internal=10.0.0.1:10911,external=mq.example.com:20911,other=192.0.2.7:30911";
@@ -679,8 +687,8 @@ async fn clients_of_every_version_get_the_addresses_of_the_listener_they_came_by
 
     for (port, addr) in [
         (server.addr, "10.0.0.1:10911"),
-        (server.further["external"], "mq.example.com:20911"),
-        (server.further["other"], "192.0.2.7:30911"),
+        (server.additional["external"], "mq.example.com:20911"),
+        (server.additional["other"], "192.0.2.7:30911"),
     ] {
         let mut stream = TcpStream::connect(port).await.unwrap();
         let queues = r#""filterServerTable":{},"queueDatas":[{"brokerName":"a","perm":6,"readQueueNums":16,"topicSysFlag":0,"writeQueueNums":16}]}"#;
@@ -690,29 +698,30 @@ async fn clients_of_every_version_get_the_addresses_of_the_listener_they_came_by
         let legacy = format!(r#"{{"brokerDatas":[{group}],{queues}"#);
         let standard = legacy.replace("{0:", "{\"0\":");
         let code = RequestCode::GET_ROUTEINFO_BY_TOPIC.0;
-        for (serialization, version, asks, wanted) in [
+        for (serialization, version, standard_only, wanted) in [
             (Serialization::Json, 393, false, &legacy),
             (Serialization::Binary, 400, false, &legacy),
             (Serialization::Json, 393, true, &standard),
             (Serialization::Binary, 479, false, &standard),
         ] {
             let head = CommandHead { version, ..CommandHead::request(serialization, code, version) };
-            let fields = [("topic", "T1"), ("acceptStandardJsonOnly", if asks { "true" } else { "false" })];
+            let fields =
+                [("topic", "T1"), ("acceptStandardJsonOnly", if standard_only { "true" } else { "false" })];
             let (code, body) = exchange(&mut stream, &head, &Fields(&fields), b"").await;
             assert_eq!((code, String::from_utf8(body).unwrap()), (0, wanted.clone()), "version {version}");
         }
-        let ask = async |stream: &mut TcpStream, code: RequestCode, fields: &[(&str, &str)]| {
+        let send = async |stream: &mut TcpStream, code: RequestCode, fields: &[(&str, &str)]| {
             let head = CommandHead::request(Serialization::Json, code.0, 9);
             String::from_utf8(exchange(stream, &head, &Fields(fields), b"").await.1).unwrap()
         };
         assert_eq!(
-            ask(&mut stream, RequestCode::GET_BROKER_CLUSTER_INFO, &[]).await,
+            send(&mut stream, RequestCode::GET_BROKER_CLUSTER_INFO, &[]).await,
             format!(r#"{{"brokerAddrTable":{{"a":{group}}},"clusterAddrTable":{{"C":["a"]}}}}"#)
         );
         let of_a = [("clusterName", "C"), ("brokerName", "a")];
-        let members = ask(&mut stream, RequestCode::GET_BROKER_MEMBER_GROUP, &of_a).await;
+        let members = send(&mut stream, RequestCode::GET_BROKER_MEMBER_GROUP, &of_a).await;
         assert!(members.contains(&format!(r#""brokerAddrs":{{0:"{addr}"}}"#)), "{members}");
-        let system = ask(&mut stream, RequestCode::GET_SYSTEM_TOPIC_LIST_FROM_NS, &[]).await;
+        let system = send(&mut stream, RequestCode::GET_SYSTEM_TOPIC_LIST_FROM_NS, &[]).await;
         assert_eq!(system, format!(r#"{{"brokerAddr":"{addr}","topicList":["C","a"]}}"#));
     }
     assert!(
@@ -722,13 +731,13 @@ async fn clients_of_every_version_get_the_addresses_of_the_listener_they_came_by
 }
 
 #[tokio::test]
-async fn a_changed_address_is_seen_at_once_and_brokers_without_one_are_seen_inside_only() {
+async fn address_changes_apply_immediately_and_brokers_without_one_are_internal_only() {
     let server = Server::start(LISTENERS).await;
     let (inside, outside) = (server.client().await, server.client_at("external").await);
     // Registers without listener addresses, like a Java broker or a cluster with one listener.
     register(&inside, "b", 0, "b0:1").await;
     assert_eq!(route(&inside, "T1").await.unwrap().queue_datas.len(), 1);
-    let nowhere = ask(&outside, RequestCode::GET_ROUTEINFO_BY_TOPIC, &[("topic", "T1")]).await;
+    let nowhere = send(&outside, RequestCode::GET_ROUTEINFO_BY_TOPIC, &[("topic", "T1")]).await;
     assert_eq!(nowhere.code, ResponseCode::TOPIC_NOT_EXIST);
 
     for addr in ["external=mq:1", "external=mq:2"] {
@@ -745,16 +754,16 @@ async fn a_changed_address_is_seen_at_once_and_brokers_without_one_are_seen_insi
 }
 
 #[tokio::test]
-async fn addresses_that_cannot_be_used_are_refused_in_words_and_change_nothing() {
+async fn invalid_listener_addresses_are_rejected_with_a_reason_and_change_nothing() {
     let server = Server::start(LISTENERS).await;
     let client = server.client().await;
     assert_eq!(register_at(&client, "external=mq:1").await.code, ResponseCode::SUCCESS);
-    for (listeners, words) in [
-        ("external=mq", "gantryListeners: `mq` of listener external is no host:port"),
+    for (listeners, remark) in [
+        ("external=mq", "gantryListeners: `mq` of listener external is not host:port"),
         ("a=h:1,b=h:1,c=h:1,d=h:1,e=h:1,f=h:1,g=h:1,h=h:1,i=h:1", "gantryListeners: more than 8 listeners"),
     ] {
         let refused = register_at(&client, listeners).await;
-        assert_eq!(refusal(&refused), (1, words));
+        assert_eq!(code_and_remark(&refused), (1, remark));
     }
     let outside = server.client_at("external").await;
     assert_eq!(route(&outside, "T1").await.unwrap().broker_datas[0].broker_addrs[&0], "mq:1");
@@ -762,16 +771,17 @@ async fn addresses_that_cannot_be_used_are_refused_in_words_and_change_nothing()
 }
 
 #[tokio::test]
-async fn a_starting_server_answers_but_is_not_ready_before_brokers_have_come_or_the_time_is_over() {
+async fn starting_server_serves_requests_but_is_not_ready_until_warm_up_ends() {
     let server = Server::start("warmUpMillis=600000\n").await;
     assert!(server.get("/startupz").await.starts_with("HTTP/1.1 200 "));
     assert!(server.get("/livez").await.starts_with("HTTP/1.1 200 "));
     let early = server.get("/readyz").await;
-    let words = "warming up: brokers registered so far: 0, waiting for more for 600 s at most (warmUpMillis)";
-    assert!(early.starts_with("HTTP/1.1 503 ") && early.contains(words), "{early}");
+    let reason =
+        "warming up: brokers registered so far: 0, waiting for more for 600 s at most (warmUpMillis)";
+    assert!(early.starts_with("HTTP/1.1 503 ") && early.contains(reason), "{early}");
     let client = server.client().await;
     register(&client, "a", 0, "a0:1").await;
-    assert!(route(&client, "T1").await.is_some(), "it answers whoever asks");
+    assert!(route(&client, "T1").await.is_some(), "it serves requests while warming up");
     until(async || server.get("/readyz").await.starts_with("HTTP/1.1 200 ")).await;
     server.stop().await;
 

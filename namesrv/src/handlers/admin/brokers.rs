@@ -1,6 +1,6 @@
 //! Handlers that list brokers and broker groups (106, 901) and change their write permission (205, 327).
 
-use protocol::bodies::broker_member_group::BrokerMemberGroupAnswer;
+use protocol::bodies::broker_member_group::BrokerMemberGroupResponse;
 use protocol::bodies::cluster_info::ClusterInfo;
 use protocol::requests::{AddWritePermReply, BrokerName, GetBrokerMemberGroup, WipeWritePermReply};
 use tracing::info;
@@ -18,14 +18,14 @@ pub fn member_group(
     server: &NameServer,
     listener: Option<&str>,
     request: &GetBrokerMemberGroup<'_>,
-) -> BrokerMemberGroupAnswer {
+) -> BrokerMemberGroupResponse {
     let (cluster, broker_name) = (&*request.cluster_name, &*request.broker_name);
     let routes = server.routes.read();
     let broker_member_group = match listener {
         Some(listener) => routes.member_group_at(listener, cluster, broker_name),
         None => routes.member_group(cluster, broker_name),
     };
-    BrokerMemberGroupAnswer { broker_member_group }
+    BrokerMemberGroupResponse { broker_member_group }
 }
 
 /// Handles WIPE_WRITE_PERM_OF_BROKER: clears the write permission on all topics of a broker group, until the group

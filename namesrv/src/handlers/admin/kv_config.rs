@@ -11,21 +11,22 @@ use crate::refusal::Refusal;
 ///
 /// # Errors
 /// [`ResponseError::KvChange`]. The old value is unchanged.
-pub fn put(server: &NameServer, request: &PutKvConfig<'_>) -> Result<(), Refusal> {
+pub fn put(server: &NameServer, request: &PutKvConfig<'_>) -> Result<(), ResponseError> {
     server.kv.put(&request.namespace, &request.key, &request.value)?;
     info!(namespace = %request.namespace, key = %request.key, "kv config put");
     Ok(())
 }
 
-/// 101.
+/// Handles GET_KV_CONFIG: returns one value.
 ///
 /// # Errors
-/// [`Refusal::NoConfigItem`]
-pub fn get(server: &NameServer, request: &KvConfigKey<'_>) -> Result<KvConfigReply<'static>, Refusal> {
-    let value = server.kv.get(&request.namespace, &request.key).ok_or_else(|| Refusal::NoConfigItem {
-        namespace: request.namespace.clone().into_owned(),
-        key: request.key.clone().into_owned(),
-    })?;
+/// [`ResponseError::NoConfigItem`]
+pub fn get(server: &NameServer, request: &KvConfigKey<'_>) -> Result<KvConfigReply<'static>, ResponseError> {
+    let value =
+        server.kv.get(&request.namespace, &request.key).ok_or_else(|| ResponseError::NoConfigItem {
+            namespace: request.namespace.clone().into_owned(),
+            key: request.key.clone().into_owned(),
+        })?;
     Ok(KvConfigReply { value: Some(value.into()) })
 }
 
@@ -34,7 +35,7 @@ pub fn get(server: &NameServer, request: &KvConfigKey<'_>) -> Result<KvConfigRep
 ///
 /// # Errors
 /// [`ResponseError::KvChange`]. The value is unchanged.
-pub fn delete(server: &NameServer, request: &KvConfigKey<'_>) -> Result<(), Refusal> {
+pub fn delete(server: &NameServer, request: &KvConfigKey<'_>) -> Result<(), ResponseError> {
     server.kv.delete(&request.namespace, &request.key)?;
     info!(namespace = %request.namespace, key = %request.key, "kv config deleted");
     Ok(())
@@ -42,15 +43,15 @@ pub fn delete(server: &NameServer, request: &KvConfigKey<'_>) -> Result<(), Refu
 
 /// Handles GET_KVLIST_BY_NAMESPACE from another Gantry name server: returns all namespaces, including deletion markers.
 #[must_use]
-pub fn whole(server: &NameServer) -> (KvNamespaceReply, Vec<u8>) {
-    (KvNamespaceReply { whole: Some(true) }, server.kv.whole())
+pub fn export(server: &NameServer) -> (KvNamespaceReply, Vec<u8>) {
+    (KvNamespaceReply { whole: Some(true) }, server.kv.export())
 }
 
 /// Handles GET_KVLIST_BY_NAMESPACE: returns all entries of a namespace.
 ///
 /// # Errors
 /// [`ResponseError::NoNamespace`]
-pub fn list(server: &NameServer, request: &KvNamespace<'_>) -> Result<KvTable, Refusal> {
-    let missing = || Refusal::NoNamespace(request.namespace.clone().into_owned());
+pub fn list(server: &NameServer, request: &KvNamespace<'_>) -> Result<KvTable, ResponseError> {
+    let missing = || ResponseError::NoNamespace(request.namespace.clone().into_owned());
     server.kv.namespace(&request.namespace).ok_or_else(missing)
 }

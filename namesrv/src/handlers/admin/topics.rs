@@ -13,9 +13,9 @@ use crate::routes::UnitTopics;
 ///
 /// # Errors
 /// [`ResponseError::Disabled`] if `enableAllTopicList=false`.
-pub fn all(server: &NameServer) -> Result<TopicList, Refusal> {
+pub fn all(server: &NameServer) -> Result<TopicList, ResponseError> {
     if !server.live().enable_all_topic_list {
-        return Err(Refusal::Disabled);
+        return Err(ResponseError::Disabled);
     }
     Ok(server.routes.read().all_topics())
 }
@@ -24,7 +24,7 @@ pub fn all(server: &NameServer) -> Result<TopicList, Refusal> {
 ///
 /// # Errors
 /// [`ResponseError::Disabled`] if `enableTopicList=false`.
-pub fn of_cluster(server: &NameServer, request: &ClusterName<'_>) -> Result<TopicList, Refusal> {
+pub fn of_cluster(server: &NameServer, request: &ClusterName<'_>) -> Result<TopicList, ResponseError> {
     listing_allowed(server)?;
     Ok(server.routes.read().topics_of_cluster(&request.cluster))
 }
@@ -40,7 +40,7 @@ pub fn system(server: &NameServer, listener: Option<&str>) -> TopicList {
 ///
 /// # Errors
 /// [`ResponseError::Disabled`] if `enableTopicList=false`.
-pub fn of_units(server: &NameServer, which: UnitTopics) -> Result<TopicList, Refusal> {
+pub fn of_units(server: &NameServer, which: UnitTopics) -> Result<TopicList, ResponseError> {
     listing_allowed(server)?;
     Ok(server.routes.read().unit_topics(which))
 }
@@ -48,7 +48,7 @@ pub fn of_units(server: &NameServer, which: UnitTopics) -> Result<TopicList, Ref
 /// Handles REGISTER_TOPIC_IN_NAMESRV: adds a topic's queues to the route table, if all of its brokers are known.
 pub fn register(server: &NameServer, request: &TopicName<'_>, route: TopicRouteData) {
     server.routes.write().register_topic(&request.topic, route.queue_datas);
-    info!(topic = %request.topic, "topic registered by hand");
+    info!(topic = %request.topic, "topic registered by an admin request");
 }
 
 /// Handles DELETE_TOPIC_IN_NAMESRV: removes a topic from the route table, in all clusters or in one. Brokers that still
@@ -59,6 +59,6 @@ pub fn delete(server: &NameServer, request: &DeleteTopicInNamesrv<'_>) {
     info!(topic = %request.topic, cluster, "topic deleted");
 }
 
-fn listing_allowed(server: &NameServer) -> Result<(), Refusal> {
-    if server.live().enable_topic_list { Ok(()) } else { Err(Refusal::Disabled) }
+fn listing_allowed(server: &NameServer) -> Result<(), ResponseError> {
+    if server.live().enable_topic_list { Ok(()) } else { Err(ResponseError::Disabled) }
 }
