@@ -2,28 +2,30 @@
 
 use std::sync::Arc;
 
-use daemon::admin::{ANSWER_WITHIN, Administered, Directed, OrderError};
+use daemon::admin::{AdminApi, CommandApi, CommandError, RESPONSE_TIMEOUT};
 
 use crate::controller::Controller;
-use crate::{orders, status};
+use crate::{admin_commands, status};
 
-impl Administered for Controller {
+impl AdminApi for Controller {
     fn status(&self) -> String {
-        serde_json::to_string(&status::of(self)).expect("plain data always has a JSON text")
+        serde_json::to_string(&status::of(self)).expect("the status serializes to JSON")
     }
 
     fn put_config(&self, text: &str) -> Result<String, String> {
-        Ok(format!("{{\"revision\":{}}}", self.settings.offer(text)?))
+        Ok(format!("{{\"revision\":{}}}", self.settings.apply(text)?))
     }
 }
 
-impl Directed for Controller {
+impl CommandApi for Controller {
     async fn changed(&self, after: u64) {
-        self.wait_for(ANSWER_WITHIN, || (*self.revision.borrow() != after).then_some(())).await;
+        self.wait_for(RESPONSE_TIMEOUT, || (*self.revision.borrow() != after).then_some(())).await;
     }
 
-    async fn order(self: Arc<Self>, body: &[u8]) -> Result<(), OrderError> {
-        let order = serde_json::from_slice(body).map_err(|e| OrderError::Unreadable(e.to_string()))?;
-        orders::carry_out(self, order).await.map_err(|refusal| OrderError::Refused(refusal.to_string()))
+    async fn execute(self: Arc<Self>, body: &[u8]) -> Result<(), CommandError> {
+        let command = serde_json::from_slice(body).map_err(|e| CommandError::Malformed(e.to_string()))?;
+        admin_commands::execute(self, command)
+            .await
+            .map_err(|error| CommandError::Rejected(error.to_string()))
     }
 }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use protocol::bodies::controller_status::Order;
+use protocol::bodies::controller_status::ControllerCommand;
 use protocol::bodies::failover::MemberId;
 use tracing::info;
 
@@ -15,39 +15,47 @@ use crate::refusal::Refusal;
 use crate::state::Command;
 
 /// How long to wait for a new leader or a new master to become ready.
-const READY_WITHIN: Duration = Duration::from_secs(3);
+const READY_TIMEOUT: Duration = Duration::from_secs(3);
 /// Includes a margin for a master that receives the switchover request just before it expires.
-const HAND_OVER_WITHIN: Duration = Duration::from_millis(SWITCHOVER_MS + 500);
-const MAX_IDENTITY: usize = 128;
+const HAND_OVER_TIMEOUT: Duration = Duration::from_millis(SWITCHOVER_MS + 500);
+const MAX_IDENTITY_LEN: usize = 128;
 
 /// Executes a command to completion, even if the caller stops waiting.
-pub async fn carry_out(controller: Arc<Controller>, order: Order) -> Result<(), Refusal> {
+pub async fn execute(controller: Arc<Controller>, command: ControllerCommand) -> Result<(), ResponseError> {
     let work = tokio::spawn(async move {
-        match order {
-            Order::Initialize { identity } => initialize(&controller, &identity).await,
-            Order::Switchover { group, from, to } => switch_over(&controller, &group, from, to).await,
-            Order::ElectUnclean { group, member } => elect_unclean(&controller, &group, member).await,
-            Order::Forget { group, member, store_id } => forget(&controller, group, member, store_id).await,
-            Order::ForgetGroup { group } => forget_group(&controller, group).await,
+        match command {
+            ControllerCommand::Initialize { identity } => initialize(&controller, &identity).await,
+            ControllerCommand::Switchover { group, from, to } => {
+                switch_over(&controller, &group, from, to).await
+            }
+            ControllerCommand::ElectUnclean { group, member } => {
+                elect_unclean(&controller, &group, member).await
+            }
+            ControllerCommand::Forget { group, member, store_id } => {
+                forget(&controller, group, member, store_id).await
+            }
+            ControllerCommand::ForgetGroup { group } => forget_group(&controller, group).await,
         }
     });
-    work.await.map_err(|e| Refusal::Invalid(format!("the order failed: {e}")))?
+    work.await.map_err(|e| ResponseError::Invalid(format!("the command failed: {e}")))?
 }
 
-async fn initialize(controller: &Controller, identity: &str) -> Result<(), Refusal> {
-    if !(1..=MAX_IDENTITY).contains(&identity.len()) {
-        return Err(Refusal::Invalid(format!(
-            "the identity has {} bytes; allowed is 1 to {MAX_IDENTITY}",
+async fn initialize(controller: &Controller, identity: &str) -> Result<(), ResponseError> {
+    if !(1..=MAX_IDENTITY_LEN).contains(&identity.len()) {
+        return Err(ResponseError::Invalid(format!(
+            "the identity has {} bytes; it must have 1 to {MAX_IDENTITY_LEN}",
             identity.len()
         )));
     }
-    if controller.settings.are_missing() {
-        return Err(Refusal::Invalid("the live settings have not come yet; ask again".to_owned()));
+    if controller.settings.awaits_live() {
+        return Err(ResponseError::Invalid(
+            "the live settings have not been received yet; try again".to_owned(),
+        ));
     }
     let was_empty = controller.node.identity().is_none();
-    controller.node.initialize(identity).await.map_err(Refusal::Invalid)?;
+    controller.node.initialize(identity).await.map_err(ResponseError::Invalid)?;
     if was_empty {
-        controller.wait_for(READY_WITHIN, || controller.check_leads().ok()).await;
+        controller.wait_for(READY_TIMEOUT, || controller.check_leader().ok()).await;
     }
     Ok(())
 }
@@ -57,8 +65,8 @@ async fn switch_over(
     group: &str,
     from: Option<MemberId>,
     to: Option<MemberId>,
-) -> Result<(), Refusal> {
-    let asked = controller.with_group(group, |liveness, view| {
+) -> Result<(), ResponseError> {
+    let requested = controller.with_group(group, |liveness, view| {
         let Some(master) = view.group.master().filter(|master| liveness.alive(view, *master).is_some())
         else {
             return Err(format!("{group} has no master that could hand over; wait until one is elected"));
@@ -71,32 +79,34 @@ async fn switch_over(
         controller.notify(liveness, view.group);
         Ok(Some((view.group.state.epoch, master, target)))
     });
-    let Some((epoch, old, target)) = asked?.map_err(Refusal::NotElected)? else { return Ok(()) };
+    let Some((epoch, old, target)) = requested?.map_err(ResponseError::NotElected)? else { return Ok(()) };
     info!(group, from = old, to = target, "switchover requested");
 
     let successor =
         || controller.node.state().groups.get(group).filter(|it| it.state.epoch > epoch)?.master();
     let writable =
         || controller.with_group(group, |liveness, view| liveness.is_writable(view).then_some(())).ok()?;
-    let why = match controller.wait_for(HAND_OVER_WITHIN, successor).await {
+    let why = match controller.wait_for(HAND_OVER_TIMEOUT, successor).await {
         None => format!(
-            "member {old} has not handed over to member {target} within {HAND_OVER_WITHIN:?}; try again"
+            "member {old} has not handed over to member {target} within {HAND_OVER_TIMEOUT:?}; try again"
         ),
         Some(new) if new == old || to.is_some_and(|to| to != new) => {
             format!("member {new} was elected instead of member {target}; try again")
         }
-        Some(new) => match controller.wait_for(READY_WITHIN, writable).await {
+        Some(new) => match controller.wait_for(READY_TIMEOUT, writable).await {
             Some(()) => return Ok(()),
             None => {
-                format!("member {new} is elected, but cannot acknowledge after {READY_WITHIN:?}; see its log")
+                format!(
+                    "member {new} is elected, but cannot acknowledge after {READY_TIMEOUT:?}; see its log"
+                )
             }
         },
     };
-    controller.check_leads()?;
-    Err(Refusal::NotElected(format!("switchover of {group}: {why}")))
+    controller.check_leader()?;
+    Err(ResponseError::NotElected(format!("switchover of {group}: {why}")))
 }
 
-async fn elect_unclean(controller: &Controller, group: &str, member: MemberId) -> Result<(), Refusal> {
+async fn elect_unclean(controller: &Controller, group: &str, member: MemberId) -> Result<(), ResponseError> {
     let decided = controller.with_group(group, |liveness, view| {
         if view.group.master() == Some(member) {
             return Ok(None);
@@ -109,7 +119,7 @@ async fn elect_unclean(controller: &Controller, group: &str, member: MemberId) -
         }
         election::unclean(liveness, view, member).map(Some)
     });
-    match decided?.map_err(Refusal::NotElected)? {
+    match decided?.map_err(ResponseError::NotElected)? {
         Some(elect) => controller.elect(elect).await,
         None => Ok(()),
     }
@@ -120,33 +130,33 @@ async fn forget(
     group: String,
     member: MemberId,
     store_id: String,
-) -> Result<(), Refusal> {
-    controller.check_leads()?;
+) -> Result<(), ResponseError> {
+    controller.check_leader()?;
     controller
         .node
         .propose(Command::Forget { group: group.clone(), member, store_id: store_id.clone() })
         .await?;
-    info!(group, member, store_id, "member forgotten");
+    info!(group, member, store_id, "member removed");
     Ok(())
 }
 
-async fn forget_group(controller: &Controller, group: String) -> Result<(), Refusal> {
+async fn forget_group(controller: &Controller, group: String) -> Result<(), ResponseError> {
     let found = controller.with_group(&group, |liveness, view| {
-        let present = view.group.members.keys().copied().find(|member| !liveness.is_gone(view, *member));
+        let present = view.group.members.keys().copied().find(|member| !liveness.is_down(view, *member));
         (view.group.state.version, present)
     });
     match found {
         Ok((version, None)) => {
             controller.node.propose(Command::ForgetGroup { group: group.clone(), version }).await?;
-            info!(group, "group forgotten");
+            info!(group, "broker group removed");
             Ok(())
         }
-        Ok((_, Some(member))) => Err(still_there(&group, member)),
-        Err(Refusal::NoGroup(_)) => Ok(()),
-        Err(refusal) => Err(refusal),
+        Ok((_, Some(member))) => Err(member_alive_error(&group, member)),
+        Err(ResponseError::NoGroup(_)) => Ok(()),
+        Err(error) => Err(error),
     }
 }
 
-pub fn still_there(group: &str, member: MemberId) -> Refusal {
-    Refusal::NotForgotten(format!("member {member} of {group} may be alive; stop it, then ask again"))
+pub fn member_alive_error(group: &str, member: MemberId) -> ResponseError {
+    ResponseError::NotForgotten(format!("member {member} of {group} may be alive; stop it, then try again"))
 }

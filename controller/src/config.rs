@@ -179,14 +179,14 @@ fn word<T: PartialEq>(words: &[(&str, T)], value: T) -> String {
     words.iter().find(|(_, meant)| *meant == value).map_or("", |(word, _)| word).to_owned()
 }
 
-fn address(text: &str) -> Option<String> {
+fn parse_address(text: &str) -> Option<String> {
     let (host, port) = text.rsplit_once(':')?;
     (!host.is_empty() && port.parse::<u16>().is_ok_and(|port| port > 0)).then(|| text.to_owned())
 }
 
-fn peers(text: &str) -> Option<Vec<String>> {
+fn parse_peers(text: &str) -> Option<Vec<String>> {
     let listed = text.split(';').map(str::trim).filter(|peer| !peer.is_empty());
-    let all: Vec<String> = listed.map(address).collect::<Option<_>>()?;
+    let all: Vec<String> = listed.map(parse_address).collect::<Option<_>>()?;
     (all.len() <= MAX_PEERS && BTreeSet::from_iter(&all).len() == all.len()).then_some(all)
 }
 
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_that_clash_are_refused_by_name() {
+    fn conflicting_settings_are_rejected_by_name() {
         for line in [
             "minInSyncReplicas=3",
             "leaseDurationMillis=500",

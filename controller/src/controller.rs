@@ -21,33 +21,33 @@ use crate::settings::Settings;
 use crate::state::{Command, Elect, Group};
 
 /// On shutdown, a leader keeps running until the broker groups have been unchanged for this long.
-const QUIET: Duration = Duration::from_millis(1500);
+const SHUTDOWN_QUIET_PERIOD: Duration = Duration::from_millis(1500);
 /// Upper limit for how long a leader delays its shutdown.
-const LONGEST_RETIREMENT: Duration = Duration::from_secs(8);
+const MAX_SHUTDOWN_DELAY: Duration = Duration::from_secs(8);
 
 pub struct Controller {
     pub settings: Arc<Settings>,
     pub node: Node,
     /// Wakes the leader loop.
-    pub news: Notify,
+    pub wakeup: Notify,
     /// The `revision` field of the status. Incremented when the leader loop sees a change.
     pub revision: watch::Sender<u64>,
     /// Number of master elections that this process has committed, by cause.
     pub elections: Mutex<BTreeMap<String, u64>>,
     /// Connections that have sent heartbeats, by connection id.
     pub brokers: Mutex<BTreeMap<u64, Arc<Mailbox>>>,
-    tenure: Mutex<Option<Tenure>>,
+    leader_state: Mutex<Option<LeaderState>>,
     started: Instant,
 }
 
 /// State that is valid for one Raft term as the leader.
-struct Tenure {
+struct LeaderState {
     term: u64,
     /// The last log index when the term began. Until it is applied, the local state may be older than what brokers have
     /// received.
-    inherited_index: u64,
+    term_start_index: u64,
     /// When this leader first became able to make decisions.
-    since_ms: Option<u64>,
+    ready_since_ms: Option<u64>,
     groups: BTreeMap<String, Liveness>,
 }
 
@@ -56,12 +56,12 @@ impl Controller {
         Controller {
             settings,
             node,
-            news: Notify::new(),
+            wakeup: Notify::new(),
             // Seeded from the clock, so that a revision of another process is not mistaken for one of this process.
             revision: watch::Sender::new(wall_ms()),
             elections: Mutex::default(),
             brokers: Mutex::default(),
-            tenure: Mutex::default(),
+            leader_state: Mutex::default(),
             started: Instant::now(),
         }
     }
@@ -72,7 +72,7 @@ impl Controller {
 
     /// Succeeds if this controller is the leader, has applied all entries of earlier terms, and is in contact with a
     /// majority.
-    pub fn check_leads(&self) -> Result<(), Refusal> {
+    pub fn check_leader(&self) -> Result<(), ResponseError> {
         self.as_leader(|_, _| ())
     }
 
@@ -82,14 +82,14 @@ impl Controller {
         &self,
         name: &str,
         decide: impl FnOnce(&mut Liveness, View<'_>) -> T,
-    ) -> Result<T, Refusal> {
-        self.as_leader(|groups, since_ms| {
+    ) -> Result<T, ResponseError> {
+        self.as_leader(|groups, ready_since_ms| {
             let state = self.node.state();
             if groups.len() > state.groups.len() {
                 groups.retain(|name, _| state.groups.contains_key(name));
             }
-            let group = state.groups.get(name).ok_or_else(|| Refusal::NoGroup(name.to_owned()))?;
-            let liveness = groups.entry(name.to_owned()).or_insert_with(|| Liveness::new(since_ms));
+            let group = state.groups.get(name).ok_or_else(|| ResponseError::NoGroup(name.to_owned()))?;
+            let liveness = groups.entry(name.to_owned()).or_insert_with(|| Liveness::new(ready_since_ms));
             Ok(decide(liveness, View { group, policy: self.settings.live().policy, now: self.now() }))
         })?
     }
@@ -97,28 +97,28 @@ impl Controller {
     fn as_leader<T>(
         &self,
         work: impl FnOnce(&mut BTreeMap<String, Liveness>, u64) -> T,
-    ) -> Result<T, Refusal> {
-        let mut tenure = self.tenure.lock();
-        let standing = self.node.standing();
-        tenure.take_if(|tenure| !standing.is_leader || tenure.term != standing.term);
+    ) -> Result<T, ResponseError> {
+        let mut leader_state = self.leader_state.lock();
+        let raft = self.node.raft_status();
+        leader_state.take_if(|leader_state| !raft.is_leader || leader_state.term != raft.term);
         // Until the live settings arrive, decisions would be based on default timeouts and replica counts.
-        if !standing.is_leader || self.settings.are_missing() {
+        if !raft.is_leader || self.settings.awaits_live() {
             return Err(self.node.not_leader());
         }
-        let tenure = tenure.get_or_insert_with(|| Tenure {
-            term: standing.term,
-            inherited_index: standing.last_index,
-            since_ms: None,
+        let leader_state = leader_state.get_or_insert_with(|| LeaderState {
+            term: raft.term,
+            term_start_index: raft.last_index,
+            ready_since_ms: None,
             groups: BTreeMap::new(),
         });
-        if standing.applied_index < tenure.inherited_index || standing.quorum_age >= PEER_SILENCE {
+        if raft.applied_index < leader_state.term_start_index || raft.quorum_age >= PEER_TIMEOUT {
             return Err(self.node.not_leader());
         }
-        Ok(work(&mut tenure.groups, *tenure.since_ms.get_or_insert(self.now().ms)))
+        Ok(work(&mut leader_state.groups, *leader_state.ready_since_ms.get_or_insert(self.now().ms)))
     }
 
     /// Commits the result of a master election through Raft.
-    pub async fn elect(&self, elect: Elect) -> Result<(), Refusal> {
+    pub async fn elect(&self, elect: Elect) -> Result<(), ResponseError> {
         self.node.propose(Command::Elect(elect.clone())).await?;
         let Elect { group, epoch, master, set, failover, .. } = elect;
         let (cause, possible_loss) =
@@ -138,7 +138,7 @@ impl Controller {
     pub fn notify(&self, liveness: &Liveness, group: &Group) {
         let brokers = self.brokers.lock();
         let connections =
-            group.members.keys().filter_map(|member| liveness.heard(group, *member)?.connection);
+            group.members.keys().filter_map(|member| liveness.last_heartbeat(group, *member)?.connection);
         for mailbox in connections.filter_map(|connection| brokers.get(&connection)) {
             mailbox.send(encode_notification);
         }
@@ -148,30 +148,31 @@ impl Controller {
         if self.brokers.lock().remove(&connection).is_none() {
             return;
         }
-        if let Some(tenure) = &mut *self.tenure.lock() {
-            tenure.groups.values_mut().for_each(|liveness| liveness.on_close(connection));
+        if let Some(leader_state) = &mut *self.leader_state.lock() {
+            leader_state.groups.values_mut().for_each(|liveness| liveness.on_close(connection));
         }
-        self.news.notify_one();
+        self.wakeup.notify_one();
     }
 
     /// Waits until it is safe to stop this controller. A node drain stops masters at the same time. If a new master was
     /// elected but not notified, its group would have no master until the other controllers elect a leader.
-    pub async fn retire(&self) {
+    pub async fn wait_until_safe_to_stop(&self) {
         let mut changes = self.revision.subscribe();
-        let is_needed = || self.check_leads().is_ok() && !self.brokers.lock().is_empty();
-        let settled = async { while is_needed() && timeout(QUIET, changes.changed()).await.is_ok() {} };
-        let _ = timeout(LONGEST_RETIREMENT, settled).await;
+        let is_needed = || self.check_leader().is_ok() && !self.brokers.lock().is_empty();
+        let settled =
+            async { while is_needed() && timeout(SHUTDOWN_QUIET_PERIOD, changes.changed()).await.is_ok() {} };
+        let _ = timeout(MAX_SHUTDOWN_DELAY, settled).await;
     }
 
     /// Calls `check` after every change of the revision, until it returns `Some` or the time is up.
-    pub async fn wait_for<T>(&self, within: Duration, mut look: impl FnMut() -> Option<T>) -> Option<T> {
-        let (mut changes, deadline) = (self.revision.subscribe(), tokio::time::Instant::now() + within);
+    pub async fn wait_for<T>(&self, max_wait: Duration, mut check: impl FnMut() -> Option<T>) -> Option<T> {
+        let (mut changes, deadline) = (self.revision.subscribe(), tokio::time::Instant::now() + max_wait);
         loop {
-            if let Some(found) = look() {
+            if let Some(found) = check() {
                 return Some(found);
             }
             if tokio::time::timeout_at(deadline, changes.changed()).await.is_err() {
-                return look();
+                return check();
             }
         }
     }

@@ -14,7 +14,7 @@ use crate::liveness::{LEASE_QUORUM_MS, Liveness, View};
 use crate::state::Elect;
 
 /// How long an election waits for the candidates to report their final log ends.
-const LOG_ENDS_MS: u64 = 50;
+const LOG_ENDS_WAIT_MS: u64 = 50;
 /// How long an unfit master gets to hand over before it is replaced. A handover fails no sends.
 const HAND_OVER_MS: u64 = 1_000;
 /// Number of election timeouts that a restarted member waits for a second member to compare logs with.
@@ -51,52 +51,54 @@ enum Cause {
 pub fn decide(liveness: &mut Liveness, view: View<'_>) -> Decision {
     let (epoch, now_ms) = (view.group.state.epoch, view.now.ms);
     if epoch == 0 {
-        return first(liveness, view).map_or_else(Decision::Blocked, Decision::Elect);
+        return first_election(liveness, view).map_or_else(Decision::Blocked, Decision::Elect);
     }
     // Give brokers time to find a new leader before treating their absence as a failure.
     if now_ms < liveness.listening_since_ms + view.policy.heartbeat_interval_ms {
         return Decision::Keep;
     }
-    let Some(cause) = fault_of_master(liveness, view) else {
-        liveness.missed = None;
+    let Some(cause) = master_fault(liveness, view) else {
+        liveness.master_fault = None;
         return Decision::Keep;
     };
     let master = view.group.master().and_then(|master| liveness.alive(view, master));
     let (may_hand_over, is_full) = (
-        cause == Cause::MasterUnfit && master.is_some_and(|beat| beat.unfit && !beat.failing),
-        master.is_some_and(|beat| beat.full),
+        cause == Cause::MasterUnfit && master.is_some_and(|heartbeat| heartbeat.unfit && !heartbeat.failing),
+        master.is_some_and(|heartbeat| heartbeat.full),
     );
-    let Some(since_ms) = missed_since(liveness, view) else {
-        liveness.missed = Some((epoch, now_ms));
+    let Some(since_ms) = fault_detected_at(liveness, view) else {
+        liveness.master_fault = Some((epoch, now_ms));
         if let (true, Ok(to)) = (may_hand_over, switchover_target(liveness, view, None)) {
             liveness.request_switchover(view, to);
         }
         return Decision::Poll;
     };
     let is_final = |member: &MemberId| {
-        let heard = liveness.heard(view.group, *member);
-        heard.is_some_and(|heard| heard.at_ms > since_ms || heard.beat.master_lost == Some(epoch))
+        let last = liveness.last_heartbeat(view.group, *member);
+        last.is_some_and(|last| last.at_ms > since_ms || last.heartbeat.master_lost == Some(epoch))
     };
-    // One full disk is no better than another, but a group without a master never frees its space.
-    let able = able_successors(liveness, view, |beat| !beat.unfit || (beat.full && !is_full));
+    // Do not replace one full disk with another. Otherwise a full member is eligible, because a group without a master
+    // never frees space.
+    let eligible =
+        eligible_successors(liveness, view, |heartbeat| !heartbeat.unfit || (heartbeat.full && !is_full));
     let due_ms = match cause {
         _ if may_hand_over => since_ms + HAND_OVER_MS,
         // The damage may still be repaired.
-        Cause::MasterUnfit if master.is_some_and(|beat| !beat.unfit) => {
+        Cause::MasterUnfit if master.is_some_and(|heartbeat| !heartbeat.unfit) => {
             since_ms + view.policy.election_timeout_ms
         }
         Cause::MasterIsolated => {
             since_ms.min(last_contact_ms(liveness, view)) + view.policy.election_timeout_ms
         }
-        _ if able.iter().all(is_final) => since_ms,
-        _ => since_ms + LOG_ENDS_MS,
+        _ if eligible.iter().all(is_final) => since_ms,
+        _ => since_ms + LOG_ENDS_WAIT_MS,
     };
     // A member that has not responded to the poll may have failed with the master, so it wins only if there is no other
     // candidate.
-    let proven = || able.iter().copied().filter(|member| is_proven(liveness, view, *member));
+    let proven = || eligible.iter().copied().filter(|member| is_known_complete(liveness, view, *member));
     let winner = best(liveness, view, proven().filter(is_final))
         .or_else(|| best(liveness, view, proven()))
-        .map_or_else(|| compare_logs(liveness, view, &able), Ok);
+        .map_or_else(|| compare_logs(liveness, view, &eligible), Ok);
     match winner {
         Err(why) => Decision::Blocked(why),
         Ok(_) if now_ms < due_ms => Decision::Soon,
@@ -106,71 +108,83 @@ pub fn decide(liveness: &mut Liveness, view: View<'_>) -> Decision {
             Decision::Elect(elect(liveness, view, winner, BTreeSet::from([winner]), cause))
         }
         Ok(winner) => {
-            let mut set = able;
+            let mut set = eligible;
             set.retain(|member| fit(liveness, view, *member).is_some());
             set.insert(winner);
-            Decision::Elect(elect(liveness, view, winner, fill_to_floor(view, set), cause))
+            Decision::Elect(elect(liveness, view, winner, pad_to_min_in_sync(view, set), cause))
         }
     }
 }
 
 /// Returns the members that the master could hand over to, best first.
 pub fn successors(liveness: &Liveness, view: View<'_>) -> Vec<MemberId> {
-    let mut members = Vec::from_iter(able_successors(liveness, view, |beat| !beat.unfit));
-    members.retain(|member| is_proven(liveness, view, *member));
-    members
-        .sort_by_key(|member| Reverse(liveness.alive(view, *member).map(|beat| (soundness(beat), beat.log))));
+    let mut members = Vec::from_iter(eligible_successors(liveness, view, |heartbeat| !heartbeat.unfit));
+    members.retain(|member| is_known_complete(liveness, view, *member));
+    members.sort_by_key(|member| {
+        Reverse(liveness.alive(view, *member).map(|heartbeat| (rank(heartbeat), heartbeat.log)))
+    });
     members
 }
 
-/// Chooses among members that have all restarted, or are in doubt. One disk may have lost messages without a trace, so it
-/// takes two logs of the set to be sure of one that has everything.
-fn compare_logs(liveness: &Liveness, view: View<'_>, able: &BTreeSet<MemberId>) -> Result<MemberId, String> {
+/// Picks a winner when every candidate has restarted or had an unclean shutdown. One disk may have lost messages
+/// undetectably, so two logs of the sync state set must be compared to be sure that one is complete.
+fn compare_logs(
+    liveness: &Liveness,
+    view: View<'_>,
+    eligible: &BTreeSet<MemberId>,
+) -> Result<MemberId, String> {
     let View { group, policy, now } = view;
-    let absent = in_words(group.state.set.difference(able).copied());
-    let complete: Vec<_> = able.iter().copied().filter(|member| group.is_complete(*member)).collect();
-    let everybody =
+    let absent = format_members(group.state.set.difference(eligible).copied());
+    let complete: Vec<_> = eligible.iter().copied().filter(|member| group.is_complete(*member)).collect();
+    let electable_members =
         || group.members.keys().copied().filter(|member| electable(liveness, view, *member).is_some());
     let has_waited = |member| {
-        let since_ms = liveness.heard(group, member).map_or(now.ms, |heard| heard.since_ms);
+        let since_ms = liveness.last_heartbeat(group, member).map_or(now.ms, |last| last.since_ms);
         now.ms >= since_ms + COMPARISON_TIMEOUTS * policy.election_timeout_ms
     };
     let winner = match complete[..] {
-        [] if *able == group.state.set => {
-            // Any of them may have lost its end. A master never fills gaps, and would reuse the offsets in them.
-            let is_whole =
-                |member: &MemberId| liveness.alive(view, *member).is_some_and(|beat| !beat.has_gaps);
-            longest(liveness, view, able.iter().copied().filter(is_whole))
-                .or_else(|| longest(liveness, view, able.iter().copied()))
+        [] if *eligible == group.state.set => {
+            // Any of them may have lost the end of its log. Prefer one without gaps: a master never fills gaps and
+            // would reuse their offsets.
+            let has_no_gaps = |member: &MemberId| {
+                liveness.alive(view, *member).is_some_and(|heartbeat| !heartbeat.has_gaps)
+            };
+            longest_log(liveness, view, eligible.iter().copied().filter(has_no_gaps))
+                .or_else(|| longest_log(liveness, view, eligible.iter().copied()))
         }
         [] => None,
-        // Below the floor it could not acknowledge anyway.
-        [only] if *able != group.state.set && !(has_waited(only) && everybody().count() >= policy.floor) => {
+        // With fewer than `minInSyncReplicas` members it could not acknowledge writes anyway.
+        [only]
+            if *eligible != group.state.set
+                && !(has_waited(only) && electable_members().count() >= policy.min_in_sync) =>
+        {
             return Err(format!("member {only} has restarted; waiting for {absent} to compare logs"));
         }
-        _ => longest(liveness, view, complete.into_iter()),
+        _ => longest_log(liveness, view, complete.into_iter()),
     };
     let winner = winner.ok_or_else(|| {
         format!("no member with all acknowledged messages can take over; waiting for {absent}")
     })?;
     // A member outside the sync state set does not fence the old master, so it may win only after that process has
     // exited.
-    let is_outdone = group.master().is_none() && lacks_confirmed(liveness, view, winner);
-    Ok(longest(liveness, view, everybody()).filter(|_| is_outdone).unwrap_or(winner))
+    let is_behind = group.master().is_none() && lacks_confirmed(liveness, view, winner);
+    Ok(longest_log(liveness, view, electable_members()).filter(|_| is_behind).unwrap_or(winner))
 }
 
 /// Returns whether `member` has restarted and its log ends before a confirm offset that any live member has seen.
 fn lacks_confirmed(liveness: &Liveness, view: View<'_>, member: MemberId) -> bool {
-    let beats = view.group.members.keys().filter_map(|other| liveness.alive(view, *other));
-    let own = liveness.alive(view, member).filter(|beat| beat.restarted);
-    own.is_some_and(|own| beats.map(|beat| beat.ever_confirmed).any(|confirmed| confirmed > own.log))
+    let heartbeats = view.group.members.keys().filter_map(|other| liveness.alive(view, *other));
+    let own = liveness.alive(view, member).filter(|heartbeat| heartbeat.restarted);
+    own.is_some_and(|own| {
+        heartbeats.map(|heartbeat| heartbeat.ever_confirmed).any(|confirmed| confirmed > own.log)
+    })
 }
 
 /// Returns the latest time at which a slave that reports the master as lost was in contact with it.
 fn last_contact_ms(liveness: &Liveness, view: View<'_>) -> u64 {
-    let heard = view.group.members.keys().filter_map(|member| liveness.heard(view.group, *member));
-    let witnesses = heard.filter(|heard| heard.beat.master_lost == Some(view.group.state.epoch));
-    witnesses.map(|heard| heard.at_ms.saturating_sub(heard.beat.master_silent_ms)).max().unwrap_or(u64::MAX)
+    let latest = view.group.members.keys().filter_map(|member| liveness.last_heartbeat(view.group, *member));
+    let reporters = latest.filter(|last| last.heartbeat.master_lost == Some(view.group.state.epoch));
+    reporters.map(|last| last.at_ms.saturating_sub(last.heartbeat.master_silent_ms)).max().unwrap_or(u64::MAX)
 }
 
 /// Returns the member that the master should hand over to: `to` if given, otherwise the best candidate.
@@ -190,10 +204,11 @@ pub fn switchover_target(
     };
     let why = if !group.members.contains_key(&to) {
         "is not known"
-    } else if !group.is_complete(to) || liveness.alive(view, to).is_some_and(|beat| beat.restarted) {
+    } else if !group.is_complete(to) || liveness.alive(view, to).is_some_and(|heartbeat| heartbeat.restarted)
+    {
         "is not in sync"
     } else if !successors.contains(&to) {
-        "is away, stopping or unable to store"
+        "is unavailable, stopping or unable to store"
     } else {
         return Ok(to);
     };
@@ -206,13 +221,16 @@ pub fn switchover_target(
 /// A message that explains why the master does not change.
 pub fn hand_over(liveness: &Liveness, view: View<'_>, request: &HandOver) -> Result<Elect, String> {
     let HandOver { from, epoch, to } = request;
-    if !view.group.is_led_by(from) || *epoch != view.group.state.epoch {
-        return Err(format!("member {} no longer leads {} in epoch {epoch}", from.member, from.group));
+    if !view.group.is_master(from) || *epoch != view.group.state.epoch {
+        return Err(format!(
+            "member {} is no longer the master of {} in epoch {epoch}",
+            from.member, from.group
+        ));
     }
     let to = switchover_target(liveness, view, Some(*to))?;
-    let mut set = able_successors(liveness, view, |beat| !beat.unfit);
+    let mut set = eligible_successors(liveness, view, |heartbeat| !heartbeat.unfit);
     set.extend(fit(liveness, view, from.member).map(|_| from.member));
-    Ok(elect(liveness, view, to, fill_to_floor(view, set), Cause::Switchover))
+    Ok(elect(liveness, view, to, pad_to_min_in_sync(view, set), Cause::Switchover))
 }
 
 /// Validates an administrator's request to elect a member that may lack acknowledged messages. The caller must propose
@@ -224,7 +242,7 @@ pub fn unclean(liveness: &mut Liveness, view: View<'_>, member: MemberId) -> Res
     let (group, name) = (view.group, &view.group.name);
     if electable(liveness, view, member).is_none() {
         return Err(format!(
-            "member {member} of {name} is away, stopping or unable to store; name another one"
+            "member {member} of {name} is unavailable, stopping or unable to store; name another one"
         ));
     }
     let timeout_ms = view.policy.election_timeout_ms;
@@ -251,14 +269,14 @@ pub fn unclean(liveness: &mut Liveness, view: View<'_>, member: MemberId) -> Res
 
 /// Elects the first master of a group. Without earlier state the sync state set is unknown, so the logs of all members
 /// are compared.
-fn first(liveness: &Liveness, view: View<'_>) -> Result<Elect, String> {
-    let log = |member| electable(liveness, view, member).map(|beat| beat.log);
+fn first_election(liveness: &Liveness, view: View<'_>) -> Result<Elect, String> {
+    let log = |member| electable(liveness, view, member).map(|heartbeat| heartbeat.log);
     let missing = || (0..view.policy.replicas as MemberId).filter(|member| log(*member).is_none());
     let all = || view.group.members.keys().copied();
-    let Some(winner) = longest(liveness, view, all()).filter(|_| missing().next().is_none()) else {
+    let Some(winner) = longest_log(liveness, view, all()).filter(|_| missing().next().is_none()) else {
         return Err(format!(
             "the first election compares the logs of all members; waiting for {}",
-            in_words(missing())
+            format_members(missing())
         ));
     };
     let set = all().filter(|member| log(*member) == log(winner)).collect();
@@ -267,91 +285,95 @@ fn first(liveness: &Liveness, view: View<'_>) -> Result<Elect, String> {
     Ok(elect)
 }
 
-fn fault_of_master(liveness: &Liveness, view: View<'_>) -> Option<Cause> {
+fn master_fault(liveness: &Liveness, view: View<'_>) -> Option<Cause> {
     let Some(master) = view.group.master() else { return Some(Cause::MasterEnded) };
     let epoch = view.group.state.epoch;
     let others = view.group.members.keys().filter(|member| **member != master);
-    let beats = others.filter_map(|member| liveness.alive(view, *member));
-    let witnesses = beats.filter(|beat| beat.master_lost == Some(epoch)).count();
+    let heartbeats = others.filter_map(|member| liveness.alive(view, *member));
+    let reporters = heartbeats.filter(|heartbeat| heartbeat.master_lost == Some(epoch)).count();
     if liveness.silence_ms(view, master) >= view.policy.election_timeout_ms {
         return Some(Cause::MasterSilent);
     }
-    let Some(beat) = liveness.alive(view, master) else {
-        return (witnesses > 0).then_some(Cause::MasterEnded);
+    let Some(heartbeat) = liveness.alive(view, master) else {
+        return (reporters > 0).then_some(Cause::MasterEnded);
     };
     // Slaves that need a damaged range can never catch up.
-    if beat.unfit || (beat.damaged && beat.writable != Some(epoch)) {
+    if heartbeat.unfit || (heartbeat.damaged && heartbeat.writable != Some(epoch)) {
         return Some(Cause::MasterUnfit);
     }
     // Do not replace a master that is still waiting for its first slaves, or a slow join would never finish.
     let has_served = liveness.confirmed.is_some_and(|(served, _)| served == epoch);
-    (has_served && beat.writable != Some(epoch) && witnesses >= view.policy.floor)
+    (has_served && heartbeat.writable != Some(epoch) && reporters >= view.policy.min_in_sync)
         .then_some(Cause::MasterIsolated)
 }
 
-fn missed_since(liveness: &Liveness, view: View<'_>) -> Option<u64> {
-    liveness.missed.filter(|(epoch, _)| *epoch == view.group.state.epoch).map(|(_, since_ms)| since_ms)
+fn fault_detected_at(liveness: &Liveness, view: View<'_>) -> Option<u64> {
+    liveness.master_fault.filter(|(epoch, _)| *epoch == view.group.state.epoch).map(|(_, since_ms)| since_ms)
 }
 
 fn fit<'a>(liveness: &'a Liveness, view: View<'_>, member: MemberId) -> Option<&'a Heartbeat> {
-    liveness.alive(view, member).filter(|beat| !beat.unfit)
+    liveness.alive(view, member).filter(|heartbeat| !heartbeat.unfit)
 }
 
 fn electable<'a>(liveness: &'a Liveness, view: View<'_>, member: MemberId) -> Option<&'a Heartbeat> {
-    liveness.alive(view, member).filter(|beat| !beat.unfit || beat.full)
+    liveness.alive(view, member).filter(|heartbeat| !heartbeat.unfit || heartbeat.full)
 }
 
 /// Returns whether a member is known to have every acknowledged message, even if its disk lost data before the process
 /// started.
-fn is_proven(liveness: &Liveness, view: View<'_>, member: MemberId) -> bool {
+fn is_known_complete(liveness: &Liveness, view: View<'_>, member: MemberId) -> bool {
     let Some(own) = liveness.alive(view, member) else { return false };
     // An older release does not report restarts, so it must not win over a restarted member with a longer log.
     let others = view.group.state.set.iter().filter_map(|other| liveness.alive(view, *other));
-    let is_outdone =
-        own.begin.is_none() && others.filter(|beat| beat.restarted).any(|beat| beat.log > own.log);
-    view.group.is_complete(member) && !own.restarted && !is_outdone
+    let is_behind = own.begin.is_none()
+        && others.filter(|heartbeat| heartbeat.restarted).any(|heartbeat| heartbeat.log > own.log);
+    view.group.is_complete(member) && !own.restarted && !is_behind
 }
 
 /// Returns the live members of the sync state set that pass `is_eligible`, including those with an unclean shutdown,
 /// but not the current master process.
-fn able_successors(
+fn eligible_successors(
     liveness: &Liveness,
     view: View<'_>,
-    is_able: impl Fn(&Heartbeat) -> bool,
+    is_eligible: impl Fn(&Heartbeat) -> bool,
 ) -> BTreeSet<MemberId> {
     let others = view.group.state.set.iter().copied().filter(|member| Some(*member) != view.group.master());
-    others.filter(|member| liveness.alive(view, *member).is_some_and(&is_able)).collect()
+    others.filter(|member| liveness.alive(view, *member).is_some_and(&is_eligible)).collect()
 }
 
 /// Ranks a candidate; higher is better. In order of priority: its disk is not full, it has the oldest messages, and it
 /// can read all of them.
-fn soundness(beat: &Heartbeat) -> impl Ord + use<> {
-    (!beat.full, beat.begin.map(Reverse), !beat.damaged && !beat.has_gaps)
+fn rank(heartbeat: &Heartbeat) -> impl Ord + use<> {
+    (!heartbeat.full, heartbeat.begin.map(Reverse), !heartbeat.damaged && !heartbeat.has_gaps)
 }
 
 /// Picks the best of several members that all have every acknowledged message.
 fn best(liveness: &Liveness, view: View<'_>, among: impl Iterator<Item = MemberId>) -> Option<MemberId> {
     among.max_by_key(|member| {
-        (liveness.alive(view, *member).map(|beat| (soundness(beat), beat.log)), Reverse(*member))
+        (liveness.alive(view, *member).map(|heartbeat| (rank(heartbeat), heartbeat.log)), Reverse(*member))
     })
 }
 
-fn longest(liveness: &Liveness, view: View<'_>, among: impl Iterator<Item = MemberId>) -> Option<MemberId> {
+fn longest_log(
+    liveness: &Liveness,
+    view: View<'_>,
+    among: impl Iterator<Item = MemberId>,
+) -> Option<MemberId> {
     let ranked = among.filter_map(|member| {
-        electable(liveness, view, member).map(|beat| (beat.log, soundness(beat), Reverse(member)))
+        electable(liveness, view, member).map(|heartbeat| (heartbeat.log, rank(heartbeat), Reverse(member)))
     });
     ranked.max().map(|(_, _, Reverse(member))| member)
 }
 
 /// Pads `set` to `minInSyncReplicas` with absent members of the old set, so that the last members with all messages
 /// stay electable.
-fn fill_to_floor(view: View<'_>, mut set: BTreeSet<MemberId>) -> BTreeSet<MemberId> {
+fn pad_to_min_in_sync(view: View<'_>, mut set: BTreeSet<MemberId>) -> BTreeSet<MemberId> {
     let is_complete = |member: &MemberId| view.group.is_complete(*member);
-    let (complete, doubtful): (Vec<_>, Vec<_>) =
+    let (complete, incomplete): (Vec<_>, Vec<_>) =
         view.group.state.set.difference(&set).copied().partition(is_complete);
     let present = set.iter().copied().filter(is_complete).count();
-    set.extend(complete.into_iter().take(view.policy.floor.saturating_sub(present)));
-    set.extend(doubtful.into_iter().take(view.policy.floor.saturating_sub(set.len())));
+    set.extend(complete.into_iter().take(view.policy.min_in_sync.saturating_sub(present)));
+    set.extend(incomplete.into_iter().take(view.policy.min_in_sync.saturating_sub(set.len())));
     set
 }
 
@@ -365,7 +387,7 @@ fn elect(
     let View { group, policy, now } = view;
     let missed_for_ms = match (cause, group.master()) {
         (Cause::MasterSilent, Some(old)) => liveness.silence_ms(view, old),
-        _ => missed_since(liveness, view).map_or(0, |since_ms| now.ms.saturating_sub(since_ms)),
+        _ => fault_detected_at(liveness, view).map_or(0, |since_ms| now.ms.saturating_sub(since_ms)),
     };
     let epoch = match (cause, group.state.epoch) {
         // The epochs in which absent members were master are unknown. Only the wall clock is certain to be higher than
@@ -379,7 +401,7 @@ fn elect(
         epoch,
         cause: format!("{cause:?}"),
         possible_loss: match cause {
-            Cause::Rebuilt => group.state.doubtful.len() >= policy.floor,
+            Cause::Rebuilt => group.state.unclean.len() >= policy.min_in_sync,
             _ => !group.is_complete(master) || lacks_confirmed(liveness, view, master),
         },
         missed_ms: now.wall_ms.saturating_sub(missed_for_ms),
@@ -396,7 +418,7 @@ fn elect(
     }
 }
 
-fn in_words(members: impl Iterator<Item = MemberId>) -> String {
+fn format_members(members: impl Iterator<Item = MemberId>) -> String {
     let numbers: Vec<String> = members.map(|member| member.to_string()).collect();
     format!("member{} {}", if numbers.len() == 1 { "" } else { "s" }, numbers.join(", "))
 }

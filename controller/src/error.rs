@@ -7,17 +7,17 @@ use protocol::requests::MissingField;
 use crate::state::Rejected;
 
 #[derive(Debug, thiserror::Error)]
-pub enum Refusal {
-    #[error("this controller does not lead; {}", .0.as_ref().map_or("no leader is known, ask again".to_owned(), |leader| format!("ask {leader}")))]
+pub enum ResponseError {
+    #[error("this controller is not the leader; {}", .0.as_ref().map_or("no leader is known, try again".to_owned(), |leader| format!("the leader is {leader}")))]
     NotLeader(Option<String>),
-    #[error("this life of the broker is not its latest; register again")]
+    #[error("stale broker incarnation; register again")]
     NotRegistered,
     #[error("no group {0} is known")]
     NoGroup(String),
     #[error("the request lacks the token of adminTokenFile")]
     NoToken,
     #[error(transparent)]
-    Gate(#[from] access::Refused),
+    Unauthorized(#[from] access::AccessDenied),
     #[error(
         "Gantry's controllers serve only Gantry's brokers; run Java brokers in a fixed mode or with their own controllers"
     )]
@@ -38,20 +38,21 @@ pub enum Refusal {
     Body(#[from] JsonError),
 }
 
-impl Refusal {
+impl ResponseError {
     pub fn code(&self) -> ResponseCode {
         match self {
-            Refusal::NotLeader(_) => ResponseCode::CONTROLLER_NOT_LEADER,
-            Refusal::NotRegistered => ResponseCode::CONTROLLER_BROKER_NEED_TO_BE_REGISTERED,
-            Refusal::NoGroup(_) => ResponseCode::CONTROLLER_BROKER_METADATA_NOT_EXIST,
-            Refusal::NoToken | Refusal::Gate(_) => ResponseCode::NO_PERMISSION,
-            Refusal::Unsupported(_) => ResponseCode::REQUEST_CODE_NOT_SUPPORTED,
-            Refusal::NotElected(_) => ResponseCode::CONTROLLER_ELECT_MASTER_FAILED,
-            Refusal::NotForgotten(_) => ResponseCode::CONTROLLER_INVALID_CLEAN_BROKER_METADATA,
-            Refusal::Field(_) => ResponseCode::SYSTEM_ERROR,
-            Refusal::JavaBroker | Refusal::Invalid(_) | Refusal::Rejected(_) | Refusal::Body(_) => {
-                ResponseCode::CONTROLLER_INVALID_REQUEST
-            }
+            ResponseError::NotLeader(_) => ResponseCode::CONTROLLER_NOT_LEADER,
+            ResponseError::NotRegistered => ResponseCode::CONTROLLER_BROKER_NEED_TO_BE_REGISTERED,
+            ResponseError::NoGroup(_) => ResponseCode::CONTROLLER_BROKER_METADATA_NOT_EXIST,
+            ResponseError::NoToken | ResponseError::Unauthorized(_) => ResponseCode::NO_PERMISSION,
+            ResponseError::Unsupported(_) => ResponseCode::REQUEST_CODE_NOT_SUPPORTED,
+            ResponseError::NotElected(_) => ResponseCode::CONTROLLER_ELECT_MASTER_FAILED,
+            ResponseError::NotForgotten(_) => ResponseCode::CONTROLLER_INVALID_CLEAN_BROKER_METADATA,
+            ResponseError::Field(_) => ResponseCode::SYSTEM_ERROR,
+            ResponseError::JavaBroker
+            | ResponseError::Invalid(_)
+            | ResponseError::Rejected(_)
+            | ResponseError::Body(_) => ResponseCode::CONTROLLER_INVALID_REQUEST,
         }
     }
 }

@@ -1,14 +1,14 @@
 //! Request handlers, grouped by the kind of client.
 
 pub mod brokers;
-pub mod tools;
+pub mod mqadmin;
 
 use remoting::Reply;
 
 use crate::controller::Controller;
-use crate::refusal::Refusal;
+use crate::error::ResponseError;
 
-pub type Handled = Result<Reply, Refusal>;
+pub type ReplyResult = Result<Reply, ResponseError>;
 
 pub fn with_body(body: Vec<u8>) -> Reply {
     let mut reply = Reply::default();
@@ -20,7 +20,7 @@ fn check_cluster(controller: &Controller, cluster: &str) -> Result<(), Refusal> 
     let own = &controller.settings.config.cluster;
     match cluster == own {
         true => Ok(()),
-        false => Err(Refusal::Invalid(format!(
+        false => Err(ResponseError::Invalid(format!(
             "these are the controllers of cluster {own}, not {cluster}; check the address"
         ))),
     }

@@ -18,10 +18,10 @@ use crate::state::Command;
 use crate::status;
 
 /// Upper limit for the delay in detecting a silent member.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
-const LOOK_SOON: Duration = Duration::from_millis(10);
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+const SHORT_CHECK_INTERVAL: Duration = Duration::from_millis(10);
 /// If the loop has not run for this long, unread heartbeats may be queued.
-const STALL: Duration = Duration::from_secs(1);
+const STALL_THRESHOLD: Duration = Duration::from_secs(1);
 
 struct Leader {
     controller: Arc<Controller>,
@@ -30,8 +30,8 @@ struct Leader {
     /// Groups with a proposal in flight.
     proposing: BTreeSet<String>,
     /// Status of each group at the last check, without log ends. `None` while this controller is not the leader.
-    seen: Option<BTreeMap<String, GroupStatus>>,
-    looked: Instant,
+    last_status: Option<BTreeMap<String, GroupStatus>>,
+    last_check: Instant,
     pause: Duration,
 }
 
@@ -42,19 +42,19 @@ pub async fn run(controller: Arc<Controller>, health: Health) {
         controller: controller.clone(),
         proposals: JoinSet::new(),
         proposing: BTreeSet::new(),
-        seen: None,
-        looked: Instant::now(),
-        pause: LOOK_EVERY,
+        last_status: None,
+        last_check: Instant::now(),
+        pause: CHECK_INTERVAL,
     };
     loop {
-        leader.look();
+        leader.check_groups();
         match status::readiness(&controller) {
             Ok(()) => health.set_ready(),
             Err(why) => health.set_not_ready(why),
         }
         health.beat();
         tokio::select! {
-            () = controller.news.notified() => {}
+            () = controller.wakeup.notified() => {}
             Ok(()) = state.changed() => {}
             Some(ended) = leader.proposals.join_next() => {
                 let Ok(group) = ended else { return };
@@ -66,11 +66,11 @@ pub async fn run(controller: Arc<Controller>, health: Health) {
 }
 
 impl Leader {
-    fn look(&mut self) {
+    fn check_groups(&mut self) {
         let controller = self.controller.clone();
-        let resumes = self.seen.is_none() || self.looked.elapsed() > STALL;
-        (self.looked, self.pause) = (Instant::now(), LOOK_EVERY);
-        let look_at = |name: &String| {
+        let resumes = self.last_status.is_none() || self.last_check.elapsed() > STALL_THRESHOLD;
+        (self.last_check, self.pause) = (Instant::now(), CHECK_INTERVAL);
+        let check_group = |name: &String| {
             let status = controller.with_group(name, |liveness, view| {
                 if resumes {
                     liveness.on_resume(view.now);
@@ -80,17 +80,19 @@ impl Leader {
             });
             Some((name.clone(), status.ok()?))
         };
-        let seen = controller
-            .check_leads()
+        let last_status = controller
+            .check_leader()
             .ok()
-            .map(|()| controller.node.state().groups.keys().filter_map(look_at).collect());
-        match (&self.seen, &seen) {
-            (None, Some(_)) => info!(term = controller.node.standing().term, "this controller leads"),
-            (Some(_), None) => info!("this controller leads no more"),
+            .map(|()| controller.node.state().groups.keys().filter_map(check_group).collect());
+        match (&self.last_status, &last_status) {
+            (None, Some(_)) => {
+                info!(term = controller.node.raft_status().term, "this controller is the leader")
+            }
+            (Some(_), None) => info!("this controller is no longer the leader"),
             _ => {}
         }
-        if seen != self.seen {
-            self.seen = seen;
+        if last_status != self.last_status {
+            self.last_status = last_status;
             controller.revision.send_modify(|revision| *revision += 1);
         }
     }
@@ -102,7 +104,7 @@ impl Leader {
                 self.controller.notify(liveness, view.group);
                 self.pause = Duration::ZERO;
             }
-            Decision::Soon => self.pause = self.pause.min(LOOK_SOON),
+            Decision::Soon => self.pause = self.pause.min(SHORT_CHECK_INTERVAL),
             Decision::Keep | Decision::Blocked(_) => {}
         }
         if let Some(report) = liveness.decide_report(view) {
@@ -113,7 +115,7 @@ impl Leader {
     fn announce(&self, liveness: &Liveness, view: View<'_>) -> GroupStatus {
         let mut status = status::of_group(liveness, view);
         status.members.iter_mut().for_each(|member| member.log = LogEnd::default());
-        let before = self.seen.as_ref().and_then(|seen| seen.get(&view.group.name));
+        let before = self.last_status.as_ref().and_then(|last_status| last_status.get(&view.group.name));
         if before.is_none_or(|before| before.state != status.state) {
             self.controller.notify(liveness, view.group);
         }
@@ -131,13 +133,13 @@ impl Leader {
         }
         let (controller, group) = (self.controller.clone(), group.to_owned());
         self.proposals.spawn(async move {
-            let agreed = match command {
+            let committed = match command {
                 Command::Elect(elect) => controller.elect(elect).await,
                 other => controller.node.propose(other).await.map(drop),
             };
-            if let Err(why) = agreed {
-                debug!(group, "a proposal failed and is decided anew: {why}");
-                tokio::time::sleep(LOOK_SOON).await;
+            if let Err(why) = committed {
+                debug!(group, "proposal failed, deciding again: {why}");
+                tokio::time::sleep(SHORT_CHECK_INTERVAL).await;
             }
             group
         });

@@ -13,7 +13,7 @@ pub const LEASE_QUORUM_MS: u64 = 500;
 /// How long a switchover request stays active.
 pub const SWITCHOVER_MS: u64 = 4_000;
 /// Clocks that differ by at most this much are considered to agree.
-const CLOCKS_AGREE_MS: u64 = 30_000;
+const MAX_CLOCK_SKEW_MS: u64 = 30_000;
 
 /// The current time on two clocks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,11 +42,11 @@ pub struct Liveness {
     leading_since_ms: u64,
     /// Since when this controller has been receiving heartbeats without a stall or partition.
     pub(crate) listening_since_ms: u64,
-    heard: BTreeMap<MemberId, Heard>,
+    heartbeats: BTreeMap<MemberId, LastHeartbeat>,
     /// The last epoch whose master could acknowledge writes, and its confirm offset.
     pub(crate) confirmed: Option<(u64, u64)>,
     /// The epoch whose master appears faulty, and when that was first detected.
-    pub(crate) missed: Option<(u64, u64)>,
+    pub(crate) master_fault: Option<(u64, u64)>,
     pub(crate) lease_until_ms: u64,
     /// The group version at which an unclean election was proposed. No lease may outlast that election.
     pub(crate) fenced: Option<u64>,
@@ -55,9 +55,9 @@ pub struct Liveness {
 
 /// A member's last heartbeat.
 #[derive(Debug, Clone)]
-pub struct Heard {
+pub struct LastHeartbeat {
     /// The content of the heartbeat.
-    pub beat: Heartbeat,
+    pub heartbeat: Heartbeat,
     /// When it arrived.
     pub at_ms: u64,
     /// When the first heartbeat of this incarnation arrived.
@@ -79,19 +79,22 @@ impl Liveness {
         Liveness { leading_since_ms: since_ms, listening_since_ms: since_ms, ..Liveness::default() }
     }
 
-    /// Notes a heartbeat of a member's latest life.
-    pub fn on_heartbeat(&mut self, beat: Heartbeat, connection: u64, now: Now) {
-        self.confirmed = self.confirmed.max(beat.writable.map(|epoch| (epoch, beat.confirmed)));
-        let before = self.heard.get(&beat.from.member).filter(|heard| heard.beat.from == beat.from);
-        let since_ms = before.map_or(now.ms, |heard| heard.since_ms);
-        self.heard
-            .insert(beat.from.member, Heard { beat, at_ms: now.ms, since_ms, connection: Some(connection) });
+    /// Records a heartbeat from a member's latest incarnation.
+    pub fn on_heartbeat(&mut self, heartbeat: Heartbeat, connection: u64, now: Now) {
+        self.confirmed = self.confirmed.max(heartbeat.writable.map(|epoch| (epoch, heartbeat.confirmed)));
+        let before =
+            self.heartbeats.get(&heartbeat.from.member).filter(|last| last.heartbeat.from == heartbeat.from);
+        let since_ms = before.map_or(now.ms, |last| last.since_ms);
+        self.heartbeats.insert(
+            heartbeat.from.member,
+            LastHeartbeat { heartbeat, at_ms: now.ms, since_ms, connection: Some(connection) },
+        );
     }
 
     /// Records that a connection was closed.
     pub fn on_close(&mut self, connection: u64) {
-        for heard in self.heard.values_mut() {
-            heard.connection.take_if(|open| *open == connection);
+        for last in self.heartbeats.values_mut() {
+            last.connection.take_if(|open| *open == connection);
         }
     }
 
@@ -100,34 +103,37 @@ impl Liveness {
         self.listening_since_ms = now.ms;
     }
 
-    /// Returns the last heartbeat of a member's latest life.
-    pub fn heard(&self, group: &Group, member: MemberId) -> Option<&Heard> {
-        self.heard.get(&member).filter(|heard| group.has(member, heard.beat.from.life))
+    /// Returns the last heartbeat of a member's latest incarnation.
+    pub fn last_heartbeat(&self, group: &Group, member: MemberId) -> Option<&LastHeartbeat> {
+        self.heartbeats
+            .get(&member)
+            .filter(|last| group.has_incarnation(member, last.heartbeat.from.incarnation))
     }
 
     /// Returns the time since a member's last heartbeat.
     pub fn silence_ms(&self, view: View<'_>, member: MemberId) -> u64 {
-        let last = self.heard(view.group, member).map_or(self.leading_since_ms, |heard| heard.at_ms);
-        view.now.ms.saturating_sub(last)
+        let last_ms =
+            self.last_heartbeat(view.group, member).map_or(self.leading_since_ms, |last| last.at_ms);
+        view.now.ms.saturating_sub(last_ms)
     }
 
     /// Returns the last heartbeat of a member that is connected and not silent.
     pub fn alive(&self, view: View<'_>, member: MemberId) -> Option<&Heartbeat> {
-        let heard = self.heard(view.group, member).filter(|heard| heard.connection.is_some())?;
-        (self.silence_ms(view, member) < view.policy.election_timeout_ms).then_some(&heard.beat)
+        let last = self.last_heartbeat(view.group, member).filter(|last| last.connection.is_some())?;
+        (self.silence_ms(view, member) < view.policy.election_timeout_ms).then_some(&last.heartbeat)
     }
 
     /// Returns whether a member is known to be down. A member that a new leader has not heard from yet does not count
     /// as down.
-    pub fn is_gone(&self, view: View<'_>, member: MemberId) -> bool {
-        self.heard(view.group, member).is_some_and(|heard| heard.connection.is_none())
+    pub fn is_down(&self, view: View<'_>, member: MemberId) -> bool {
+        self.last_heartbeat(view.group, member).is_some_and(|last| last.connection.is_none())
             || self.silence_ms(view, member) >= view.policy.election_timeout_ms
     }
 
     /// Returns whether the elected master is alive and can acknowledge writes.
     pub fn is_writable(&self, view: View<'_>) -> bool {
-        let beat = view.group.master().and_then(|master| self.alive(view, master));
-        beat.is_some_and(|beat| beat.writable == Some(view.group.state.epoch))
+        let heartbeat = view.group.master().and_then(|master| self.alive(view, master));
+        heartbeat.is_some_and(|heartbeat| heartbeat.writable == Some(view.group.state.epoch))
     }
 
     /// Returns whether a member of the sync state set is registering with a log that ends before the confirm offset,
@@ -145,27 +151,28 @@ impl Liveness {
 
     /// Returns the target of the active switchover request, if any.
     pub fn switchover(&self, view: View<'_>) -> Option<MemberId> {
-        let asked = self.switchover?;
-        (asked.epoch == view.group.state.epoch && view.now.ms < asked.until_ms).then_some(asked.to)
+        let requested = self.switchover?;
+        (requested.epoch == view.group.state.epoch && view.now.ms < requested.until_ms)
+            .then_some(requested.to)
     }
 
     /// Builds the response to a broker, and grants a lease if it is the master. `quorum_age_ms` is the age of the last
     /// request that a majority has acknowledged.
     pub fn assign(&mut self, view: View<'_>, to: &Sender, quorum_age_ms: u64) -> Assignment {
         let View { group, policy, now } = view;
-        let leads = group.is_led_by(to);
-        let lease = leads && quorum_age_ms <= LEASE_QUORUM_MS && self.fenced != Some(group.state.version);
+        let is_master = group.is_master(to);
+        let lease = is_master && quorum_age_ms <= LEASE_QUORUM_MS && self.fenced != Some(group.state.version);
         if lease {
             self.lease_until_ms = self.lease_until_ms.max(now.ms + policy.lease_ms);
         }
-        let switchover = self.switchover(view).filter(|_| leads);
-        let is_unfit = |member: &MemberId| self.alive(view, *member).is_some_and(|beat| beat.unfit);
+        let switchover = self.switchover(view).filter(|_| is_master);
+        let is_unfit = |member: &MemberId| self.alive(view, *member).is_some_and(|heartbeat| heartbeat.unfit);
         let unfit = group.members.keys().copied().filter(is_unfit).collect();
-        let successors = if leads { election::successors(self, view) } else { Vec::new() };
+        let successors = if is_master { election::successors(self, view) } else { Vec::new() };
         let others =
             group.members.iter().filter(|(id, _)| **id != to.member && self.alive(view, **id).is_some());
         Assignment {
-            life: to.life,
+            incarnation: to.incarnation,
             group: group.state.clone(),
             policy,
             lease,
@@ -174,7 +181,7 @@ impl Liveness {
             successor_has_room: successors
                 .iter()
                 .filter_map(|id| self.alive(view, *id))
-                .any(|beat| beat.has_room),
+                .any(|heartbeat| heartbeat.has_room),
             successors,
             peers: others.map(|(id, member)| (*id, member.address.clone())).collect(),
             group_time_ms: self.group_time_ms(view),
@@ -183,16 +190,16 @@ impl Liveness {
 
     /// Returns the time on which a majority of clocks agree, counting this controller and the live members.
     fn group_time_ms(&self, view: View<'_>) -> Option<u64> {
-        let heard = self
-            .heard
+        let reported = self
+            .heartbeats
             .iter()
-            .filter(|(id, heard)| heard.beat.wall_ms > 0 && self.alive(view, **id).is_some());
-        let of_members = heard
-            .map(|(_, heard)| heard.beat.wall_ms.saturating_add(view.now.ms.saturating_sub(heard.at_ms)));
+            .filter(|(id, last)| last.heartbeat.wall_ms > 0 && self.alive(view, **id).is_some());
+        let of_members = reported
+            .map(|(_, last)| last.heartbeat.wall_ms.saturating_add(view.now.ms.saturating_sub(last.at_ms)));
         let mut clocks: Vec<u64> = of_members.chain([view.now.wall_ms]).collect();
         clocks.sort_unstable();
         let median = clocks[clocks.len() / 2];
-        let agreeing = clocks.iter().filter(|clock| clock.abs_diff(median) <= CLOCKS_AGREE_MS).count();
+        let agreeing = clocks.iter().filter(|clock| clock.abs_diff(median) <= MAX_CLOCK_SKEW_MS).count();
         (clocks.len() > 1 && agreeing > clocks.len() / 2).then_some(median)
     }
 

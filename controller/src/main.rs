@@ -5,7 +5,7 @@ use anyhow::Context;
 use clap::Parser;
 use controller::{Config, Listeners};
 use daemon::config::ServerArguments;
-use daemon::signals::Shutdown;
+use daemon::startup::Startup;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

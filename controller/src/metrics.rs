@@ -27,13 +27,15 @@ pub fn register(metrics: &Metrics, controller: &Arc<Controller>) -> RequestMetri
         let controller = controller.clone();
         metrics.gauge(name, help, move || read(&controller) as f64);
     };
-    gauge("gantry_controller_leader", "Whether this controller leads.", |it| it.check_leads().is_ok().into());
-    gauge("gantry_controller_raft_term", "The Raft term.", |it| it.node.standing().term);
+    gauge("gantry_controller_leader", "Whether this controller is the leader.", |it| {
+        it.check_leader().is_ok().into()
+    });
+    gauge("gantry_controller_raft_term", "The Raft term.", |it| it.node.raft_status().term);
     gauge("gantry_controller_raft_applied_index", "The last applied entry.", |it| {
-        it.node.standing().applied_index
+        it.node.raft_status().applied_index
     });
     gauge("gantry_controller_raft_snapshot_index", "The last entry in the snapshot.", |it| {
-        it.node.standing().snapshot_index
+        it.node.raft_status().snapshot_index
     });
     gauge("gantry_controller_raft_voters", "Voters of the Raft group.", |it| {
         it.node.peers().iter().filter(|peer| peer.voter).count() as u64
@@ -44,11 +46,11 @@ pub fn register(metrics: &Metrics, controller: &Arc<Controller>) -> RequestMetri
     });
     register_groups(metrics, controller);
 
-    let answered = RequestCode::ALL
+    let codes = RequestCode::ALL
         .iter()
-        .filter(|code| code.is_of_controllers())
+        .filter(|code| code.is_controller_request())
         .chain([&RequestCode::BROKER_HEARTBEAT]);
-    let named = answered.map(|code| (code.0, code.name()));
+    let named = codes.map(|code| (code.0, code.name()));
     let requests = RequestMetrics::new("gantry_controller", named, |code| ResponseCode(code).name());
     metrics.collector(requests.clone());
     requests
@@ -78,11 +80,15 @@ fn register_groups(metrics: &Metrics, controller: &Arc<Controller>) {
     gauge("gantry_controller_group_alive_members", "Members that send heartbeats.", |it| {
         Some(it.members.iter().filter(|member| member.alive).count() as f64)
     });
-    gauge("gantry_controller_group_last_failover_seconds", "From a missed master to a writable one.", |it| {
-        let failover = it.last_failover.as_ref()?;
-        Some(failover.writable_ms?.saturating_sub(failover.missed_ms) as f64 / 1000.0)
-    });
-    let help = "When the last failover was, if it may have lost acknowledged messages.";
+    gauge(
+        "gantry_controller_group_last_failover_seconds",
+        "Time from a master's fault to a writable master.",
+        |it| {
+            let failover = it.last_failover.as_ref()?;
+            Some(failover.writable_ms?.saturating_sub(failover.missed_ms) as f64 / 1000.0)
+        },
+    );
+    let help = "Time of the last failover, if it may have lost acknowledged messages.";
     gauge("gantry_controller_group_lossy_failover_timestamp_seconds", help, |it| {
         Some(it.last_failover.as_ref().filter(|last| last.possible_loss)?.elected_ms as f64 / 1000.0)
     });

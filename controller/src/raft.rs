@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use disk::Disk;
-use disk::Lineage;
+use disk::RaftGroupId;
 use network::{Call, Envelope, Introduction, Network};
 use openraft::{BasicNode, RaftMetrics, ServerState, SnapshotPolicy};
 use protocol::bodies::controller_status::Peer;
@@ -28,7 +28,7 @@ use serde::Serialize;
 use tokio::sync::{Notify, watch};
 use tracing::info;
 
-use crate::refusal::Refusal;
+use crate::error::ResponseError;
 use crate::settings::Settings;
 use crate::state::{Applied, Command, Rejected, State};
 
@@ -40,12 +40,12 @@ type NodeId = u64;
 type Metrics = RaftMetrics<NodeId, BasicNode>;
 
 /// How long to wait for a proposal to commit.
-const COMMIT_WITHIN: Duration = Duration::from_secs(5);
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// A peer that has not responded for this long is unavailable. A leader without an available majority rejects broker
 /// requests.
-pub const PEER_SILENCE: Duration = Duration::from_secs(1);
+pub const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 /// Number of log entries between snapshots.
-const SNAPSHOT_EVERY: u64 = 64;
+const SNAPSHOT_INTERVAL: u64 = 64;
 
 /// This controller's Raft node.
 pub struct Node {
@@ -61,7 +61,7 @@ pub struct Node {
 
 /// A node's current Raft role and log positions.
 #[derive(Debug, Clone, Copy)]
-pub struct Standing {
+pub struct RaftStatus {
     pub term: u64,
     pub is_leader: bool,
     pub is_voter: bool,
@@ -83,9 +83,9 @@ impl Node {
             election_timeout_min: 500,
             election_timeout_max: 800,
             install_snapshot_timeout: 10_000,
-            snapshot_policy: SnapshotPolicy::LogsSinceLast(SNAPSHOT_EVERY),
+            snapshot_policy: SnapshotPolicy::LogsSinceLast(SNAPSHOT_INTERVAL),
             snapshot_max_chunk_size: 256 << 10,
-            max_in_snapshot_log_to_keep: SNAPSHOT_EVERY / 4,
+            max_in_snapshot_log_to_keep: SNAPSHOT_INTERVAL / 4,
             ..openraft::Config::default()
         };
         let config = Arc::new(config.validate().map_err(io::Error::other)?);
@@ -96,7 +96,7 @@ impl Node {
         let raft = raft.await.map_err(io::Error::other)?;
         let node =
             Node { metrics: raft.metrics(), raft, state, disk, settings, network, reverted: Notify::new() };
-        node.finish_founding().await?;
+        node.finish_bootstrap().await?;
         Ok(node)
     }
 
@@ -105,7 +105,7 @@ impl Node {
     }
 
     pub fn identity(&self) -> Option<String> {
-        self.disk.lineage().map(|lineage| lineage.identity.clone())
+        self.disk.group_id().map(|raft_group| raft_group.identity.clone())
     }
 
     /// Returns the state that this node has applied so far.
@@ -117,17 +117,17 @@ impl Node {
         self.state.clone()
     }
 
-    pub fn standing(&self) -> Standing {
+    pub fn raft_status(&self) -> RaftStatus {
         let metrics = self.metrics.borrow();
         let membership = metrics.membership_config.membership();
         // openraft's own metric does not advance while this process or its Raft task is stalled.
         let majority_age = |voters: &BTreeSet<NodeId>| {
             let mut ages: Vec<_> =
-                voters.iter().map(|id| self.network.answer_age(*id, metrics.current_term)).collect();
+                voters.iter().map(|id| self.network.contact_age(*id, metrics.current_term)).collect();
             ages.sort();
             ages.get(voters.len() / 2).copied().unwrap_or(Duration::MAX)
         };
-        Standing {
+        RaftStatus {
             term: metrics.current_term,
             is_leader: metrics.state == ServerState::Leader,
             is_voter: membership.voter_ids().any(|id| id == metrics.id),
@@ -158,7 +158,7 @@ impl Node {
             let matched = metrics.replication.as_ref().and_then(|all| *all.get(id)?);
             let caught_up = matched.is_some()
                 && matched >= metrics.last_applied
-                && self.network.answer_age(*id, metrics.current_term) < PEER_SILENCE;
+                && self.network.contact_age(*id, metrics.current_term) < PEER_TIMEOUT;
             let voter = membership.voter_ids().any(|voter| voter == *id);
             (*id, Peer { node_id: hex(*id), address: node.addr.clone(), voter, caught_up })
         };
@@ -166,17 +166,17 @@ impl Node {
     }
 
     /// Commits and applies a command. The command may still take effect after [`ResponseError::NotLeader`] or cancellation.
-    pub async fn propose(&self, command: Command) -> Result<Applied, Refusal> {
+    pub async fn propose(&self, command: Command) -> Result<Applied, ResponseError> {
         // Validate locally first, so that a client that repeats a rejected request does not fill the log.
         State::clone(&self.state()).apply(&command)?;
-        match tokio::time::timeout(COMMIT_WITHIN, self.raft.client_write(command)).await {
+        match tokio::time::timeout(COMMIT_TIMEOUT, self.raft.client_write(command)).await {
             Ok(Ok(written)) => Ok(written.data?),
             _ => Err(self.not_leader()),
         }
     }
 
-    pub fn not_leader(&self) -> Refusal {
-        Refusal::NotLeader(
+    pub fn not_leader(&self) -> ResponseError {
+        ResponseError::NotLeader(
             self.leader().filter(|leader| leader.node_id != self.id()).map(|leader| leader.address),
         )
     }
@@ -184,46 +184,49 @@ impl Node {
     /// Bootstraps a single-node Raft group with the given identity. Does nothing if this node is already in a group
     /// with that identity.
     pub async fn initialize(&self, identity: &str) -> Result<(), String> {
-        if self.disk.lineage().is_none() {
+        if self.disk.group_id().is_none() {
             // A command that is repeated after the first controller lost its disk must not bootstrap a second group.
-            for (address, answer) in self.network.introductions(&self.settings.live().peers).await {
-                if let Ok(Introduction { lineage: Some(theirs), leads, .. }) = answer
-                    && theirs.founder != self.disk.node_id
-                    && (leads || theirs.identity == identity)
+            for (address, response) in self.network.introductions(&self.settings.live().peers).await {
+                if let Ok(Introduction { raft_group: Some(remote), is_leader, .. }) = response
+                    && remote.founder != self.disk.node_id
+                    && (is_leader || remote.identity == identity)
                 {
                     return Err(format!(
-                        "{address} is in Raft group {} already; its leader brings this controller in",
-                        theirs.identity
+                        "{address} is in Raft group {} already; its leader will add this controller",
+                        remote.identity
                     ));
                 }
             }
         }
-        let wanted = Lineage { identity: identity.to_owned(), founder: self.disk.node_id };
+        let wanted = RaftGroupId { identity: identity.to_owned(), founder: self.disk.node_id };
         let own = self.disk.join(wanted).await.map_err(|e| format!("store the identity: {e}"))?;
         if own.identity != identity {
             return Err(format!(
-                "this controller is in Raft group {}, not {identity}; only one with an empty store can begin a group",
+                "this controller is in Raft group {}, not {identity}; only one with an empty store can bootstrap a group",
                 own.identity
             ));
         }
-        self.finish_founding().await.map_err(|e| format!("begin the Raft group: {e}"))
+        self.finish_bootstrap().await.map_err(|e| format!("bootstrap the Raft group: {e}"))
     }
 
-    /// The identity is stored before the first entry, and a crash may come between them.
-    async fn finish_founding(&self) -> io::Result<()> {
-        let Some(lineage) = self.disk.lineage().filter(|lineage| lineage.founder == self.disk.node_id) else {
+    /// Writes the first log entry if this node is the founder. Also runs at startup, because the identity is stored
+    /// first and a crash may happen in between.
+    async fn finish_bootstrap(&self) -> io::Result<()> {
+        let Some(raft_group) =
+            self.disk.group_id().filter(|raft_group| raft_group.founder == self.disk.node_id)
+        else {
             return Ok(());
         };
         if !self.raft.is_initialized().await.map_err(io::Error::other)? {
             let alone = BTreeMap::from([(self.disk.node_id, BasicNode::new(&self.settings.config.address))]);
             self.raft.initialize(alone).await.map_err(io::Error::other)?;
-            info!(identity = lineage.identity, "Raft group begun");
+            info!(identity = raft_group.identity, "Raft group bootstrapped");
         }
         Ok(())
     }
 
     /// Handles a request from another controller.
-    pub async fn answer(&self, body: &[u8]) -> Result<Vec<u8>, String> {
+    pub async fn handle_request(&self, body: &[u8]) -> Result<Vec<u8>, String> {
         let Envelope { cluster, to, call } =
             serde_json::from_slice(body).map_err(|e| format!("read a controller's request: {e}"))?;
         if cluster != self.settings.config.cluster {
@@ -233,13 +236,13 @@ impl Node {
             ));
         }
         if !matches!(call, Call::Introduce) {
-            self.admit(to).await?;
+            self.check_recipient(to).await?;
         }
         match call {
             Call::Introduce => {
-                let Standing { is_leader, quorum_age, .. } = self.standing();
-                let (id, lineage) = (self.disk.node_id, self.disk.lineage().cloned());
-                encode(&Introduction { id, lineage, leads: is_leader && quorum_age < PEER_SILENCE })
+                let RaftStatus { is_leader, quorum_age, .. } = self.raft_status();
+                let (id, raft_group) = (self.disk.node_id, self.disk.group_id().cloned());
+                encode(&Introduction { id, raft_group, is_leader: is_leader && quorum_age < PEER_TIMEOUT })
             }
             Call::Append(request) => encode(&self.raft.append_entries(request).await),
             Call::Vote(request) => encode(&self.raft.vote(request).await),
@@ -253,12 +256,12 @@ impl Node {
 
     /// Checks that a request is addressed to this node and its Raft group. An empty controller joins the first group
     /// that addresses it by its id.
-    async fn admit(&self, to: Option<(NodeId, Lineage)>) -> Result<(), String> {
-        let Some((_, theirs)) = to.filter(|(id, _)| *id == self.disk.node_id) else {
+    async fn check_recipient(&self, to: Option<(NodeId, RaftGroupId)>) -> Result<(), String> {
+        let Some((_, remote)) = to.filter(|(id, _)| *id == self.disk.node_id) else {
             return Err(format!("the request is for another node than {}", self.id()));
         };
-        let own = self.disk.join(theirs.clone()).await.map_err(|e| format!("store the identity: {e}"))?;
-        match own == theirs {
+        let own = self.disk.join(remote.clone()).await.map_err(|e| format!("store the identity: {e}"))?;
+        match own == remote {
             true => Ok(()),
             false => Err(format!("this controller is in another Raft group, {}", own.identity)),
         }
@@ -273,13 +276,13 @@ impl Node {
         };
         tokio::select! {
             fatal = fatal => fatal.map_or_else(|| "its task has ended".to_owned(), |fatal| fatal.to_string()),
-            () = self.reverted.notified() => self.give_up_id().await,
+            () = self.reverted.notified() => self.retire_node_id().await,
         }
     }
 
     /// Stops Raft and moves the database aside. A node that has lost entries may also have lost votes, so it must not
     /// vote again under the same id.
-    async fn give_up_id(&self) -> String {
+    async fn retire_node_id(&self) -> String {
         self.stop().await;
         let what = "the database has reverted to an earlier state";
         match self.disk.set_aside().await {

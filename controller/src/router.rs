@@ -4,7 +4,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Instant;
 
-use access::Visitor;
+use access::AuthCache;
 use daemon::access::Audit;
 use daemon::metrics::{RequestMetrics, Sample};
 use protocol::codes::{RequestCode, ResponseCode};
@@ -19,7 +19,7 @@ use crate::handlers::{Handled, brokers, tools, with_body};
 use crate::refusal::Refusal;
 
 /// Maximum number of pending requests per connection.
-const MAX_WAITING: usize = 64;
+const MAX_PENDING: usize = 64;
 
 #[derive(Clone)]
 pub struct Router {
@@ -34,10 +34,10 @@ impl Service for Router {
         Connection {
             router: self.clone(),
             peer: peer.clone(),
-            visitor: Visitor::default(),
+            auth_cache: AuthCache::default(),
             trusted: false,
-            waiting: JoinSet::new(),
-            due: None,
+            pending: JoinSet::new(),
+            completed: None,
         }
     }
 }
@@ -45,57 +45,57 @@ impl Service for Router {
 pub struct Connection {
     router: Router,
     peer: Peer,
-    visitor: Visitor,
+    auth_cache: AuthCache,
     /// Whether the peer has presented a valid token. Stays set for the whole connection, because members pick up a new
     /// token at different times.
     trusted: bool,
-    waiting: JoinSet<(Asked, Handled)>,
-    due: Option<(Asked, Handled)>,
+    pending: JoinSet<(RequestContext, ReplyResult)>,
+    completed: Option<(RequestContext, ReplyResult)>,
 }
 
 /// The parts of a request that are needed to send and record its response.
-struct Asked {
+struct RequestContext {
     code: RequestCode,
     /// None for a one-way request.
     head: Option<CommandHead<'static>>,
     bytes: usize,
-    at: Instant,
+    received_at: Instant,
     audit: Option<Audit>,
 }
 
-enum Answer {
-    Now(Reply),
-    Later(Pin<Box<dyn Future<Output = Handled> + Send>>),
+enum HandlerResult {
+    Ready(Reply),
+    Deferred(Pin<Box<dyn Future<Output = ReplyResult> + Send>>),
 }
 
-fn later(work: impl Future<Output = Handled> + Send + 'static) -> Answer {
-    Answer::Later(Box::pin(work))
+fn defer(work: impl Future<Output = ReplyResult> + Send + 'static) -> HandlerResult {
+    HandlerResult::Deferred(Box::pin(work))
 }
 
 impl Connection {
-    fn route(&mut self, frame: &FrameView<'_>) -> Result<Answer, Refusal> {
-        if self.waiting.len() >= MAX_WAITING {
-            return Err(Refusal::Invalid(format!(
-                "{MAX_WAITING} requests of this connection are waiting; ask again"
+    fn route(&mut self, frame: &FrameView<'_>) -> Result<HandlerResult, ResponseError> {
+        if self.pending.len() >= MAX_PENDING {
+            return Err(ResponseError::Invalid(format!(
+                "{MAX_PENDING} requests of this connection are pending; try again"
             )));
         }
         let (controller, fields) = (self.router.controller.clone(), &frame.header.ext);
         Ok(match RequestCode(frame.header.code) {
             RequestCode::BROKER_HEARTBEAT => {
-                let beat = self.of_broker(frame)?;
-                Answer::Now(brokers::heartbeat(&controller, &self.peer, beat)?)
+                let heartbeat = self.decode_broker_request(frame)?;
+                HandlerResult::Ready(brokers::heartbeat(&controller, &self.peer, heartbeat)?)
             }
             RequestCode::CONTROLLER_REGISTER_BROKER => {
-                later(brokers::register(controller, self.of_broker(frame)?))
+                defer(brokers::register(controller, self.decode_broker_request(frame)?))
             }
             RequestCode::CONTROLLER_ALTER_SYNC_STATE_SET => {
-                later(brokers::alter_set(controller, self.of_broker(frame)?))
+                defer(brokers::alter_set(controller, self.decode_broker_request(frame)?))
             }
             RequestCode::CONTROLLER_ELECT_MASTER if frame.body.is_empty() => {
-                later(tools::elect_master(controller, &DecodeExt::decode(fields)?)?)
+                defer(mqadmin::elect_master(controller, &DecodeExt::decode(fields)?)?)
             }
             RequestCode::CONTROLLER_ELECT_MASTER => {
-                later(brokers::hand_over(controller, self.of_broker(frame)?))
+                defer(brokers::hand_over(controller, self.decode_broker_request(frame)?))
             }
             RequestCode::CONTROLLER_RAFT => {
                 self.check_token(frame)?;
@@ -104,41 +104,42 @@ impl Connection {
                     async move { controller.node.answer(&body).await.map(with_body).map_err(Refusal::Invalid) },
                 )
             }
-            RequestCode::CONTROLLER_GET_METADATA_INFO => Answer::Now(tools::metadata(&controller)),
+            RequestCode::CONTROLLER_GET_METADATA_INFO => HandlerResult::Ready(mqadmin::metadata(&controller)),
             RequestCode::CONTROLLER_GET_REPLICA_INFO => {
-                Answer::Now(tools::replica_info(&controller, &DecodeExt::decode(fields)?)?)
+                HandlerResult::Ready(mqadmin::replica_info(&controller, &DecodeExt::decode(fields)?)?)
             }
             RequestCode::CONTROLLER_GET_SYNC_STATE_DATA => {
-                Answer::Now(tools::sync_state_data(&controller, frame.body)?)
+                HandlerResult::Ready(mqadmin::sync_state_data(&controller, frame.body)?)
             }
-            RequestCode::GET_CONTROLLER_CONFIG => Answer::Now(tools::get_config(&controller)),
+            RequestCode::GET_CONTROLLER_CONFIG => HandlerResult::Ready(mqadmin::get_config(&controller)),
             RequestCode::UPDATE_CONTROLLER_CONFIG => {
-                tools::check_unmanaged(&controller)?;
+                mqadmin::check_unmanaged(&controller)?;
                 self.check_token(frame)?;
-                later(tools::update_config(controller, frame.body.to_vec()))
+                defer(mqadmin::update_config(controller, frame.body.to_vec()))
             }
-            RequestCode::CLEAN_BROKER_DATA => later(tools::clean(controller, &DecodeExt::decode(fields)?)?),
+            RequestCode::CLEAN_BROKER_DATA => defer(mqadmin::clean(controller, &DecodeExt::decode(fields)?)?),
             RequestCode::CONTROLLER_GET_NEXT_BROKER_ID | RequestCode::CONTROLLER_APPLY_BROKER_ID => {
-                return Err(Refusal::JavaBroker);
+                return Err(ResponseError::JavaBroker);
             }
-            other => return Err(Refusal::Unsupported(other)),
+            other => return Err(ResponseError::Unsupported(other)),
         })
     }
 
     /// Decodes a request from a Gantry broker and checks its token. Java brokers use the same request codes; they are
     /// recognized by `brokerName` in the header.
-    fn of_broker<T: JsonBody>(&mut self, frame: &FrameView<'_>) -> Result<T, Refusal> {
+    fn decode_broker_request<T: JsonBody>(&mut self, frame: &FrameView<'_>) -> Result<T, ResponseError> {
         if frame.header.ext.get("brokerName").is_some() {
-            return Err(Refusal::JavaBroker);
+            return Err(ResponseError::JavaBroker);
         }
         self.check_token(frame)?;
         Ok(T::decode(frame.body)?)
     }
 
-    fn check_token(&mut self, frame: &FrameView<'_>) -> Result<(), Refusal> {
+    fn check_token(&mut self, frame: &FrameView<'_>) -> Result<(), ResponseError> {
         let settings = &self.router.controller.settings;
-        self.trusted = self.trusted || settings.admits(&frame.header.ext.get("token").unwrap_or_default());
-        self.trusted.then_some(()).ok_or(Refusal::NoToken)
+        self.trusted =
+            self.trusted || settings.accepts_token(&frame.header.ext.get("token").unwrap_or_default());
+        self.trusted.then_some(()).ok_or(ResponseError::NoToken)
     }
 
     fn answer(&self, asked: Asked, handled: Handled, out: &mut Vec<u8>) {
@@ -150,20 +151,20 @@ impl Connection {
         if let Some(audit) = asked.audit {
             audit.finish(reply.code.name());
         }
-        if let Some(head) = asked.head {
+        if let Some(head) = context.head {
             let head = CommandHead { code: reply.code.0, remark: reply.remark.as_deref(), ..head };
             frame::encode(out, &head, &reply, &reply.body);
         }
         // A new incarnation only counts as alive after its first heartbeat, so request one immediately.
-        if (asked.code, reply.code) == (RequestCode::CONTROLLER_REGISTER_BROKER, ResponseCode::SUCCESS) {
+        if (context.code, reply.code) == (RequestCode::CONTROLLER_REGISTER_BROKER, ResponseCode::SUCCESS) {
             encode_notification(out);
         }
         self.router.requests.record(Sample {
-            request: asked.code.0,
+            request: context.code.0,
             result: reply.code.0,
-            bytes_in: asked.bytes,
+            bytes_in: context.bytes,
             bytes_out: reply.body.len(),
-            latency: asked.at.elapsed(),
+            latency: context.received_at.elapsed(),
         });
     }
 }
@@ -172,7 +173,7 @@ impl Session for Connection {
     fn classify(&self, frame: &FrameView<'_>) -> Class {
         let settings = &self.router.controller.settings;
         let is_member = settings.access.is_from_member(self.peer.socket_ip, frame)
-            && settings.admits(&frame.header.ext.get("token").unwrap_or_default());
+            && settings.accepts_token(&frame.header.ext.get("token").unwrap_or_default());
         if is_member { Class::Member } else { Class::Client }
     }
 
@@ -187,18 +188,18 @@ impl Session for Connection {
             code: RequestCode(frame.header.code),
             head: (!frame.header.is_oneway()).then(|| CommandHead::answer(&frame.header, 0, None)),
             bytes: frame.body.len(),
-            at: Instant::now(),
+            received_at: Instant::now(),
         };
-        match admitted.map_err(Refusal::from).and_then(|()| self.route(&frame)) {
-            Ok(Answer::Now(reply)) => self.answer(asked, Ok(reply), out),
-            Ok(Answer::Later(work)) => _ = self.waiting.spawn(async move { (asked, work.await) }),
-            Err(refusal) => self.answer(asked, Err(refusal), out),
+        match authorized.map_err(ResponseError::from).and_then(|()| self.route(&frame)) {
+            Ok(HandlerResult::Ready(reply)) => self.respond(context, Ok(reply), out),
+            Ok(HandlerResult::Deferred(work)) => _ = self.pending.spawn(async move { (context, work.await) }),
+            Err(error) => self.respond(context, Err(error), out),
         }
     }
 
     async fn progress(&mut self) {
-        match self.waiting.join_next().await {
-            Some(Ok(due)) => self.due = Some(due),
+        match self.pending.join_next().await {
+            Some(Ok(due)) => self.completed = Some(due),
             // A handler panicked. Close the connection so that the client does not wait for a response.
             Some(Err(_)) => self.peer.mailbox.close(),
             None => std::future::pending().await,
@@ -206,14 +207,14 @@ impl Session for Connection {
     }
 
     fn on_progress(&mut self, out: &mut Vec<u8>) -> bool {
-        if let Some((asked, handled)) = self.due.take() {
-            self.answer(asked, handled, out);
+        if let Some((context, result)) = self.completed.take() {
+            self.respond(context, result, out);
         }
         false
     }
 
-    fn owes(&self) -> bool {
-        !self.waiting.is_empty()
+    fn has_pending_responses(&self) -> bool {
+        !self.pending.is_empty()
     }
 
     fn on_close(&mut self) {

@@ -36,7 +36,7 @@ pub enum RunError {
     Tls(#[from] tls::StartError),
     /// The store cannot be opened.
     #[error(
-        "open controllerStorePath={}: {source}; if it is damaged and a majority of the controllers runs, empty the folder",
+        "open controllerStorePath={}: {source}; if it is damaged and a majority of the controllers runs, empty the directory",
         path.display()
     )]
     Store {
@@ -46,7 +46,7 @@ pub enum RunError {
         source: io::Error,
     },
     /// Raft has stopped, for example after a disk failure.
-    #[error("consensus cannot go on: {0}")]
+    #[error("Raft has stopped: {0}")]
     Raft(String),
     /// An HTTP server failed.
     #[error("serve an http port: {0}")]
@@ -106,7 +106,7 @@ pub async fn run(
         address = controller.settings.config.address,
         node = node.id(),
         identity = node.identity(),
-        "controller listens"
+        "controller listening"
     );
 
     let probes = async {
@@ -115,21 +115,21 @@ pub async fn run(
     };
     let admin = async {
         let Some(listener) = listeners.admin else { return pending().await };
-        daemon::admin::serve_directed(listener, &tls, token_file, controller.clone()).await
+        daemon::admin::serve_with_commands(listener, &tls, token_file, controller.clone()).await
     };
     let close = Shutdown::new();
-    let retired = async {
+    let safe_to_stop = async {
         shutdown.wait().await;
-        controller.retire().await;
+        controller.wait_until_safe_to_stop().await;
     };
-    let duties = async {
+    let background = async {
         // Stop these tasks first, so that connections closed by the shutdown are not mistaken for failed masters.
         tokio::select! {
             biased;
-            () = retired => health.set_not_ready("stopping"),
+            () = safe_to_stop => health.set_not_ready("stopping"),
             why = node.failed() => return why,
             () = leader::run(controller.clone(), health.clone()) => return "a proposal has panicked".to_owned(),
-            _ = async { tokio::join!(peers::follow_settings(node), controller.settings.clone().watch()) } => {}
+            _ = async { tokio::join!(peers::reconcile_membership(node), controller.settings.clone().watch()) } => {}
         }
         close.trigger();
         pending().await
@@ -144,9 +144,9 @@ pub async fn run(
     );
     let ended = tokio::select! {
         () = serving => Ok(()),
-        broken = probes => broken.map_err(RunError::Http),
-        broken = admin => broken.map_err(RunError::Http),
-        why = duties => Err(RunError::Raft(why)),
+        result = probes => result.map_err(RunError::Http),
+        result = admin => result.map_err(RunError::Http),
+        why = background => Err(RunError::Raft(why)),
     };
     node.stop().await;
     ended.inspect(|()| info!("controller stopped"))

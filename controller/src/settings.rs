@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use daemon::access::Access;
-use daemon::admin::{MAX_CONFIG, are_equal, read_token};
+use daemon::admin::{MAX_CONFIG_SIZE, constant_time_eq, read_token};
 use daemon::config::{self, Problem, Reader};
 use daemon::tls::Tls;
 use parking_lot::{Mutex, RwLock};
@@ -19,7 +19,7 @@ use tracing::{info, warn};
 use crate::config::{Config, Live};
 use crate::raft::Disk;
 
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 pub struct Settings {
     /// The settings at startup.
@@ -45,7 +45,7 @@ impl Settings {
         disk: Arc<Disk>,
     ) -> io::Result<Arc<Settings>> {
         // Without a live file, the startup settings take precedence over persisted ones.
-        let kept = disk.live_text().await?.filter(|_| file.is_some());
+        let persisted = disk.live_text().await?.filter(|_| file.is_some());
         set_log_level(&config.live.log_level);
         let current = RwLock::new((None, Arc::new(config.live.clone())));
         let settings = Arc::new(Settings {
@@ -58,14 +58,14 @@ impl Settings {
             text: Mutex::default(),
             token: RwLock::default(),
         });
-        let offered = settings.clone();
+        let shared = settings.clone();
         if let Some(Err(why)) =
-            tokio::task::spawn_blocking(move || kept.map(|text| offered.offer(&text))).await?
+            tokio::task::spawn_blocking(move || persisted.map(|text| shared.apply(&text))).await?
         {
             warn!("the live settings in the store are not used: {why}");
         }
         // Errors are logged by `watch`, which polls again immediately.
-        let _ = (settings.look_at_token().await, settings.look_at_file().await);
+        let _ = (settings.reload_token().await, settings.reload_live_file().await);
         Ok(settings)
     }
 
@@ -79,7 +79,7 @@ impl Settings {
 
     /// Returns whether live settings are expected but have not been received. The controller must not make decisions
     /// based on the defaults.
-    pub fn are_missing(&self) -> bool {
+    pub fn awaits_live(&self) -> bool {
         self.file.is_some() && self.current.read().0.is_none()
     }
 
@@ -89,14 +89,14 @@ impl Settings {
     }
 
     /// Returns whether `given` is the admin token, or no token is required.
-    pub fn admits(&self, given: &str) -> bool {
-        let is_it = |known: &String| are_equal(known.as_bytes(), given.trim().as_bytes());
-        self.config.token_file.is_none() || self.token.read().as_ref().is_some_and(is_it)
+    pub fn accepts_token(&self, given: &str) -> bool {
+        let is_match = |known: &String| constant_time_eq(known.as_bytes(), given.trim().as_bytes());
+        self.config.token_file.is_none() || self.token.read().as_ref().is_some_and(is_match)
     }
 
     /// Applies the live settings in `text` unless their revision is older, and returns the revision in effect. Blocks
     /// on disk I/O.
-    pub fn offer(&self, text: &str) -> Result<u64, String> {
+    pub fn apply(&self, text: &str) -> Result<u64, String> {
         let mut last = self.text.lock();
         if last.as_deref() == Some(text) {
             return Ok(self.revision());
@@ -115,15 +115,16 @@ impl Settings {
         let all = [self.config.live.to_properties(), pairs].concat();
         let mut read = Reader::new(&all);
         let (revision, live) = (read.number("configRevision", 0, 0..=u64::MAX), Live::read(&mut read));
-        let unknown =
-            read.finish().map_err(|errors| errors.0.iter().map(in_words).collect::<Vec<_>>().join("; "))?;
+        let unknown = read
+            .finish()
+            .map_err(|errors| errors.0.iter().map(format_problem).collect::<Vec<_>>().join("; "))?;
         if revision < self.revision() {
             return Ok(self.revision());
         }
-        self.disk.keep_live_text(text).map_err(|e| format!("keep the live settings: {e}"))?;
+        self.disk.save_live_text(text).map_err(|e| format!("persist the live settings: {e}"))?;
         set_log_level(&live.log_level);
         unknown.iter().for_each(|unknown| warn!("{unknown}"));
-        info!(revision, "live settings taken over");
+        info!(revision, "live settings applied");
         *self.current.write() = (Some(revision), Arc::new(live));
         *last = Some(text.to_owned());
         Ok(revision)
@@ -136,17 +137,17 @@ impl Settings {
     }
 
     async fn watch_own_files(self: Arc<Self>) {
-        let mut told = Vec::new();
+        let mut logged = Vec::new();
         loop {
-            let looks = [self.look_at_token().await, self.look_at_file().await];
-            let problems: Vec<_> = looks.into_iter().filter_map(Result::err).collect();
-            problems.iter().filter(|why| !told.contains(*why)).for_each(|why| warn!("{why}"));
-            told = problems;
-            tokio::time::sleep(LOOK_EVERY).await;
+            let results = [self.reload_token().await, self.reload_live_file().await];
+            let problems: Vec<_> = results.into_iter().filter_map(Result::err).collect();
+            problems.iter().filter(|why| !logged.contains(*why)).for_each(|why| warn!("{why}"));
+            logged = problems;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
-    async fn look_at_token(&self) -> Result<(), String> {
+    async fn reload_token(&self) -> Result<(), String> {
         let Some(file) = &self.config.token_file else { return Ok(()) };
         let token =
             read_token(file).await.map_err(|e| format!("read adminTokenFile={}: {e}", file.display()))?;
@@ -154,25 +155,25 @@ impl Settings {
         Ok(())
     }
 
-    async fn look_at_file(self: &Arc<Self>) -> Result<(), String> {
+    async fn reload_live_file(self: &Arc<Self>) -> Result<(), String> {
         let Some(file) = &self.file else { return Ok(()) };
         let (settings, path) = (self.clone(), file.clone());
-        let offered =
-            tokio::task::spawn_blocking(move || settings.offer(&read(&path).map_err(|e| e.to_string())?));
-        let offered = offered.await.unwrap_or_else(|e| Err(e.to_string()));
-        offered.map(drop).map_err(|why| format!("live file {} is not used: {why}", file.display()))
+        let applied =
+            tokio::task::spawn_blocking(move || settings.apply(&read(&path).map_err(|e| e.to_string())?));
+        let applied = applied.await.unwrap_or_else(|e| Err(e.to_string()));
+        applied.map(drop).map_err(|why| format!("live file {} is not used: {why}", file.display()))
     }
 }
 
 fn read(file: &Path) -> io::Result<String> {
-    let text = io::read_to_string(File::open(file)?.take(MAX_CONFIG as u64 + 1))?;
-    match (1..=MAX_CONFIG).contains(&text.len()) {
+    let text = io::read_to_string(File::open(file)?.take(MAX_CONFIG_SIZE as u64 + 1))?;
+    match (1..=MAX_CONFIG_SIZE).contains(&text.len()) {
         true => Ok(text),
-        false => Err(io::Error::other(format!("it is empty, or has more than {MAX_CONFIG} bytes"))),
+        false => Err(io::Error::other(format!("it is empty, or has more than {MAX_CONFIG_SIZE} bytes"))),
     }
 }
 
-fn in_words(problem: &Problem) -> String {
+fn format_problem(problem: &Problem) -> String {
     format!(
         "{}={}: allowed is {}",
         problem.key,

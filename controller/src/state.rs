@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 pub use elect::Elect;
 use protocol::bodies::controller_status::Failover;
-use protocol::bodies::failover::{AlterSet, GroupState, MemberId, Register, Sender};
+use protocol::bodies::failover::{AlterSyncStateSet, GroupState, MemberId, Register, Sender};
 use serde::{Deserialize, Serialize};
 
 /// Members of one group at most.
@@ -86,7 +86,7 @@ pub enum Applied {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Rejected {
     /// The command was decided on an outdated version of the group.
-    #[error("the group has changed in the meantime; ask again")]
+    #[error("the group has changed in the meantime; try again")]
     Stale,
     /// The command would violate an invariant.
     #[error("{0}")]
@@ -104,11 +104,11 @@ impl State {
                 return register::apply(self, request, *at_ms).map(Applied::Registered);
             }
             Command::Elect(elect) => elect::apply(self.group_mut(&elect.group)?, elect)?,
-            Command::AlterSet { request, floor } => {
-                alter_set::apply(self.group_mut(&request.from.group)?, request, *floor)?;
+            Command::AlterSet { request, min_in_sync } => {
+                alter_set::apply(self.group_mut(&request.from.group)?, request, *min_in_sync)?;
             }
             Command::Writable { group, epoch, at_ms } => {
-                elect::note_writable(self.group_mut(group)?, *epoch, *at_ms);
+                elect::record_writable(self.group_mut(group)?, *epoch, *at_ms);
             }
             Command::Forget { group, member, store_id } => forget::member(self, group, *member, store_id)?,
             Command::ForgetGroup { group, version } => forget::group(self, group, *version)?,
@@ -118,7 +118,9 @@ impl State {
 
     /// Returns the sender's group, or `None` if the sender must register first.
     pub fn group_of(&self, sender: &Sender) -> Option<&Group> {
-        self.groups.get(&sender.group).filter(|group| group.has(sender.member, sender.life))
+        self.groups
+            .get(&sender.group)
+            .filter(|group| group.has_incarnation(sender.member, sender.incarnation))
     }
 
     fn group_mut(&mut self, name: &str) -> Result<&mut Group, Rejected> {
@@ -128,24 +130,24 @@ impl State {
 
 impl Group {
     /// Returns whether `incarnation` is the member's latest one.
-    pub fn has(&self, member: MemberId, life: u64) -> bool {
-        self.members.get(&member).is_some_and(|known| known.life == life)
+    pub fn has_incarnation(&self, member: MemberId, incarnation: u64) -> bool {
+        self.members.get(&member).is_some_and(|known| known.incarnation == incarnation)
     }
 
     /// Returns the elected master, unless it has registered again since the election.
     pub fn master(&self) -> Option<MemberId> {
         let master = self.state.master.as_ref()?;
-        self.has(master.member, master.life).then_some(master.member)
+        self.has_incarnation(master.member, master.incarnation).then_some(master.member)
     }
 
     /// Returns whether `sender` is the same process that was elected master.
-    pub fn is_led_by(&self, sender: &Sender) -> bool {
-        self.master() == Some(sender.member) && self.has(sender.member, sender.life)
+    pub fn is_master(&self, sender: &Sender) -> bool {
+        self.master() == Some(sender.member) && self.has_incarnation(sender.member, sender.incarnation)
     }
 
     /// Returns whether a member is known to have every acknowledged message.
     pub fn is_complete(&self, member: MemberId) -> bool {
-        self.state.set.contains(&member) && !self.state.doubtful.contains(&member)
+        self.state.set.contains(&member) && !self.state.unclean.contains(&member)
     }
 
     /// Returns the first epoch that neither the controllers nor any member has seen.

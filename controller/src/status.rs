@@ -10,11 +10,11 @@ use crate::state::Group;
 pub fn of(controller: &Controller) -> ControllerStatus {
     // Read first, so that a client that waits for the next revision misses no change.
     let revision = *controller.revision.borrow();
-    let mut leads = controller.check_leads().is_ok();
+    let mut leads = controller.check_leader().is_ok();
     let describe = |(name, group): (&String, &Group)| {
         let status = controller.with_group(name, |liveness, view| of_group(liveness, view));
         leads &= status.is_ok();
-        (name.clone(), status.unwrap_or_else(|_| as_agreed(group)))
+        (name.clone(), status.unwrap_or_else(|_| replicated_status(group)))
     };
     ControllerStatus {
         groups: controller.node.state().groups.iter().map(describe).collect(),
@@ -31,23 +31,25 @@ pub fn of(controller: &Controller) -> ControllerStatus {
 
 /// Returns a group's status, including the liveness data that only the leader has.
 pub fn of_group(liveness: &Liveness, view: View<'_>) -> GroupStatus {
-    let mut status = as_agreed(view.group);
+    let mut status = replicated_status(view.group);
     status.writable = liveness.is_writable(view);
     if let Decision::Blocked(why) = election::decide(&mut liveness.clone(), view) {
         status.waiting_for = Some(why);
     }
     for member in &mut status.members {
         member.alive = liveness.alive(view, member.member).is_some();
-        member.log =
-            liveness.heard(view.group, member.member).map(|heard| heard.beat.log).unwrap_or_default();
+        member.log = liveness
+            .last_heartbeat(view.group, member.member)
+            .map(|last| last.heartbeat.log)
+            .unwrap_or_default();
     }
     status
 }
 
-fn as_agreed(group: &Group) -> GroupStatus {
+fn replicated_status(group: &Group) -> GroupStatus {
     let members = group.members.iter().map(|(id, member)| MemberStatus {
         member: *id,
-        life: member.life,
+        incarnation: member.incarnation,
         store_id: member.store_id.clone(),
         address: member.address.clone(),
         ..MemberStatus::default()
@@ -62,16 +64,16 @@ fn as_agreed(group: &Group) -> GroupStatus {
 
 /// Succeeds if the controller is a voter in a Raft group that has a leader.
 pub fn readiness(controller: &Controller) -> Result<(), &'static str> {
-    let standing = controller.node.standing();
-    let has_leader = match standing.is_leader {
-        true => controller.check_leads().is_ok(),
+    let raft = controller.node.raft_status();
+    let has_leader = match raft.is_leader {
+        true => controller.check_leader().is_ok(),
         false => controller.node.leader().is_some(),
     };
-    if controller.settings.are_missing() {
+    if controller.settings.awaits_live() {
         Err("waiting for the live settings")
     } else if controller.node.identity().is_none() {
-        Err("in no Raft group: waiting to be initialized, or to be brought in by a leader")
-    } else if !standing.is_voter {
+        Err("in no Raft group: waiting to be initialized, or to be added by a leader")
+    } else if !raft.is_voter {
         Err("not a voter of the Raft group")
     } else if !has_leader {
         Err("no leader: a majority of the controllers must reach each other")

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use daemon::config;
 use protocol::bodies::broker_member_group::BrokerMemberGroup;
-use protocol::bodies::controller_status::Order;
+use protocol::bodies::controller_status::ControllerCommand;
 use protocol::bodies::failover::MemberId;
 use protocol::bodies::replicas_info::{BrokerReplicasInfo, Replica, ReplicasInfo, SyncStateSet};
 use protocol::json::{self, Dialect, JsonBody};
@@ -33,24 +33,25 @@ pub fn metadata(controller: &Controller) -> Reply {
         group: controller.settings.config.cluster.clone().into(),
         leader_id,
         leader_address,
-        is_leader: controller.check_leads().is_ok(),
+        is_leader: controller.check_leader().is_ok(),
         peers: peers.concat().into(),
     });
     reply
 }
 
-pub fn replica_info(controller: &Controller, asked: &GetReplicaInfo<'_>) -> Handled {
-    controller.with_group(&asked.broker_name, |_, View { group, .. }| {
+pub fn replica_info(controller: &Controller, request: &GetReplicaInfo<'_>) -> ReplyResult {
+    controller.with_group(&request.broker_name, |_, View { group, .. }| {
         let sync_state_set = group.state.set.iter().copied().map(broker_id).collect();
         with_master(group, SyncStateSet { sync_state_set, sync_state_set_epoch: set_epoch(group) }.encode())
     })
 }
 
-/// `getSyncStateSet`. Groups that are not known are left out. An empty list asks for all groups, which only Gantry answers.
-pub fn sync_state_data(controller: &Controller, body: &[u8]) -> Handled {
-    controller.check_leads()?;
-    let (asked, mut replicas_info_table) = (json::from_slice::<Vec<String>>(body)?, BTreeMap::new());
-    for name in controller.node.state().groups.keys().filter(|name| asked.is_empty() || asked.contains(name))
+/// Handles `getSyncStateSet`. Unknown groups are omitted. As a Gantry extension, an empty list requests all groups.
+pub fn sync_state_data(controller: &Controller, body: &[u8]) -> ReplyResult {
+    controller.check_leader()?;
+    let (request, mut replicas_info_table) = (json::from_slice::<Vec<String>>(body)?, BTreeMap::new());
+    for name in
+        controller.node.state().groups.keys().filter(|name| request.is_empty() || request.contains(name))
     {
         replicas_info_table
             .insert(name.clone(), controller.with_group(name, |liveness, view| replicas(liveness, view))?);
@@ -61,18 +62,21 @@ pub fn sync_state_data(controller: &Controller, body: &[u8]) -> Handled {
 /// Handles `electMaster` by performing a switchover.
 pub fn elect_master(
     controller: Arc<Controller>,
-    asked: &ElectMaster<'_>,
-) -> Result<impl Future<Output = Handled> + use<>, Refusal> {
+    request: &ElectMaster<'_>,
+) -> Result<impl Future<Output = ReplyResult> + use<>, ResponseError> {
     // This is how a Java broker requests its own election.
-    if !asked.designate_elect {
-        return Err(Refusal::JavaBroker);
+    if !request.designate_elect {
+        return Err(ResponseError::JavaBroker);
     }
-    check_cluster(&controller, &asked.cluster_name)?;
-    let to = (asked.broker_id != -1).then(|| member(&asked.broker_id.to_string())).transpose()?;
-    let name = asked.broker_name.to_string();
+    check_cluster(&controller, &request.cluster_name)?;
+    let to = (request.broker_id != -1).then(|| member(&request.broker_id.to_string())).transpose()?;
+    let name = request.broker_name.to_string();
     Ok(async move {
-        orders::carry_out(controller.clone(), Order::Switchover { group: name.clone(), from: None, to })
-            .await?;
+        admin_commands::execute(
+            controller.clone(),
+            ControllerCommand::Switchover { group: name.clone(), from: None, to },
+        )
+        .await?;
         controller.with_group(&name, |_, View { group, .. }| {
             let members = BrokerMemberGroup {
                 broker_addrs: group
@@ -100,22 +104,26 @@ pub fn clean(
         .try_for_each(|name| check_cluster(&controller, name))?;
     let ids = asked.broker_ids.as_deref().unwrap_or_default().split(';').filter(|id| !id.is_empty());
     let named = ids.map(member).collect::<Result<Vec<_>, _>>()?;
-    let to_do = controller.with_group(&asked.broker_name, |liveness, view| {
+    let commands = controller.with_group(&request.broker_name, |liveness, view| {
         let group = &view.group.name;
         if named.is_empty() {
-            return Ok(vec![Order::ForgetGroup { group: group.clone() }]);
+            return Ok(vec![ControllerCommand::ForgetGroup { group: group.clone() }]);
         }
         let known = view.group.members.iter().filter(|(member, _)| named.contains(member));
         known
-            .map(|(&member, it)| match liveness.is_gone(view, member) {
-                true => Ok(Order::Forget { group: group.clone(), member, store_id: it.store_id.clone() }),
-                false => Err(orders::still_there(group, member)),
+            .map(|(&member, it)| match liveness.is_down(view, member) {
+                true => Ok(ControllerCommand::Forget {
+                    group: group.clone(),
+                    member,
+                    store_id: it.store_id.clone(),
+                }),
+                false => Err(admin_commands::member_alive_error(group, member)),
             })
             .collect()
     })??;
     Ok(async move {
-        for order in to_do {
-            orders::carry_out(controller.clone(), order).await?;
+        for command in commands {
+            admin_commands::execute(controller.clone(), command).await?;
         }
         Ok(Reply::default())
     })
@@ -130,32 +138,37 @@ pub fn get_config(controller: &Controller) -> Reply {
 }
 
 /// Handles `updateControllerConfig`. Changes the live settings of this controller only, until it stops.
-pub async fn update_config(controller: Arc<Controller>, body: Vec<u8>) -> Handled {
+pub async fn update_config(controller: Arc<Controller>, body: Vec<u8>) -> ReplyResult {
     let settings = controller.settings.clone();
     let changes =
-        config::parse(&String::from_utf8_lossy(&body)).map_err(|e| Refusal::Invalid(e.to_string()))?;
+        config::parse(&String::from_utf8_lossy(&body)).map_err(|e| ResponseError::Invalid(e.to_string()))?;
     let live = settings.live().to_properties();
     if let Some((key, _)) = changes.iter().find(|(key, _)| live.iter().all(|(known, _)| known != key)) {
         let keys: Vec<_> = live.iter().map(|(key, _)| key.as_str()).collect();
-        return Err(Refusal::Invalid(format!("{key} is no live setting; there are {}", keys.join(", "))));
+        return Err(ResponseError::Invalid(format!(
+            "{key} is not a live setting; the live settings are {}",
+            keys.join(", ")
+        )));
     }
     let revision = vec![("configRevision".to_owned(), settings.revision().to_string())];
     let text = config::write(&[revision, live, changes].concat());
-    let offered = tokio::task::spawn_blocking(move || settings.offer(&text)).await;
-    offered.unwrap_or_else(|e| Err(e.to_string())).map_err(Refusal::Invalid)?;
+    let applied = tokio::task::spawn_blocking(move || settings.apply(&text)).await;
+    applied.unwrap_or_else(|e| Err(e.to_string())).map_err(ResponseError::Invalid)?;
     Ok(Reply::default())
 }
 
 /// Fails if the live settings come from a file, which would overwrite a tool's change within a second.
-pub fn check_unmanaged(controller: &Controller) -> Result<(), Refusal> {
+pub fn check_unmanaged(controller: &Controller) -> Result<(), ResponseError> {
     let Some(file) = &controller.settings.file else { return Ok(()) };
     let file = file.display();
-    Err(Refusal::Invalid(format!("the live settings come from {file}; change the manifest, or that file")))
+    Err(ResponseError::Invalid(format!(
+        "the live settings come from {file}; change the manifest, or that file"
+    )))
 }
 
 fn replicas(liveness: &Liveness, view: View<'_>) -> ReplicasInfo {
     let (group, master) = (view.group, master_info(view.group));
-    let those = |in_sync| {
+    let replicas_where = |in_sync| {
         let members = group.members.iter().filter(|(id, _)| group.state.set.contains(id) == in_sync);
         let replicas = members.map(|(id, member)| Replica {
             alive: liveness.alive(view, *id).is_some(),
@@ -166,11 +179,11 @@ fn replicas(liveness: &Liveness, view: View<'_>) -> ReplicasInfo {
         replicas.collect()
     };
     ReplicasInfo {
-        in_sync_replicas: those(true),
+        in_sync_replicas: replicas_where(true),
         master_address: master.master_address.map(String::from),
         master_broker_id: master.master_broker_id,
         master_epoch: master.master_epoch,
-        not_in_sync_replicas: those(false),
+        not_in_sync_replicas: replicas_where(false),
         sync_state_set_epoch: master.sync_state_set_epoch,
     }
 }
@@ -201,9 +214,11 @@ fn broker_id(member: MemberId) -> i64 {
     i64::from(member) + 1
 }
 
-fn member(broker_id: &str) -> Result<MemberId, Refusal> {
+fn member(broker_id: &str) -> Result<MemberId, ResponseError> {
     let member = broker_id.trim().parse().ok().and_then(|id: MemberId| id.checked_sub(1));
     member.ok_or_else(|| {
-        Refusal::Invalid(format!("brokerId {broker_id}: allowed is 1 or more, as getSyncStateSet shows it"))
+        ResponseError::Invalid(format!(
+            "brokerId {broker_id}: must be 1 or more, as shown by getSyncStateSet"
+        ))
     })
 }

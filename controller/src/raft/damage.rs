@@ -13,7 +13,7 @@ const MAX_SET_ASIDE: u32 = 3;
 /// The version of redb's file format that this release writes.
 const REDB_VERSION: u8 = 3;
 /// Offsets of the version byte in the two commit slots of redb's header.
-const REDB_VERSION_AT: [usize; 2] = [64, 192];
+const REDB_VERSION_OFFSETS: [usize; 2] = [64, 192];
 
 /// Returns whether an error from opening the file means that its content is damaged. Lock conflicts, missing
 /// permissions, I/O failures and newer formats do not count: they can affect all controllers at once, and the content
@@ -37,7 +37,7 @@ fn has_later_redb_format(file: &Path) -> bool {
     let is_later = |version: u8| version > REDB_VERSION && (version ^ REDB_VERSION).count_ones() > 1;
     File::open(file).and_then(|mut file| file.read_exact(&mut header)).is_ok()
         && header.starts_with(b"redb")
-        && REDB_VERSION_AT.iter().any(|at| is_later(header[*at]))
+        && REDB_VERSION_OFFSETS.iter().any(|at| is_later(header[*at]))
 }
 
 /// Renames the file, durably, and returns its new path.
@@ -61,7 +61,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn any_damage_yields_a_database_that_opens_and_few_copies_are_kept() {
+    async fn damaged_database_is_replaced_and_copies_are_limited() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("controller.redb");
         let id = Disk::open(dir.path()).await.unwrap().node_id;
@@ -90,19 +90,21 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_file_that_is_locked_forbidden_or_of_a_later_format_stays() {
+    async fn locked_forbidden_or_newer_database_is_not_moved() {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("controller.redb");
-        let is_refused = async || Disk::open(dir.path()).await.is_err() && files(dir.path()) == 1;
+        let is_rejected = async || Disk::open(dir.path()).await.is_err() && files(dir.path()) == 1;
         let disk = Disk::open(dir.path()).await.unwrap();
-        assert!(is_refused().await, "locked");
+        assert!(is_rejected().await, "locked");
         disk.write(|write| put(write, "format", &2)).await.unwrap();
         drop(disk);
-        assert!(is_refused().await, "a later format of ours");
+        assert!(is_rejected().await, "a later format of ours");
         let mut bytes = fs::read(&file).unwrap();
-        REDB_VERSION_AT.iter().for_each(|at| assert_eq!(std::mem::replace(&mut bytes[*at], 4), REDB_VERSION));
+        REDB_VERSION_OFFSETS
+            .iter()
+            .for_each(|at| assert_eq!(std::mem::replace(&mut bytes[*at], 4), REDB_VERSION));
         fs::write(&file, bytes).unwrap();
-        assert!(is_refused().await, "a later format of redb");
+        assert!(is_rejected().await, "a later format of redb");
         // Constructs the error directly, because file permissions do not stop root.
         assert!(!is_damage(&DatabaseError::from(io::Error::from(ErrorKind::PermissionDenied)), &file));
     }

@@ -35,7 +35,7 @@ pub(super) type Fallible<T> = Result<T, Box<dyn std::error::Error + Send + Sync>
 /// Identifies the Raft group that a controller belongs to. Two groups with the same identity still differ in their
 /// founding node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Lineage {
+pub(super) struct RaftGroupId {
     pub identity: String,
     pub founder: NodeId,
 }
@@ -44,18 +44,18 @@ pub struct Disk {
     database: Database,
     file: PathBuf,
     pub(super) node_id: NodeId,
-    lineage: OnceLock<Lineage>,
+    group_id: OnceLock<RaftGroupId>,
     /// True while a snapshot is being received from the leader and is not stored yet.
     pub(super) awaits_snapshot: watch::Sender<bool>,
 }
 
 impl Disk {
     /// Opens or creates the file and locks it against other processes. A damaged file is moved aside.
-    pub async fn open(folder: &Path) -> io::Result<Arc<Disk>> {
-        let folder = folder.to_owned();
+    pub async fn open(dir: &Path) -> io::Result<Arc<Disk>> {
+        let dir = dir.to_owned();
         blocking(move || {
-            fs::create_dir_all(&folder)?;
-            let file = folder.join("controller.redb");
+            fs::create_dir_all(&dir)?;
+            let file = dir.join("controller.redb");
             let why = match std::panic::catch_unwind(|| Disk::open_file(&file)) {
                 Ok(Err(e)) if damage::is_damage(&*e, &file) => e.to_string(),
                 Ok(opened) => return opened,
@@ -86,8 +86,8 @@ impl Disk {
         let lineage: Option<Lineage> = get(&write.open_table(META)?, "lineage")?;
         write.commit()?;
         File::open(file.parent().unwrap_or(Path::new(".")))?.sync_all()?;
-        let (file, lineage) = (file.to_owned(), lineage.map_or_else(OnceLock::new, OnceLock::from));
-        Ok(Arc::new(Disk { database, file, node_id, lineage, awaits_snapshot: watch::Sender::new(false) }))
+        let (file, group_id) = (file.to_owned(), group_id.map_or_else(OnceLock::new, OnceLock::from));
+        Ok(Arc::new(Disk { database, file, node_id, group_id, awaits_snapshot: watch::Sender::new(false) }))
     }
 
     /// Moves the file aside, so that the controller starts as a new node next time, and returns the new path. Raft must
@@ -97,17 +97,17 @@ impl Disk {
         blocking(move || Ok(damage::set_aside(&file)?)).await
     }
 
-    pub(super) fn lineage(&self) -> Option<&Lineage> {
-        self.lineage.get()
+    pub(super) fn group_id(&self) -> Option<&RaftGroupId> {
+        self.group_id.get()
     }
 
     /// Joins the given Raft group unless the node is already in one, and returns the group that it is in. Cancel safe.
-    pub(super) async fn join(self: &Arc<Self>, lineage: Lineage) -> io::Result<Lineage> {
-        if let Some(own) = self.lineage() {
+    pub(super) async fn join(self: &Arc<Self>, raft_group: RaftGroupId) -> io::Result<RaftGroupId> {
+        if let Some(own) = self.group_id() {
             return Ok(own.clone());
         }
-        let own = self.write(move |write| get_or_put(write, "lineage", lineage)).await?;
-        Ok(self.lineage.get_or_init(|| own).clone())
+        let own = self.write(move |write| get_or_put(write, "lineage", raft_group)).await?;
+        Ok(self.group_id.get_or_init(|| own).clone())
     }
 
     /// Returns the persisted live settings.
@@ -116,7 +116,7 @@ impl Disk {
     }
 
     /// Persists the live settings. Blocks on disk I/O.
-    pub fn keep_live_text(&self, text: &str) -> io::Result<()> {
+    pub fn save_live_text(&self, text: &str) -> io::Result<()> {
         self.commit(|write| put(write, "live", &text)).map_err(io::Error::other)
     }
 

@@ -12,9 +12,9 @@ use redb::ReadableTable;
 use super::disk::{Disk, LOG, META, get, put};
 use super::{NodeId, Types};
 
-const SNAPSHOT_STORED_WITHIN: Duration = Duration::from_secs(30);
+const SNAPSHOT_STORE_TIMEOUT: Duration = Duration::from_secs(30);
 
-pub(super) type Stored<T> = Result<T, StorageError<NodeId>>;
+pub(super) type StorageResult<T> = Result<T, StorageError<NodeId>>;
 
 #[derive(Clone)]
 pub(super) struct Log(pub Arc<Disk>);
@@ -23,7 +23,7 @@ impl RaftLogReader<Types> for Log {
     async fn try_get_log_entries<R: RangeBounds<u64> + Clone + Debug + Send>(
         &mut self,
         range: R,
-    ) -> Stored<Vec<Entry<Types>>> {
+    ) -> StorageResult<Vec<Entry<Types>>> {
         let range = (range.start_bound().cloned(), range.end_bound().cloned());
         let entries = self.0.read(move |read| {
             let log = read.open_table(LOG)?;
@@ -37,7 +37,7 @@ impl RaftLogReader<Types> for Log {
 impl RaftLogStorage<Types> for Log {
     type LogReader = Log;
 
-    async fn get_log_state(&mut self) -> Stored<LogState<Types>> {
+    async fn get_log_state(&mut self) -> StorageResult<LogState<Types>> {
         let state = self.0.read(|read| {
             let last_purged_log_id = get(&read.open_table(META)?, "purged")?;
             let last_log_id = match read.open_table(LOG)?.last()? {
@@ -53,7 +53,7 @@ impl RaftLogStorage<Types> for Log {
         self.clone()
     }
 
-    async fn save_vote(&mut self, vote: &Vote<NodeId>) -> Stored<()> {
+    async fn save_vote(&mut self, vote: &Vote<NodeId>) -> StorageResult<()> {
         let vote = *vote;
         self.0
             .write(move |write| put(write, "vote", &vote))
@@ -61,7 +61,7 @@ impl RaftLogStorage<Types> for Log {
             .map_err(|e| StorageIOError::write_vote(&e).into())
     }
 
-    async fn read_vote(&mut self) -> Stored<Option<Vote<NodeId>>> {
+    async fn read_vote(&mut self) -> StorageResult<Option<Vote<NodeId>>> {
         let mut vote: Option<Vote<NodeId>> =
             self.0.meta("vote").await.map_err(|e| StorageIOError::read_vote(&e))?;
         // With a committed vote for itself, openraft resumes as the leader. If the file was restored to an earlier
@@ -72,7 +72,7 @@ impl RaftLogStorage<Types> for Log {
         Ok(vote)
     }
 
-    async fn append<I>(&mut self, entries: I, flushed: LogFlushed<Types>) -> Stored<()>
+    async fn append<I>(&mut self, entries: I, flushed: LogFlushed<Types>) -> StorageResult<()>
     where
         I: IntoIterator<Item = Entry<Types>> + Send,
     {
@@ -89,18 +89,18 @@ impl RaftLogStorage<Types> for Log {
         Ok(())
     }
 
-    async fn truncate(&mut self, from: LogId<NodeId>) -> Stored<()> {
-        let cut =
+    async fn truncate(&mut self, from: LogId<NodeId>) -> StorageResult<()> {
+        let truncated =
             self.0.write(move |write| Ok(write.open_table(LOG)?.retain_in(from.index.., |_, _| false)?));
-        cut.await.map_err(|e| StorageIOError::write_logs(&e).into())
+        truncated.await.map_err(|e| StorageIOError::write_logs(&e).into())
     }
 
-    async fn purge(&mut self, up_to: LogId<NodeId>) -> Stored<()> {
+    async fn purge(&mut self, up_to: LogId<NodeId>) -> StorageResult<()> {
         // openraft purges the log while another task installs the leader's snapshot. Wait for that, or a crash in
         // between would lose both.
         let mut awaited = self.0.awaits_snapshot.subscribe();
         let stored = async { drop(awaited.wait_for(|awaited| !awaited).await) };
-        tokio::time::timeout(SNAPSHOT_STORED_WITHIN, stored)
+        tokio::time::timeout(SNAPSHOT_STORE_TIMEOUT, stored)
             .await
             .map_err(|e| StorageIOError::write_snapshot(None, &e))?;
         let purged = self.0.write(move |write| {
@@ -122,15 +122,15 @@ mod tests {
     struct OnDisk;
 
     impl StoreBuilder<Types, Log, Machine, TempDir> for OnDisk {
-        async fn build(&self) -> Stored<(TempDir, Log, Machine)> {
-            let folder = tempfile::tempdir().unwrap();
-            let disk = Disk::open(folder.path()).await.unwrap();
-            Ok((folder, Log(disk.clone()), Machine::open(disk).await.unwrap()))
+        async fn build(&self) -> StorageResult<(TempDir, Log, Machine)> {
+            let dir = tempfile::tempdir().unwrap();
+            let disk = Disk::open(dir.path()).await.unwrap();
+            Ok((dir, Log(disk.clone()), Machine::open(disk).await.unwrap()))
         }
     }
 
     #[test]
-    fn log_and_state_machine_pass_the_suite_of_openraft() {
+    fn storage_passes_the_openraft_test_suite() {
         Suite::test_all(OnDisk).unwrap();
     }
 }

@@ -13,26 +13,26 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use super::disk::{Disk, META, get, put};
-use super::log::Stored;
+use super::log::StorageResult;
 use super::{NodeId, Types};
 use crate::state::{Applied, Rejected, State};
 
 #[derive(Clone)]
 pub(super) struct Machine {
     disk: Arc<Disk>,
-    image: Image,
+    applied: AppliedState,
     published: watch::Sender<Arc<State>>,
 }
 
 /// The state as of one log position.
 #[derive(Clone, Default, Serialize, Deserialize)]
-struct Image {
+struct AppliedState {
     meta: SnapshotMeta<NodeId, BasicNode>,
     state: Arc<State>,
 }
 
-impl Image {
-    fn into_snapshot(self) -> Stored<Snapshot<Types>> {
+impl AppliedState {
+    fn into_snapshot(self) -> StorageResult<Snapshot<Types>> {
         let bytes = serde_json::to_vec(&self.state).map_err(|e| StorageIOError::read_snapshot(None, &e))?;
         Ok(Snapshot { meta: self.meta, snapshot: Box::new(Cursor::new(bytes)) })
     }
@@ -40,22 +40,22 @@ impl Image {
 
 impl Machine {
     pub async fn open(disk: Arc<Disk>) -> io::Result<Machine> {
-        let image: Image = disk.meta("snapshot").await?.unwrap_or_default();
-        Ok(Machine { disk, published: watch::Sender::new(image.state.clone()), image })
+        let applied: AppliedState = disk.meta("snapshot").await?.unwrap_or_default();
+        Ok(Machine { disk, published: watch::Sender::new(applied.state.clone()), applied })
     }
 
     pub fn subscribe(&self) -> watch::Receiver<Arc<State>> {
         self.published.subscribe()
     }
 
-    async fn store(&self) -> Stored<()> {
-        let image = self.image.clone();
+    async fn store(&self) -> StorageResult<()> {
+        let applied = self.applied.clone();
         let written = self.disk.write(move |write| {
             // A newer snapshot from the leader may have been stored while this one was being built.
-            let stored: Option<Image> = get(&write.open_table(META)?, "snapshot")?;
-            match stored.is_some_and(|stored| stored.meta.last_log_id > image.meta.last_log_id) {
+            let stored: Option<AppliedState> = get(&write.open_table(META)?, "snapshot")?;
+            match stored.is_some_and(|stored| stored.meta.last_log_id > applied.meta.last_log_id) {
                 true => Ok(()),
-                false => put(write, "snapshot", &image),
+                false => put(write, "snapshot", &applied),
             }
         });
         written.await.map_err(|e| StorageIOError::write_snapshot(None, &e))?;
@@ -65,10 +65,10 @@ impl Machine {
 }
 
 impl RaftSnapshotBuilder<Types> for Machine {
-    async fn build_snapshot(&mut self) -> Stored<Snapshot<Types>> {
-        self.image.meta.snapshot_id = self.image.meta.last_log_id.unwrap_or_default().to_string();
+    async fn build_snapshot(&mut self) -> StorageResult<Snapshot<Types>> {
+        self.applied.meta.snapshot_id = self.applied.meta.last_log_id.unwrap_or_default().to_string();
         self.store().await?;
-        self.image.clone().into_snapshot()
+        self.applied.clone().into_snapshot()
     }
 }
 
@@ -77,15 +77,15 @@ impl RaftStateMachine<Types> for Machine {
 
     async fn applied_state(
         &mut self,
-    ) -> Stored<(Option<LogId<NodeId>>, StoredMembership<NodeId, BasicNode>)> {
-        Ok((self.image.meta.last_log_id, self.image.meta.last_membership.clone()))
+    ) -> StorageResult<(Option<LogId<NodeId>>, StoredMembership<NodeId, BasicNode>)> {
+        Ok((self.applied.meta.last_log_id, self.applied.meta.last_membership.clone()))
     }
 
-    async fn apply<I>(&mut self, entries: I) -> Stored<Vec<Result<Applied, Rejected>>>
+    async fn apply<I>(&mut self, entries: I) -> StorageResult<Vec<Result<Applied, Rejected>>>
     where
         I: IntoIterator<Item = Entry<Types>> + Send,
     {
-        let Image { meta, state } = &mut self.image;
+        let AppliedState { meta, state } = &mut self.applied;
         let apply = |entry: Entry<Types>| {
             meta.last_log_id = Some(entry.log_id);
             match entry.payload {
@@ -106,7 +106,7 @@ impl RaftStateMachine<Types> for Machine {
         self.clone()
     }
 
-    async fn begin_receiving_snapshot(&mut self) -> Stored<Box<Cursor<Vec<u8>>>> {
+    async fn begin_receiving_snapshot(&mut self) -> StorageResult<Box<Cursor<Vec<u8>>>> {
         self.disk.awaits_snapshot.send_replace(true);
         Ok(Box::default())
     }
@@ -115,17 +115,17 @@ impl RaftStateMachine<Types> for Machine {
         &mut self,
         meta: &SnapshotMeta<NodeId, BasicNode>,
         snapshot: Box<Cursor<Vec<u8>>>,
-    ) -> Stored<()> {
+    ) -> StorageResult<()> {
         let state = serde_json::from_slice(snapshot.get_ref())
             .map_err(|e| StorageIOError::read_snapshot(Some(meta.signature()), &e))?;
-        self.image = Image { meta: meta.clone(), state };
+        self.applied = AppliedState { meta: meta.clone(), state };
         self.store().await?;
-        self.published.send_replace(self.image.state.clone());
+        self.published.send_replace(self.applied.state.clone());
         Ok(())
     }
 
-    async fn get_current_snapshot(&mut self) -> Stored<Option<Snapshot<Types>>> {
+    async fn get_current_snapshot(&mut self) -> StorageResult<Option<Snapshot<Types>>> {
         let stored = self.disk.meta("snapshot").await.map_err(|e| StorageIOError::read_snapshot(None, &e))?;
-        stored.map(Image::into_snapshot).transpose()
+        stored.map(AppliedState::into_snapshot).transpose()
     }
 }

@@ -22,20 +22,20 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
-use super::disk::{Disk, Lineage};
+use super::disk::{Disk, RaftGroupId};
 use super::{NodeId, Types};
 use crate::settings::Settings;
 
 /// A connection is dropped if a request gets no response for this long, because the host name may resolve to a new
 /// address.
-const CALL_WITHIN: Duration = Duration::from_secs(2);
-const RETRY_AFTER: Duration = Duration::from_millis(150);
+const CALL_TIMEOUT: Duration = Duration::from_secs(2);
+const RETRY_DELAY: Duration = Duration::from_millis(150);
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Envelope {
     pub cluster: String,
     /// The intended recipient. `None` only for `Call::Introduce`, which any node at the address may handle.
-    pub to: Option<(NodeId, Lineage)>,
+    pub to: Option<(NodeId, RaftGroupId)>,
     pub call: Call,
 }
 
@@ -65,11 +65,11 @@ pub(super) struct Network {
     settings: Arc<Settings>,
     connections: Arc<Mutex<BTreeMap<String, Connection>>>,
     /// For each node, the term and send time of the last request in which it accepted this node as the leader.
-    answered: Arc<Mutex<BTreeMap<NodeId, (u64, Instant)>>>,
+    last_accepted: Arc<Mutex<BTreeMap<NodeId, (u64, Instant)>>>,
     /// The term in which each node last acknowledged entries, and the highest index that it acknowledged then.
     acknowledged: Arc<Mutex<BTreeMap<NodeId, (u64, u64)>>>,
     /// The address at which each node last introduced itself. Overrides its address in the Raft membership.
-    located: Arc<Mutex<BTreeMap<NodeId, String>>>,
+    known_addresses: Arc<Mutex<BTreeMap<NodeId, String>>>,
 }
 
 impl Network {
@@ -78,34 +78,34 @@ impl Network {
             disk,
             settings,
             connections: Arc::default(),
-            answered: Arc::default(),
+            last_accepted: Arc::default(),
             acknowledged: Arc::default(),
-            located: Arc::default(),
+            known_addresses: Arc::default(),
         }
     }
 
     /// Returns the time since `node` last accepted this node as the leader in `term`, or `Duration::MAX` if it has not.
-    pub fn answer_age(&self, node: NodeId, term: u64) -> Duration {
-        match self.answered.lock().get(&node) {
+    pub fn contact_age(&self, node: NodeId, term: u64) -> Duration {
+        match self.last_accepted.lock().get(&node) {
             _ if node == self.disk.node_id => Duration::ZERO,
-            Some((of, sent)) if *of == term => sent.elapsed(),
+            Some((known_term, sent)) if *known_term == term => sent.elapsed(),
             _ => Duration::MAX,
         }
     }
 
     /// Queries all addresses concurrently for the node that runs there.
     pub async fn introductions(&self, addresses: &[String]) -> Vec<(String, io::Result<Introduction>)> {
-        let ask = |address: &String| {
+        let query = |address: &String| {
             let (network, address) = (self.clone(), address.clone());
             async move {
-                let answer = network.call(&address, None, Call::Introduce).await;
-                if let Ok(Introduction { id, .. }) = &answer {
-                    network.located.lock().insert(*id, address.clone());
+                let response = network.call(&address, None, Call::Introduce).await;
+                if let Ok(Introduction { id, .. }) = &response {
+                    network.known_addresses.lock().insert(*id, address.clone());
                 }
-                (address, answer)
+                (address, response)
             }
         };
-        addresses.iter().map(ask).collect::<JoinSet<_>>().join_all().await
+        addresses.iter().map(query).collect::<JoinSet<_>>().join_all().await
     }
 
     async fn call<T: DeserializeOwned>(
@@ -114,16 +114,16 @@ impl Network {
         to: Option<NodeId>,
         call: Call,
     ) -> io::Result<T> {
-        let (cluster, to) = (self.settings.config.cluster.clone(), to.zip(self.disk.lineage().cloned()));
+        let (cluster, to) = (self.settings.config.cluster.clone(), to.zip(self.disk.group_id().cloned()));
         let body = serde_json::to_vec(&Envelope { cluster, to, call })?;
         let connection = self.connections.lock().entry(address.to_owned()).or_default().clone();
         // Runs in its own task because openraft cancels the call after one heartbeat interval. That is too short to
         // finish a slow DNS lookup or to detect a dead connection.
-        let answer =
+        let response =
             tokio::spawn(exchange(connection, address.to_owned(), self.settings.clone(), body)).await??;
-        match answer.code {
-            ResponseCode::SUCCESS => Ok(serde_json::from_slice(&answer.body)?),
-            _ => Err(io::Error::new(io::ErrorKind::PermissionDenied, answer.remark.unwrap_or_default())),
+        match response.code {
+            ResponseCode::SUCCESS => Ok(serde_json::from_slice(&response.body)?),
+            _ => Err(io::Error::new(io::ErrorKind::PermissionDenied, response.remark.unwrap_or_default())),
         }
     }
 }
@@ -134,12 +134,12 @@ async fn exchange(
     settings: Arc<Settings>,
     body: Vec<u8>,
 ) -> io::Result<remoting::Response> {
-    let mut slot = tokio::time::timeout(RETRY_AFTER, connection.lock()).await?;
+    let mut slot = tokio::time::timeout(RETRY_DELAY, connection.lock()).await?;
     let client = match slot.clone().filter(|client| !client.is_lost() && !client.is_outdated()) {
         Some(client) => client,
         None => {
             let options = ClientOptions {
-                connect_timeout: CALL_WITHIN,
+                connect_timeout: CALL_TIMEOUT,
                 tls: settings.tls.connector(),
                 signer: settings.access.signer(),
                 ..ClientOptions::default()
@@ -149,36 +149,36 @@ async fn exchange(
     };
     drop(slot);
     let token = settings.token();
-    let answer =
-        client.call(RequestCode::CONTROLLER_RAFT, &Fields(&[("token", &token)]), &body, CALL_WITHIN).await;
-    if let (Err(_), Ok(mut slot)) = (&answer, connection.try_lock()) {
+    let response =
+        client.call(RequestCode::CONTROLLER_RAFT, &Fields(&[("token", &token)]), &body, CALL_TIMEOUT).await;
+    if let (Err(_), Ok(mut slot)) = (&response, connection.try_lock()) {
         *slot = None;
     }
-    answer.map_err(io::Error::other)
+    response.map_err(io::Error::other)
 }
 
 impl RaftNetworkFactory<Types> for Network {
-    type Network = Link;
+    type Network = PeerClient;
 
-    async fn new_client(&mut self, target: NodeId, node: &BasicNode) -> Link {
-        Link { network: self.clone(), target, address: node.addr.clone() }
+    async fn new_client(&mut self, target: NodeId, node: &BasicNode) -> PeerClient {
+        PeerClient { network: self.clone(), target, address: node.addr.clone() }
     }
 }
 
 /// The RPC client for one node.
-pub(super) struct Link {
+pub(super) struct PeerClient {
     network: Network,
     target: NodeId,
     address: String,
 }
 
-type Answer<T, E = RaftError<NodeId>> = Result<T, RPCError<NodeId, BasicNode, E>>;
+type RpcResult<T, E = RaftError<NodeId>> = Result<T, RPCError<NodeId, BasicNode, E>>;
 
-impl Link {
-    async fn call<T: DeserializeOwned, E: Error + DeserializeOwned>(&self, call: Call) -> Answer<T, E> {
-        let address = self.network.located.lock().get(&self.target).unwrap_or(&self.address).clone();
+impl PeerClient {
+    async fn call<T: DeserializeOwned, E: Error + DeserializeOwned>(&self, call: Call) -> RpcResult<T, E> {
+        let address = self.network.known_addresses.lock().get(&self.target).unwrap_or(&self.address).clone();
         match self.network.call::<Result<T, E>>(&address, Some(self.target), call).await {
-            Ok(answer) => answer.map_err(|e| RemoteError::new(self.target, e).into()),
+            Ok(response) => response.map_err(|e| RemoteError::new(self.target, e).into()),
             Err(e) => Err(Unreachable::new(&e).into()),
         }
     }
@@ -192,37 +192,39 @@ impl Link {
 
     fn has_acknowledged(&self, term: u64, entry: Option<LogId<NodeId>>) -> bool {
         let known = self.network.acknowledged.lock().get(&self.target).copied();
-        known.zip(entry).is_some_and(|((of, index), entry)| of == term && entry.index <= index)
+        known
+            .zip(entry)
+            .is_some_and(|((known_term, index), entry)| known_term == term && entry.index <= index)
     }
 }
 
-impl RaftNetwork<Types> for Link {
+impl RaftNetwork<Types> for PeerClient {
     async fn append_entries(
         &mut self,
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
-    ) -> Answer<AppendEntriesResponse<NodeId>> {
+    ) -> RpcResult<AppendEntriesResponse<NodeId>> {
         let sent = (request.vote.leader_id.term, Instant::now());
         let (term, previous) = (sent.0, request.prev_log_id);
         let last = request.entries.last().map(|entry| entry.log_id).or(previous);
-        let answer: Answer<_> = self.call(Call::Append(request)).await;
-        match answer {
+        let response: RpcResult<_> = self.call(Call::Append(request)).await;
+        match response {
             Ok(AppendEntriesResponse::Success) => self.on_acknowledged(term, last),
             // Hide this from openraft: it assumes that a log never reverts, and would panic or stop replicating to the
             // node.
             Ok(AppendEntriesResponse::Conflict) if self.has_acknowledged(term, previous) => {
-                let _: Answer<()> = self.call(Call::Reverted).await;
+                let _: RpcResult<()> = self.call(Call::Reverted).await;
                 return Err(Unreachable::new(&io::Error::other("its log has reverted")).into());
             }
             _ => {}
         }
-        if !matches!(answer, Err(_) | Ok(AppendEntriesResponse::HigherVote(_))) {
-            self.network.answered.lock().insert(self.target, sent);
+        if !matches!(response, Err(_) | Ok(AppendEntriesResponse::HigherVote(_))) {
+            self.network.last_accepted.lock().insert(self.target, sent);
         }
-        answer
+        response
     }
 
-    async fn vote(&mut self, request: VoteRequest<NodeId>, _: RPCOption) -> Answer<VoteResponse<NodeId>> {
+    async fn vote(&mut self, request: VoteRequest<NodeId>, _: RPCOption) -> RpcResult<VoteResponse<NodeId>> {
         self.call(Call::Vote(request)).await
     }
 
@@ -230,7 +232,7 @@ impl RaftNetwork<Types> for Link {
         &mut self,
         request: InstallSnapshotRequest<Types>,
         _: RPCOption,
-    ) -> Answer<InstallSnapshotResponse<NodeId>, RaftError<NodeId, InstallSnapshotError>> {
+    ) -> RpcResult<InstallSnapshotResponse<NodeId>, RaftError<NodeId, InstallSnapshotError>> {
         let (vote, last) = (request.vote, request.meta.last_log_id.filter(|_| request.done));
         let response: InstallSnapshotResponse<NodeId> = self.call(Call::Snapshot(request)).await?;
         if response.vote == vote {
@@ -240,6 +242,6 @@ impl RaftNetwork<Types> for Link {
     }
 
     fn backoff(&self) -> Backoff {
-        Backoff::new(std::iter::repeat(RETRY_AFTER))
+        Backoff::new(std::iter::repeat(RETRY_DELAY))
     }
 }

@@ -10,20 +10,20 @@ use protocol::bodies::controller_status::Peer;
 use tracing::{debug, info, warn};
 
 use super::network::Introduction;
-use super::{COMMIT_WITHIN, Node, NodeId, PEER_SILENCE};
+use super::{COMMIT_TIMEOUT, Node, NodeId, PEER_TIMEOUT};
 
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+const RECONCILE_INTERVAL: Duration = Duration::from_millis(200);
 
 type Change = ChangeMembers<NodeId, BasicNode>;
 
 /// Reconciles the membership until the node stops.
-pub async fn follow_settings(node: &Node) {
-    let mut complaints = BTreeSet::new();
+pub async fn reconcile_membership(node: &Node) {
+    let mut warnings = BTreeSet::new();
     loop {
-        tokio::time::sleep(LOOK_EVERY).await;
-        locate_moved(node).await;
-        while let Some(change) = next_change(node, &mut complaints).await {
-            match tokio::time::timeout(COMMIT_WITHIN, node.raft.change_membership(change.clone(), false))
+        tokio::time::sleep(RECONCILE_INTERVAL).await;
+        discover_addresses(node).await;
+        while let Some(change) = next_change(node, &mut warnings).await {
+            match tokio::time::timeout(COMMIT_TIMEOUT, node.raft.change_membership(change.clone(), false))
                 .await
             {
                 Ok(Ok(_)) => info!("Raft group changed: {change:016x?}"),
@@ -38,57 +38,57 @@ pub async fn follow_settings(node: &Node) {
 
 /// Discovers the current addresses of peers. Only a leader can commit new addresses, and if most addresses changed at
 /// once, there is no leader until the nodes find each other.
-async fn locate_moved(node: &Node) {
+async fn discover_addresses(node: &Node) {
     let live = node.settings.live();
     if node.peers().iter().any(|peer| !live.peers.contains(&peer.address))
-        || node.standing().is_voter && node.leader().is_none()
+        || node.raft_status().is_voter && node.leader().is_none()
     {
         node.network.introductions(&live.peers).await;
     }
 }
 
-async fn next_change(node: &Node, complaints: &mut BTreeSet<String>) -> Option<Change> {
-    let standing = node.standing();
-    if !standing.is_leader || !standing.is_voter || standing.quorum_age >= PEER_SILENCE {
+async fn next_change(node: &Node, warnings: &mut BTreeSet<String>) -> Option<Change> {
+    let raft = node.raft_status();
+    if !raft.is_leader || !raft.is_voter || raft.quorum_age >= PEER_TIMEOUT {
         return None;
     }
     // A change of voters takes two log entries, and the leader that started it may have failed after the first.
-    if let [_, goal] = node.metrics.borrow().membership_config.membership().get_joint_config().as_slice() {
-        return Some(Change::ReplaceAllVoters(goal.clone()));
+    if let [_, target] = node.metrics.borrow().membership_config.membership().get_joint_config().as_slice() {
+        return Some(Change::ReplaceAllVoters(target.clone()));
     }
-    let found = find(node, complaints).await;
+    let found = discover(node, warnings).await;
     decide(node.disk.node_id, &node.settings.live().peers, &node.members(), &found)
 }
 
 /// Returns the node id at each listed address, or nothing if every address already has a caught-up member. Warns once
 /// about each controller that cannot join.
-async fn find(node: &Node, complaints: &mut BTreeSet<String>) -> BTreeMap<String, NodeId> {
+async fn discover(node: &Node, warnings: &mut BTreeSet<String>) -> BTreeMap<String, NodeId> {
     let (peers, live) = (node.peers(), node.settings.live());
-    let all_answer = live.peers.iter().all(|address| {
+    let all_respond = live.peers.iter().all(|address| {
         let there: Vec<_> = peers.iter().filter(|peer| peer.address == *address).collect();
         matches!(there[..], [only] if only.caught_up)
     });
-    let (mut found, before) = (BTreeMap::new(), std::mem::take(complaints));
-    if all_answer {
+    let (mut found, before) = (BTreeMap::new(), std::mem::take(warnings));
+    if all_respond {
         return found;
     }
-    for (address, answer) in node.network.introductions(&live.peers).await {
-        match answer {
-            Ok(Introduction { lineage: Some(theirs), .. }) if Some(&theirs) != node.disk.lineage() => {
-                let group = theirs.identity;
-                complaints.insert(format!(
+    for (address, response) in node.network.introductions(&live.peers).await {
+        match response {
+            Ok(Introduction { raft_group: Some(remote), .. }) if Some(&remote) != node.disk.group_id() => {
+                let group = remote.identity;
+                warnings.insert(format!(
                     "{address} is in another Raft group, {group}; empty its store to let it join"
                 ));
             }
             Ok(introduction) => _ = found.insert(address, introduction.id),
             Err(e) if e.kind() == ErrorKind::PermissionDenied => {
-                _ = complaints.insert(format!("{address} refuses: {e}"))
+                _ = warnings.insert(format!("{address} rejected the request: {e}"))
             }
-            Err(_) => _ = complaints.insert(format!("{address} does not answer")),
+            Err(_) => _ = warnings.insert(format!("{address} does not respond")),
         }
     }
-    for complaint in complaints.difference(&before) {
-        warn!("controller {complaint}");
+    for warning in warnings.difference(&before) {
+        warn!("controller {warning}");
     }
     found
 }
@@ -118,9 +118,9 @@ fn decide(
     let can_spare = |id: NodeId| {
         2 * voters().filter(|(other, peer)| **other != id && peer.caught_up).count() >= voters().count()
     };
-    let mut in_turn: Vec<_> = members.iter().collect();
-    in_turn.sort_by_key(|(id, peer)| (**id == own, peer.caught_up));
-    in_turn.into_iter().find_map(|(&id, peer)| {
+    let mut ordered: Vec<_> = members.iter().collect();
+    ordered.sort_by_key(|(id, peer)| (**id == own, peer.caught_up));
+    ordered.into_iter().find_map(|(&id, peer)| {
         let one = BTreeSet::from([id]);
         let is_replaced = is_replaced(id, peer);
         match peer.voter {
@@ -151,21 +151,21 @@ mod tests {
     }
 
     #[test]
-    fn a_newcomer_learns_first_and_votes_when_it_has_caught_up() {
+    fn new_node_joins_as_learner_and_votes_after_catching_up() {
         assert_eq!(next("a b", "a", &[("b", 2)]), Some(Change::AddNodes([(2, BasicNode::new("b"))].into())));
         assert_eq!(next("a b", "a b?!", &[("b", 2)]), None);
         assert_eq!(next("a b", "a b?", &[]), Some(Change::AddVoterIds([2].into())));
     }
 
     #[test]
-    fn the_absent_leave_first_and_the_leader_last() {
+    fn unavailable_voters_are_removed_first_and_the_leader_last() {
         assert_eq!(next("a", "a b c!", &[]), Some(Change::RemoveVoters([3].into())));
         assert_eq!(next("c", "a b c", &[]), Some(Change::RemoveVoters([2].into())));
         assert_eq!(next("b", "a b", &[]), Some(Change::RemoveVoters([1].into())));
     }
 
     #[test]
-    fn nobody_leaves_at_the_cost_of_the_majority_or_for_an_address_that_does_not_answer() {
+    fn no_voter_is_removed_if_the_majority_is_at_risk_or_an_address_is_unreachable() {
         assert_eq!(next("c", "a b c!", &[]), None);
         assert_eq!(next("a b x", "a b c", &[]), None);
         assert_eq!(next("", "a b c", &[]), None);

@@ -30,11 +30,12 @@ pub struct Elect {
 pub(super) fn apply(group: &mut Group, elect: &Elect) -> Result<(), Rejected> {
     let winner = group.members.get(&elect.master).filter(|_| elect.version == group.state.version);
     let winner = winner.ok_or(Rejected::Stale)?;
-    let master = Master { member: elect.master, life: winner.life, address: winner.address.clone() };
-    // The winner's log is the group's by definition, and the first set has the very same.
-    group.state.doubtful.remove(&elect.master);
+    let master =
+        Master { member: elect.master, incarnation: winner.incarnation, address: winner.address.clone() };
+    // The winner's log is the group's log by definition, and the members of the first set have an identical one.
+    group.state.unclean.remove(&elect.master);
     if group.state.epoch == 0 {
-        group.state.doubtful.retain(|member| !elect.set.contains(member));
+        group.state.unclean.retain(|member| !elect.set.contains(member));
     }
     group.state.epoch = elect.epoch;
     group.state.master = Some(master);
@@ -44,7 +45,7 @@ pub(super) fn apply(group: &mut Group, elect: &Elect) -> Result<(), Rejected> {
     Ok(())
 }
 
-pub(super) fn note_writable(group: &mut Group, epoch: u64, at_ms: u64) {
+pub(super) fn record_writable(group: &mut Group, epoch: u64, at_ms: u64) {
     if let Some(failover) = group.last_failover.as_mut().filter(|failover| failover.epoch == epoch) {
         // The election may have been timestamped by another controller's clock.
         failover.writable_ms.get_or_insert(at_ms.max(failover.elected_ms));

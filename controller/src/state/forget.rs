@@ -19,8 +19,8 @@ pub(super) fn member(
         return Ok(());
     }
     let invalid = |why| Err(Rejected::Invalid(format!("member {member} of {name} {why}")));
-    let has_heir = group.state.set.iter().any(|other| *other != member && group.is_complete(*other));
-    if group.state.set.contains(&member) && !has_heir {
+    let has_successor = group.state.set.iter().any(|other| *other != member && group.is_complete(*other));
+    if group.state.set.contains(&member) && !has_successor {
         return invalid(
             "may be the only one with all acknowledged messages; bring it back, or accept the loss by an unclean election",
         );
@@ -30,7 +30,7 @@ pub(super) fn member(
     }
     group.members.remove(&member);
     group.state.set.remove(&member);
-    group.state.doubtful.remove(&member);
+    group.state.unclean.remove(&member);
     group.state.version += 1;
     Ok(())
 }

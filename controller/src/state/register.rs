@@ -7,35 +7,35 @@ use super::{Group, MAX_MEMBERS, Member, Rejected, State};
 
 const MAX_GROUPS: usize = 1024;
 /// Maximum length in bytes of a group name, an address or a store id.
-const MAX_TEXT: usize = 300;
+const MAX_FIELD_LEN: usize = 300;
 
 pub(super) fn apply(state: &mut State, request: &Register, at_ms: u64) -> Result<u64, Rejected> {
     check(state, request).map_err(Rejected::Invalid)?;
     // Seeded from the clock, so that rebuilt controllers do not reuse incarnations and versions that brokers still
     // hold.
-    let life = at_ms.max(state.last_life + 1);
-    state.last_life = life;
+    let incarnation = at_ms.max(state.last_incarnation + 1);
+    state.last_incarnation = incarnation;
     let group = state.groups.entry(request.group.clone()).or_insert_with(|| Group {
         name: request.group.clone(),
-        state: GroupState { version: life, ..GroupState::default() },
-        first_version: life,
+        state: GroupState { version: incarnation, ..GroupState::default() },
+        first_version: incarnation,
         ..Group::default()
     });
     let Register { store_id, address, promised, .. } = request.clone();
-    group.members.insert(request.member, Member { life, store_id, address, promised });
+    group.members.insert(request.member, Member { incarnation, store_id, address, promised });
     // Only a master or an election clears the unclean shutdown flag, never the member itself.
-    if request.doubtful {
-        group.state.doubtful.insert(request.member);
+    if request.unclean {
+        group.state.unclean.insert(request.member);
     }
     group.state.version += 1;
-    Ok(life)
+    Ok(incarnation)
 }
 
 fn check(state: &State, request: &Register) -> Result<(), String> {
     let Register { group: name, member, store_id, address, promised, .. } = request;
     for (what, text) in [("group", name), ("store id", store_id), ("address", address)] {
-        if !(1..=MAX_TEXT).contains(&text.len()) {
-            return Err(format!("the {what} has {} bytes; allowed is 1 to {MAX_TEXT}", text.len()));
+        if !(1..=MAX_FIELD_LEN).contains(&text.len()) {
+            return Err(format!("the {what} has {} bytes; allowed is 1 to {MAX_FIELD_LEN}", text.len()));
         }
     }
     if *member as usize >= MAX_MEMBERS {
@@ -45,7 +45,7 @@ fn check(state: &State, request: &Register) -> Result<(), String> {
         return match state.groups.len() < MAX_GROUPS {
             true => Ok(()),
             false => {
-                Err(format!("{name}: {MAX_GROUPS} groups are known already; forget those that are gone"))
+                Err(format!("{name}: {MAX_GROUPS} groups are known already; remove those that were deleted"))
             }
         };
     };

@@ -7,7 +7,7 @@ use std::thread::JoinHandle;
 
 use controller::{Config, Listeners};
 use daemon::signals::Shutdown;
-use protocol::bodies::controller_status::{ControllerStatus, Order};
+use protocol::bodies::controller_status::{ControllerCommand, ControllerStatus};
 use protocol::bodies::failover::{Assignment, Heartbeat, Register, Sender};
 use protocol::codes::{RequestCode, ResponseCode};
 use protocol::json::JsonBody;
@@ -22,19 +22,19 @@ use tokio::sync::Notify;
 pub const TOKEN: &str = "sesame";
 
 /// A controller that can be started and killed. Its ports stay bound while it is down, so peers see it as unresponsive.
-pub struct Seat {
-    pub folder: TempDir,
+pub struct TestController {
+    pub dir: TempDir,
     /// Remoting, health, admin.
     ports: [TcpListener; 3],
     running: Option<(Shutdown, JoinHandle<()>)>,
 }
 
-impl Seat {
-    pub fn new() -> Seat {
+impl TestController {
+    pub fn new() -> TestController {
         let ports = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-        let folder = tempfile::tempdir().unwrap();
-        fs::write(folder.path().join("token"), format!("{TOKEN}\n")).unwrap();
-        Seat { folder, ports, running: None }
+        let dir = tempfile::tempdir().unwrap();
+        fs::write(dir.path().join("token"), format!("{TOKEN}\n")).unwrap();
+        TestController { dir, ports, running: None }
     }
 
     pub fn address(&self) -> String {
@@ -44,13 +44,13 @@ impl Seat {
     /// Starts the controller, with a live file if one exists. The election timeout is so long that no broker ever times
     /// out.
     pub fn start(&mut self) {
-        let (folder, address) = (self.folder.path().display(), self.address());
+        let (dir, address) = (self.dir.path().display(), self.address());
         let text = format!(
-            "brokerClusterName=mq\ncontrollerAddress={address}\ncontrollerStorePath={folder}/store\n\
-             adminTokenFile={folder}/token\nheartbeatIntervalMillis=20\nelectionTimeoutMillis=3600000"
+            "brokerClusterName=mq\ncontrollerAddress={address}\ncontrollerStorePath={dir}/store\n\
+             adminTokenFile={dir}/token\nheartbeatIntervalMillis=20\nelectionTimeoutMillis=3600000"
         );
         let config = Config::from_properties(&daemon::config::parse(&text).unwrap()).unwrap();
-        let live = Some(self.folder.path().join("live")).filter(|file| file.exists());
+        let live = Some(self.dir.path().join("live")).filter(|file| file.exists());
         let (ports, kill) = (self.ports.each_ref().map(|port| port.try_clone().unwrap()), Shutdown::new());
         let killed = kill.clone();
         let run = move || {
@@ -86,12 +86,12 @@ impl Seat {
 
     pub fn lose_disk(&mut self) {
         self.kill();
-        fs::remove_dir_all(self.folder.path().join("store")).unwrap();
+        fs::remove_dir_all(self.dir.path().join("store")).unwrap();
     }
 
     pub fn write_live(&self, text: &str) {
-        fs::write(self.folder.path().join("next"), text).unwrap();
-        fs::rename(self.folder.path().join("next"), self.folder.path().join("live")).unwrap();
+        fs::write(self.dir.path().join("next"), text).unwrap();
+        fs::rename(self.dir.path().join("next"), self.dir.path().join("live")).unwrap();
     }
 
     /// Sends a request such as `GET /readyz`, and returns status and body.
@@ -102,9 +102,9 @@ impl Seat {
         until(request, async || {
             let mut stream = tokio::net::TcpStream::connect(port.local_addr().unwrap()).await.ok()?;
             stream.write_all(format!("{head}\r\n\r\n{body}").as_bytes()).await.ok()?;
-            let mut answer = String::new();
-            tokio::time::timeout(DEADLINE, stream.read_to_string(&mut answer)).await.ok()?.ok()?;
-            Some((answer.get(9..12)?.parse().ok()?, answer.split_once("\r\n\r\n")?.1.trim().to_owned()))
+            let mut response = String::new();
+            tokio::time::timeout(DEADLINE, stream.read_to_string(&mut response)).await.ok()?.ok()?;
+            Some((response.get(9..12)?.parse().ok()?, response.split_once("\r\n\r\n")?.1.trim().to_owned()))
         })
         .await
     }
@@ -117,7 +117,7 @@ impl Seat {
         serde_json::from_str(&self.http("GET /admin/v1/status", "").await.1).unwrap()
     }
 
-    pub async fn order(&self, order: Order) -> Result<(), String> {
+    pub async fn order(&self, order: ControllerCommand) -> Result<(), String> {
         match self.http("POST /admin/v1/orders", &serde_json::to_string(&order).unwrap()).await {
             (200, _) => Ok(()),
             (409, why) => Err(why),
@@ -127,7 +127,7 @@ impl Seat {
 
     pub async fn initialize(&self, identity: &str) {
         until("it is initialized", async || {
-            self.order(Order::Initialize { identity: identity.into() }).await.ok()
+            self.order(ControllerCommand::Initialize { identity: identity.into() }).await.ok()
         })
         .await;
     }
@@ -143,16 +143,16 @@ impl Seat {
     }
 }
 
-impl Drop for Seat {
+impl Drop for TestController {
     fn drop(&mut self) {
         self.kill();
     }
 }
 
-pub async fn leader(seats: &[Seat]) -> (usize, ControllerStatus) {
+pub async fn leader(servers: &[TestController]) -> (usize, ControllerStatus) {
     until("a controller leads", async || {
-        for (at, seat) in seats.iter().enumerate().filter(|(_, seat)| seat.running.is_some()) {
-            let status = seat.status().await;
+        for (at, server) in servers.iter().enumerate().filter(|(_, server)| server.running.is_some()) {
+            let status = server.status().await;
             if status.leads {
                 return Some((at, status));
             }
@@ -176,48 +176,56 @@ pub fn registration(member: u32) -> Register {
 /// A scripted member of group `a`.
 #[derive(Default)]
 pub struct Broker {
-    pub says: Heartbeat,
+    pub heartbeat: Heartbeat,
     pub notified: Arc<Notify>,
     client: Option<Client>,
 }
 
 impl Broker {
-    pub async fn register(seats: &[Seat], member: u32) -> Broker {
+    pub async fn register(servers: &[TestController], member: u32) -> Broker {
         let mut broker = Broker::default();
-        let life =
-            broker.ask(seats, RequestCode::CONTROLLER_REGISTER_BROKER, &registration(member)).await.life;
-        broker.says.from = Sender { group: "a".into(), member, life };
+        let incarnation = broker
+            .request(servers, RequestCode::CONTROLLER_REGISTER_BROKER, &registration(member))
+            .await
+            .incarnation;
+        broker.heartbeat.from = Sender { group: "a".into(), member, incarnation };
         broker
     }
 
     /// Registers members 0 and 1, and returns them once member 0 is the master.
-    pub async fn pair(seats: &[Seat]) -> [Broker; 2] {
-        let mut pair = [Broker::register(seats, 0).await, Broker::register(seats, 1).await];
+    pub async fn pair(servers: &[TestController]) -> [Broker; 2] {
+        let mut pair = [Broker::register(servers, 0).await, Broker::register(servers, 1).await];
         until("member 0 has a lease", async || {
-            pair[1].beat(seats).await;
-            pair[0].beat(seats).await.lease.then_some(())
+            pair[1].beat(servers).await;
+            pair[0].beat(servers).await.lease.then_some(())
         })
         .await;
         pair
     }
 
-    pub async fn beat(&mut self, seats: &[Seat]) -> Assignment {
-        self.ask(seats, RequestCode::BROKER_HEARTBEAT, &self.says.clone()).await
+    pub async fn beat(&mut self, servers: &[TestController]) -> Assignment {
+        self.request(servers, RequestCode::BROKER_HEARTBEAT, &self.heartbeat.clone()).await
     }
 
-    pub async fn ask(&mut self, seats: &[Seat], code: RequestCode, body: &impl JsonBody) -> Assignment {
-        let answer = until("the leader answers", async || {
+    pub async fn request(
+        &mut self,
+        servers: &[TestController],
+        code: RequestCode,
+        body: &impl JsonBody,
+    ) -> Assignment {
+        let response = until("the leader responds", async || {
             let client = match self.client.take() {
                 Some(client) => client,
-                None => seats[leader(seats).await.0].connect(self.notified.clone()).await,
+                None => servers[leader(servers).await.0].connect(self.notified.clone()).await,
             };
-            let answer = client.call(code, &Fields(&[("token", TOKEN)]), &body.encode(), DEADLINE).await.ok();
-            answer
+            let response =
+                client.call(code, &Fields(&[("token", TOKEN)]), &body.encode(), DEADLINE).await.ok();
+            response
                 .filter(|it| it.code != ResponseCode::CONTROLLER_NOT_LEADER)
                 .inspect(|_| self.client = Some(client))
         })
         .await;
-        assert_eq!(answer.code, ResponseCode::SUCCESS, "{:?}", answer.remark);
-        Assignment::decode(&answer.body).unwrap()
+        assert_eq!(response.code, ResponseCode::SUCCESS, "{:?}", response.remark);
+        Assignment::decode(&response.body).unwrap()
     }
 }
